@@ -4,7 +4,7 @@ package import Services
 
 package struct HookResult: Sendable {
   package var outcome: HookOutcome
-  /// What `check` said, where it said anything.
+  /// The copy as `check` saw it, or another hook after its work.
   package var report: CopyReport?
   /// Why it did not end well, in words; empty otherwise.
   package var reason: String

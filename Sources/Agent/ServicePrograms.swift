@@ -64,12 +64,13 @@ package final class ProgramHooks: ServiceHooks {
     }
     let end = runner.run(
       path, words, environment: environment(hook, term, isPlanned, secret), within: limit(of: hook),
-      keepsOutput: hook == .check
-    )
+      keepsOutput: hook == .check || service.kind == .postgresql)
     if hook == .check { return checked(end, path) }
     let outcome = end.outcome(of: hook)
     if hook == .demote, outcome == .done { mark.clear() }
-    return HookResult(outcome, reason: end.isGood ? "" : end.reason(path, words[0], limit(of: hook)))
+    // Afloat's own program looks at the copy after its work. Programs of operators print there whatever they like.
+    let report = outcome == .done ? try? JSONDecoder().decode(CopyReport.self, from: Data(end.output)) : nil
+    return HookResult(outcome, report: report, reason: end.isGood ? "" : end.reason(path, words[0], limit(of: hook)))
   }
 
   private func path(_ hook: String) -> String? {

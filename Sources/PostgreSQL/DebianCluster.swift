@@ -105,12 +105,7 @@ struct DebianCluster: Sendable {
   /// In order, a leader's followers get everything first. Otherwise it ends at once, and replays at its next start.
   func stop(inOrder: Bool) throws(HookEnd) {
     guard let pid = postmaster else { return }
-    if inOrder {
-      if let connection = try? connect() { _ = try? connection.ask("checkpoint") }
-      kill(pid, SIGINT)
-    } else {
-      kill(pid, SIGQUIT)
-    }
+    kill(pid, inOrder ? SIGINT : SIGQUIT)
     // Otherwise it was stopped, or waits for a disk.
     if !waitForEnd(inOrder ? .seconds(10) : .seconds(2)) { try killLeftovers() }
   }

@@ -44,6 +44,8 @@ package enum PostgreSQLHooks {
       case ("sync", 2...): try cluster.acknowledge(Array(words.dropFirst()))
       default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
       }
+      // Clients may be waiting for the next look, which would take a process of its own.
+      if ["promote", "follow", "sync"].contains(hook), let report = try? cluster.check() { show(report) }
       return 0
     } catch {
       let line = Array("\(error.reason)\n".utf8)

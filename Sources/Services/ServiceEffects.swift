@@ -58,7 +58,7 @@ package enum ServiceEvent: Sendable {
   case leaseGained
   case leaseLost
   case message(ServiceMessage, from: NodeName)
-  /// With the report of `check`, if it gave one.
+  /// With the report of `check`, or of another hook that looked at the copy after its work.
   case hookEnded(Hook, HookOutcome, CopyReport?)
   /// The database's process ended without being asked.
   case databaseEnded

@@ -134,6 +134,7 @@ extension ServiceNode {
       copy.needsRebuild = outcome != .done
       if outcome != .done { copy.retryAt = now + setup.patience }
     }
+    if hook != .check, let report { checked(report, now) }
   }
 
   private mutating func checked(_ report: CopyReport?, _ now: Instant) {

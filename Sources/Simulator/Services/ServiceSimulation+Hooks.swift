@@ -3,6 +3,16 @@
 import Primitives
 import Services
 
+extension Hook {
+  /// After its work it may look at the copy, which saves a `check`.
+  fileprivate var mayReport: Bool {
+    switch self {
+    case .promote, .follow, .sync: true
+    case .check, .demote, .rebuild: false
+    }
+  }
+}
+
 extension ServiceSimulation {
   mutating func duration(of hook: Hook) -> Int64 {
     let longest: UInt64 =
@@ -35,6 +45,7 @@ extension ServiceSimulation {
       }
       hosts[node].database = database
       if case .sync = hook { show(node) }
+      if outcome == .done, hook.mayReport, random.chance(1, in: 2) { report = look(node, database) }
     }
     queue.push(
       at: now + 100_000 + Int64(random.below(3_000_000)),
