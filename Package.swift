@@ -115,7 +115,7 @@ let package = Package(
       "afloat", ["Agent", "Commands", "PostgreSQL", .product(name: "ArgumentParser", package: "swift-argument-parser")]),
     program("afloat-elector", ["Elector"]),
     program("afloat-balancer", ["Balancer"]),
-    program("afloat-sim", ["Simulator", "ClusterNode", "Primitives"]),
+    program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
 
     // Tests.
     tests("PrimitivesTests", ["Primitives"]),

@@ -108,7 +108,7 @@ package enum AgentProgram {
     // Nobody but the supervisor holds the sockets: a stop closes them.
     let supervisor = try Supervisor(
       plan: plan, sockets: sockets.take(), events: events, manager: manager, logger: logger, gate: gate)
-    let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories)
+    let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories, logger)
     let requests: any OperatorRequests =
       try cluster ?? LoneRequests(controls: supervisor, directory: directories.state)
     for warning in SwitchNotes.warnings(await requests.switches(), configuration) { logger.warning("\(warning)") }
@@ -146,20 +146,26 @@ package enum AgentProgram {
   /// Nil for a lone balancer.
   private static func makeClusterRequests(
     _ plan: SupervisorPlan, _ configuration: Configuration, controls: any NodeControls,
-    _ directories: Directories
+    _ directories: Directories, _ logger: Logger
   ) throws -> ClusterRequests? {
     try clusterPlan(plan, configuration).map {
       try ClusterRequests(plan: $0, controls: controls, directory: directories.state) { service, members in
-        if service.kind == .unit { return try UnitHooks(service, runFolder: directories.run) }
-        return try ProgramHooks(
-          service,
-          .init(
-            environment: plan.programEnvironment,
-            members: Dictionary(uniqueKeysWithValues: members.map { ($0.name, "\($0.address)") }),
-            postgresql: service.kind == .postgresql ? directories.linkToOwnProgram(named: "afloat-postgresql") : "",
-            runFolder: directories.run))
+        LoggedHooks(service: service.name, hooks: try makeHooks(service, members, plan, directories), logger: logger)
       }
     }
+  }
+
+  private static func makeHooks(
+    _ service: ServiceConfiguration, _ members: [MemberConfiguration], _ plan: SupervisorPlan, _ directories: Directories
+  ) throws -> any ServiceHooks {
+    if service.kind == .unit { return try UnitHooks(service, runFolder: directories.run) }
+    return try ProgramHooks(
+      service,
+      .init(
+        environment: plan.programEnvironment,
+        members: Dictionary(uniqueKeysWithValues: members.map { ($0.name, "\($0.address)") }),
+        postgresql: service.kind == .postgresql ? directories.linkToOwnProgram(named: "afloat-postgresql") : "",
+        runFolder: directories.run))
   }
 
   static func clusterPlan(_ plan: SupervisorPlan, _ configuration: Configuration) -> ClusterPlan? {

@@ -240,6 +240,16 @@ package final class ServicesKeeper: Sendable {
     setup.stopsWithLease = !service.hasCopies
     setup.endsWithin = service.demoteTimeout + timeToKill
     setup.every = service.every
+    func priority(_ node: NodeName) -> UInt16 {
+      Preference.priority(vip: LeasedService.slotName(of: service.name), node: node, prefer: service.prefer)
+    }
+    setup.order = databases.sorted { priority($0) > priority($1) }
+    setup.failback =
+      switch service.failback {
+      case .never: nil
+      case .atOnce: .zero
+      case .after(let span): span
+      }
     return setup
   }
 

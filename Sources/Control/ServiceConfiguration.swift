@@ -57,6 +57,7 @@ package struct ServiceConfiguration: Codable, Hashable, Sendable {
   /// False: only the node that led last leads by itself.
   package var isAutomatic: Bool
   package var prefer: [NodeName]?
+  package var failback = Failback.never
   /// Of `kind: postgresql`: `15/main`.
   package var cluster: String
   /// How many copies besides the leader's have each write before it is acknowledged; nil: half of the databases.

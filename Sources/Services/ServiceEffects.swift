@@ -25,6 +25,8 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case standby(Term, isReady: Bool)
   /// The lease is about to be free for the receiver, which stands for it for a while, even if it is drained or `failover` is manual.
   case invite
+  /// An operator moves the service from the leader of this term to the receiver.
+  case placed(after: Term)
 }
 
 /// An action on the database. Never do two hooks of one service run side by side on a node.

@@ -1,16 +1,10 @@
-// Planned handovers: to the node that an operator names, or while this one is drained, to the best that could lead.
+// Planned handovers: to the node that an operator names, back to a preferred one, or from a drained one to the best that could lead.
 
 internal import Primitives
 
 extension ServiceNode {
-  /// `chosen` is told so often, and each answer to it counts for a few times as long.
-  private static let intervalsOfStandby: Int64 = 3
-
-  private func isStandby(_ node: NodeName, _ now: Instant) -> Bool {
-    standbys[node].map { now < $0 + setup.every * Self.intervalsOfStandby } ?? false
-  }
-
-  func hasStandby(_ now: Instant) -> Bool { standbys.keys.contains { isStandby($0, now) } }
+  /// The least time between two failbacks of one node. The preferred node may fail at each promotion, or its file may prefer this one.
+  private static let failbackInterval = TimeSpan.seconds(300)
 
   /// Whether this node could lead now, if the lease were here.
   var isReady: Bool {
@@ -18,11 +12,11 @@ extension ServiceNode {
     return report.isFit && report.history != nil && report.role == .follower
   }
 
-  mutating func move(to node: NodeName, _ now: Instant) {
+  private mutating func move(to node: NodeName, _ now: Instant) {
     guard case .leading(var leadership) = phase, leadership.isOpen, leadership.handover == nil, !isPaused, node != me
     else { return }
     if setup.stopsWithLease {
-      guard setup.databases.contains(node), isStandby(node, now) else { return }
+      guard setup.databases.contains(node), standbys.contains(node, now) else { return }
       leadership.handover = Handover(successor: node)
       begin(&leadership, now)
     } else {
@@ -48,10 +42,31 @@ extension ServiceNode {
   mutating func leave(_ now: Instant) {
     guard case .leading(let leadership) = phase, leadership.isOpen, leadership.handover == nil else { return }
     let flushed = copy.report?.flushed ?? [:]
-    let ready = setup.databases.filter { node in
-      isStandby(node, now)
-        && (setup.stopsWithLease || (flushed[node] != nil && leadership.record.copies.contains(node)))
-    }
+    let ready = setup.databases.filter { couldSucceed($0, leadership, now) }
     if let best = ready.max(by: { (flushed[$0] ?? 0, $1) < (flushed[$1] ?? 0, $0) }) { move(to: best, now) }
+  }
+
+  /// An operator's move, which no failback undoes.
+  mutating func place(on node: NodeName, _ now: Instant) {
+    guard !isHandingOver else { return }
+    move(to: node, now)
+    if isHandingOver, let term = knownTerm { effects.append(.send(.placed(after: term), to: node)) }
+  }
+
+  mutating func failBack(_ now: Instant) {
+    guard let wait = setup.failback, placedAfter == nil, now >= failbackAt, !isHandingOver,
+      case .leading(let leadership) = phase
+    else { return }
+    // Only the best node that is ready counts, or the service would move twice.
+    guard let best = setup.order.prefix(while: { $0 != me }).first(where: { couldSucceed($0, leadership, now) }),
+      let since = standbys.since(best, now), now >= since + wait
+    else { return }
+    move(to: best, now)
+    if isHandingOver { failbackAt = now + Self.failbackInterval }
+  }
+
+  private func couldSucceed(_ node: NodeName, _ leadership: Leadership, _ now: Instant) -> Bool {
+    guard standbys.contains(node, now) else { return false }
+    return setup.stopsWithLease || (copy.report?.flushed[node] != nil && leadership.record.copies.contains(node))
   }
 }

@@ -74,7 +74,8 @@ extension ServiceNode {
       restsUntil = now
     case .standby(let term, let isReady):
       guard term == ownTerm else { return }
-      standbys[node] = isReady ? now : nil
+      standbys.note(node, isReady: isReady, every: setup.every, now)
+    case .placed(let term): placedAfter = term
     }
   }
 
@@ -124,6 +125,7 @@ extension ServiceNode {
     // The operator's choice was for a service without a leader.
     (firstLeader, acceptsLoss) = (nil, false)
     guard record.record.leader != me else { return }
+    if let term = placedAfter, record.record.term > term { placedAfter = nil }
     // Another has led since: a lease that is still here does not count any more.
     if ownTerm.map({ $0 < record.stamp.term }) ?? hasLease { handOn(to: record.record.leader, now) }
   }

@@ -43,8 +43,11 @@ package struct ServiceNode: Sendable {
   var invitedUntil = Instant(nanoseconds: .min)
   /// Since when this node has had the lease.
   var leasedAt = Instant(nanoseconds: .min)
-  /// When each of the others last said that it could lead.
-  var standbys: [NodeName: Instant] = [:]
+  var standbys = Standbys()
+  /// An operator moved the service here from the leader of this term. Nil once another node has led since.
+  var placedAfter: Term?
+  /// No failback begins here before then.
+  var failbackAt = Instant(nanoseconds: .min)
   /// Whose process served last, and under which term: it may go on at once.
   var served: (start: String, term: Term)?
   var effects: [ServiceEffect] = []
@@ -78,7 +81,7 @@ package struct ServiceNode: Sendable {
     case .databaseEnded:
       copy.report = nil
       lostDatabase(now)
-    case .move(let node): move(to: node, now)
+    case .move(let node): place(on: node, now)
     case .paused(let isPaused): self.isPaused = isPaused
     case .draining(let isDraining): self.isDraining = isDraining
     case .choose(let node, let acceptsLoss):
@@ -96,6 +99,7 @@ package struct ServiceNode: Sendable {
     if now >= sendAt { sendAgain(now) }
     if case .standing(let candidacy) = phase { judge(candidacy, now) }
     if isDraining || (copy.report?.role == .leader && copy.report?.isFit == false) { leave(now) }
+    failBack(now)
     openIfReady()
     if copy.running == nil, let hook = nextHook(now) {
       copy.running = hook
@@ -258,7 +262,7 @@ package struct ServiceNode: Sendable {
       return
     }
     let rule = leadership.record.commitRule
-    if setup.stopsWithLease, hasStandby(now) {
+    if setup.stopsWithLease, !standbys.isEmpty(now) {
       // Processes that are left of the service end first.
       leadership.handover = Handover()
       begin(&leadership, now)

@@ -10,6 +10,10 @@ package struct ServiceSetup: Hashable, Sendable {
   package var synchronous: Int
   /// `failover: automatic`. Otherwise only the registered leader leads by itself.
   package var isAutomatic = true
+  /// The databases from the most preferred one down; empty where the order does not matter.
+  package var order: [NodeName] = []
+  /// A leader hands over to a node before it in `order` that has been ready for so long. Nil: never.
+  package var failback: TimeSpan?
   /// The nodes hold no copies of data, so nothing but the lease protects what the service touches: any node may lead, and the
   /// service ends with the lease.
   package var stopsWithLease = false

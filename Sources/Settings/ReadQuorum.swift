@@ -63,7 +63,7 @@ extension Reader {
       add(field.keyPosition, "\(field.path) has no effect: \(follows) wherever that leads", "remove it")
     }
     for key in ["prefer", "failback"] where fields[key] != nil {
-      remarks.append("\(fields.path).\(key) has no effect: \(follows)\(key == "prefer" ? " (write it there)" : "")")
+      remarks.append("\(fields.path).\(key) has no effect: \(follows) (write it there)")
     }
     return service.lease
   }

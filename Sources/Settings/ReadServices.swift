@@ -6,8 +6,8 @@ import Primitives
 extension Reader {
   private static let serviceKeys = Keys(
     [
-      "kind", "run", "units", "vip", "ports", "lease", "failover", "prefer", "postgresql",
-    ], notYet: ["failback"])
+      "kind", "run", "units", "vip", "ports", "lease", "failover", "prefer", "failback", "postgresql",
+    ])
   private static let maximumPorts = 16
   private static let times = ["every", "timeout", "demote_timeout"]
   private static let serviceShape = "db: {kind: postgresql, vip: db, ports: [5432]}"
@@ -33,6 +33,7 @@ extension Reader {
         ports: fields["ports"].flatMap(ports) ?? [], lease: lease,
         isAutomatic: choice(fields["failover"], ["automatic": true, "manual": false]) ?? true,
         prefer: fields["prefer"].flatMap { prefer($0, references, holds: "leads") })
+      service.failback = failback(fields["failback"])
       if let run = fields["run"] { times(run, &service) }
       service.units = fields["units"].flatMap(units) ?? []
       service.vip = fields["vip"].flatMap { followedVIP($0, service, &references) }

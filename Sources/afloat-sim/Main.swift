@@ -1,4 +1,4 @@
-// Runs the election in a simulated cluster: `afloat-sim --seeds N [--seed S]`. Ends with 1 at the first seed that breaks an
+// Runs the election, or a service, in a simulated cluster: `afloat-sim --seeds N [--seed S]`. Ends with 1 at the first seed that breaks an
 // invariant, after printing the end of its log; `--seed S` alone runs that seed again. `--plant` puts a known fault into the
 // nodes, to see how many seeds it takes to find it.
 
@@ -18,12 +18,15 @@ struct Main {
     func number(_ name: String) -> UInt64? { text(name).flatMap { UInt64($0) } }
     let plant = text("--plant")
     let fault = PlantedFaults.all.first { $0.name == plant }?.fault
+    let service = text("--service")
     let nodes = number("--nodes").map { Int(clamping: $0) }
     let vips = number("--vips").map { Int(clamping: $0) }
     let isSound = arguments.allSatisfy { argument in
       switch argument {
-      case "--seeds", "--seed", "--nodes", "--vips", "--seconds", "--heartbeat": number(argument) != nil
-      case "--plant": fault != nil
+      case "--seeds", "--seed": number(argument) != nil
+      case "--nodes", "--vips", "--seconds", "--heartbeat": number(argument) != nil && service == nil
+      case "--plant": service == nil ? fault != nil : ServiceWorld.faults.contains(plant ?? "")
+      case "--service": service == "database" || service == "unit"
       case "--quorum": text(argument) == "yes" || text(argument) == "no"
       default: !argument.hasPrefix("-")
       }
@@ -38,6 +41,7 @@ struct Main {
         """
         usage: afloat-sim [--seeds N] [--seed FIRST] [--nodes 2-7] [--vips 1-64] [--heartbeat MS] [--seconds N]
                           [--quorum yes|no] [--plant FAULT]
+               afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
           --seeds      histories to run: 100, or 1 with --seed
           --seed       the first of them: 1
           --nodes      members of the cluster, else drawn from each seed
@@ -45,41 +49,42 @@ struct Main {
           --heartbeat  1 to 1000 ms, else drawn from each seed: 2 to 100 ms
           --quorum     whether VIPs need leases, else in a quarter of the seeds
           --seconds    1 to 86400, the least that a history lasts in the cluster's time: 60
+          --service    a service with copies of its data, or one without, instead of the election
           --plant      a known fault
         """)
       print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
+      print("faults of services: \(ServiceWorld.faults.joined(separator: ", "))")
       exit(2)
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
-    var totals = SimulationTotals()
+    if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
+    var setup = SimulationSetup(seed: first, nodeCount: nodes, length: .seconds(Int64(seconds)), plantedFaults: fault ?? [])
+    setup.vipCount = vips
+    setup.quorum = text("--quorum").map { $0 == "yes" }
+    setup.heartbeat = heartbeat.map { .milliseconds(Int64($0)) }
+    search(ElectionWorld(setup: setup), seeds, from: first)
+  }
+
+  private static func search(_ world: some World, _ seeds: UInt64, from first: UInt64) {
+    var world = world
     var progress = SimulationProgress(total: seeds)
     Interruption.notice()
     let began = clock()
     for seed in first..<(first + seeds) {
-      var setup = SimulationSetup(
-        seed: seed, nodeCount: nodes, length: .seconds(Int64(seconds)), plantedFaults: fault ?? [])
-      setup.vipCount = vips
-      setup.quorum = text("--quorum").map { $0 == "yes" }
-      setup.heartbeat = heartbeat.map { .milliseconds(Int64($0)) }
-      let outcome = Simulation.run(setup)
-      totals.add(outcome.totals)
+      let outcome = world.play(seed: seed, keepsLog: false)
       progress.step()
       guard let violation = outcome.violation else {
         if Interruption.isWanted { break }
         continue
       }
       progress.clear()
-      setup.keepsLog = true
-      for line in Simulation.run(setup).log.suffix(loggedLines) { print(line) }
+      for line in world.play(seed: seed, keepsLog: true).log.suffix(loggedLines) { print(line) }
       print("FAILED \(violation)")
       exit(1)
     }
     progress.clear()
-    for line in totals.lines { print(line) }
-    let spent = Double(clock() - began) / Double(CLOCKS_PER_SEC)
-    let simulated = Double(totals.simulatedNanoseconds) / 1e9
-    print("throughput       \(Int(simulated / max(spent, 1e-3))) s of cluster time per second of CPU")
+    for line in world.summary(after: Double(clock() - began) / Double(CLOCKS_PER_SEC)) { print(line) }
     if progress.done < seeds {
       print("INTERRUPTED after \(progress.done) of \(seeds) histories: no invariant was broken in them")
       exit(130)

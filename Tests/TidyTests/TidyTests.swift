@@ -87,7 +87,7 @@ enum Repository {
     "afloat": ["Agent", "Commands", "PostgreSQL"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
-    "afloat-sim": ["Simulator", "ClusterNode", "Primitives"],
+    "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
   ]
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [

@@ -14,14 +14,14 @@ Play = Callable[[random.Random, str | None], Story | None]
 
 
 class Search:
-    """The time that a search may take, and how much it has looked at."""
+    """The processor time that a search may take, and how much it has looked at."""
 
     def __init__(self, seconds: float) -> None:
-        self._end = time.monotonic() + seconds
+        self._end = time.process_time() + seconds
         self.seen = 0
 
     def goes_on(self) -> bool:
-        return time.monotonic() < self._end
+        return time.process_time() < self._end
 
 
 # The broken promises that a model finds until the time is over.

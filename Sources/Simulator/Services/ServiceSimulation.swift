@@ -131,6 +131,7 @@ package struct ServiceSimulation {
     service.every = .milliseconds(50)
     service.retry = .milliseconds(10)
     service.patience = .milliseconds(400)
+    if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
     cut = Array(repeating: 0, count: names.count)
     totals.histories = 1
     // At most one of them has been in use.

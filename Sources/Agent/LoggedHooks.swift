@@ -1,0 +1,21 @@
+// With `log.level: debug` the log has every hook of a service with its duration, which shows where a slow failover spends its time.
+
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Services
+
+struct LoggedHooks: ServiceHooks {
+  let service: String
+  let hooks: any ServiceHooks
+  let logger: Logger
+
+  func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
+    let began = Clock.monotonic
+    let result = hooks.run(hook, term: term, isPlanned: isPlanned, secret: secret)
+    logger.debug("hook of \(service): \(hook.words): \(result.outcome) after \((Clock.monotonic - began).milliseconds) ms")
+    return result
+  }
+
+  func interrupt() { hooks.interrupt() }
+}

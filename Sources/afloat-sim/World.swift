@@ -1,0 +1,52 @@
+// The things that `afloat-sim` can simulate, behind one interface.
+
+import ClusterNode
+import Primitives
+import Services
+import Simulator
+
+protocol World {
+  /// Plays one history and adds it to the totals.
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String])
+  /// The totals, after so many seconds of processor time.
+  func summary(after seconds: Double) -> [String]
+}
+
+/// VIPs with and without leases, and the voters.
+struct ElectionWorld: World {
+  var setup: SimulationSetup
+  var totals = SimulationTotals()
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    (setup.seed, setup.keepsLog) = (seed, keepsLog)
+    let outcome = Simulation.run(setup)
+    totals.add(outcome.totals)
+    return (outcome.violation.map { "\($0)" }, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] {
+    let rate = Double(totals.simulatedNanoseconds) / 1e9 / max(seconds, 1e-3)
+    return totals.lines + ["throughput       \(Int(rate)) s of cluster time per second of CPU"]
+  }
+}
+
+/// One service: a database, or units without data.
+struct ServiceWorld: World {
+  static let faults = ServiceFaults.all.map(\.name) + ServiceWorldFault.allCases.map(\.rawValue)
+
+  let hasData: Bool
+  let fault: String?
+  var totals = ServiceTotals()
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    var setup = ServiceSimulationSetup(seed: seed)
+    setup.faults = ServiceFaults.all.first { $0.name == fault }?.fault ?? []
+    setup.worldFault = fault.flatMap { ServiceWorldFault(rawValue: $0) }
+    setup.keepsLog = keepsLog
+    let outcome = hasData ? ServiceSimulation.run(setup) : UnitSimulation.run(setup)
+    totals.add(outcome.totals)
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] { [totals.line] }
+}
