@@ -142,6 +142,7 @@ extension NodeCore {
       vipSlots.insert(hash, slot: slot)
     }
     vipCount = (0..<VIPIndex.limit).last { vips[$0].isConfigured }.map { $0 + 1 } ?? 0
+    mostVIPs = max(mostVIPs, vipCount)
   }
 
   // MARK: Names

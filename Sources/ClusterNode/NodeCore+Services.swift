@@ -56,6 +56,8 @@ extension NodeCore {
 
   static func leaseIndex(ofService slot: Int) -> Int { VIPIndex.limit + slot }
   var leaseCount: Int { VIPIndex.limit + services.count }
+  /// Skips the slots that no VIP has ever had, which each heartbeat would otherwise walk through.
+  func leaseIndex(after index: Int) -> Int { index + 1 < mostVIPs ? index + 1 : max(index + 1, VIPIndex.limit) }
 
   /// The one that lets this node answer for the VIP.
   func leaseIndex(ofVIP slot: Int) -> Int { vips[slot].service.map { Self.leaseIndex(ofService: $0) } ?? slot }

@@ -39,9 +39,11 @@ extension NodeCore {
     voting.leases.beginHeartbeat(now: now, boot: voting.boot(now))
     noteWonLeases(now: now)
     var byteCount = 0
-    for index in 0..<leaseCount where index < vipCount || index >= VIPIndex.limit {
+    var index = 0
+    while index < leaseCount {
       if voting.leases.request(index, now: now, boot: voting.boot(now)) != nil { byteCount += LeaseAsk.byteCount }
       if voting.leases.tellsRelease(index) { byteCount += LeaseRelease.byteCount }
+      index = leaseIndex(after: index)
     }
     byteCount += voting.leases.promises.count { $0.isBinding(now: now) } * LeaseGrant.byteCount
     let datagrams = 1 + byteCount / Self.roomForLeases
@@ -84,7 +86,7 @@ extension NodeCore {
           LeaseRelease(
             thing: release.thing, coversNanoseconds: release.covers.nanoseconds, successor: release.successor))
       }
-      telling.leases.releasesFrom += 1
+      telling.leases.releasesFrom = leaseIndex(after: slot)
     }
     return true
   }
@@ -99,7 +101,7 @@ extension NodeCore {
           thing: request.thing, lengthMicroseconds: Self.microseconds(request.length), priority: leasePriority(slot))
         guard writer.append(ask) else { return false }
       }
-      telling.leases.asksFrom += 1
+      telling.leases.asksFrom = leaseIndex(after: slot)
     }
     return true
   }

@@ -27,6 +27,8 @@ struct NodeCore: ~Copyable {
   var vips = [VIPRecord](repeating: VIPRecord(), count: VIPIndex.limit)
   /// One past the last slot in use.
   var vipCount = 0
+  /// The largest `vipCount` so far: a VIP that was removed may still have a release to tell.
+  var mostVIPs = 0
   var otherMemberCount = 0
   var mayHold = true
   /// Some member has heard this node since it began to listen.

@@ -14,6 +14,8 @@ struct Voting: ~Copyable {
   var leases: Leases
   /// Nil until the agent has told of a document.
   private(set) var standing: VoterStanding?
+  /// There is a standing. Each look at the optional itself would copy it.
+  private(set) var isVoter = false
   private var mark = DocumentMark.none
   private var old: [Entry] = []
   private var new: [Entry] = []
@@ -36,16 +38,15 @@ struct Voting: ~Copyable {
     leases = Leases(boot: boot, ownSlot: 0, things: 0, longestBefore: .zero, now: now)
   }
 
-  var isVoter: Bool { standing != nil }
-
   /// Allocates. True if the node did not vote before.
   mutating func adopt(_ new: VoterStanding, ownSlot: Int, things: Int, now: Instant, faults: QuorumFaults) -> Bool {
-    let isFirst = standing == nil
+    let isFirst = !isVoter
     if isFirst {
       leases = Leases(
         boot: leases.boot, ownSlot: ownSlot, things: things, longestBefore: new.longest, now: now, faults: faults)
     }
     standing = new
+    isVoter = true
     mark = new.accepted.mark
     leases.longest = new.longest
     old = Self.entries(new.accepted.document.old)
