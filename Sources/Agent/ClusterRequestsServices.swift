@@ -132,21 +132,23 @@ extension ClusterRequests {
 
   /// Returns the members that were not reached.
   private func choose(_ from: NodeName, for name: String, acceptsLoss: Bool = false) async throws -> [String] {
+    let command = ChannelCommand.chooseCopy(service: name, from: from, acceptsLoss: acceptsLoss)
+    // A choice that is refused must not be in force anywhere.
+    if from != plan.node, await !isRecorded(command, by: from) {
+      throw Refusal(503, "\(from) cannot be reached, so it cannot lead now; see afloat members")
+    }
     services.choose(from, for: name, acceptsLoss: acceptsLoss)
     var unreached: [String] = []
     await withTaskGroup(of: String?.self) { group in
-      for peer in plan.cluster.members.map(\.name) where peer != plan.node {
-        group.addTask {
-          let command = ChannelCommand.chooseCopy(service: name, from: from, acceptsLoss: acceptsLoss)
-          let answer = await self.request(command, of: peer, timeout: .seconds(5))
-          return if case .recorded = answer { nil } else { peer.text }
-        }
+      for peer in plan.cluster.members.map(\.name) where peer != plan.node && peer != from {
+        group.addTask { await self.isRecorded(command, by: peer) ? nil : peer.text }
       }
       for await one in group { if let one { unreached.append(one) } }
     }
-    guard !unreached.contains(from.text) else {
-      throw Refusal(503, "\(from) cannot be reached, so it cannot lead now; see afloat members")
-    }
     return unreached.sorted()
+  }
+
+  private func isRecorded(_ command: ChannelCommand, by peer: NodeName) async -> Bool {
+    if case .recorded = await request(command, of: peer, timeout: .seconds(5)) { true } else { false }
   }
 }

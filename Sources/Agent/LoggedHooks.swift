@@ -13,7 +13,8 @@ struct LoggedHooks: ServiceHooks {
   func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
     let began = Clock.monotonic
     let result = hooks.run(hook, term: term, isPlanned: isPlanned, secret: secret)
-    logger.debug("hook of \(service): \(hook.words): \(result.outcome) after \((Clock.monotonic - began).milliseconds) ms")
+    logger.debug(
+      "hook of \(service): \(hook.words): \(result.outcome) after \((Clock.monotonic - began).milliseconds) ms")
     return result
   }
 

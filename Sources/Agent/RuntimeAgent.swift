@@ -156,7 +156,8 @@ package enum AgentProgram {
   }
 
   private static func makeHooks(
-    _ service: ServiceConfiguration, _ members: [MemberConfiguration], _ plan: SupervisorPlan, _ directories: Directories
+    _ service: ServiceConfiguration, _ members: [MemberConfiguration], _ plan: SupervisorPlan,
+    _ directories: Directories
   ) throws -> any ServiceHooks {
     if service.kind == .unit { return try UnitHooks(service, runFolder: directories.run) }
     return try ProgramHooks(

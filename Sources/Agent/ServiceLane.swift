@@ -66,6 +66,7 @@ final class ServiceLane: @unchecked Sendable {
   private var leaderSeen: Term?
   private var isStopped = false
   private let shown: Mutex<ServiceView>
+  private let handsOver = Atomic(false)
 
   init(
     _ name: String, me: NodeName, setup: ServiceSetup, hooks: any ServiceHooks, isPaused: Bool, isDraining: Bool,
@@ -125,6 +126,9 @@ final class ServiceLane: @unchecked Sendable {
   /// This node's report on its part in the service.
   var view: ServiceView { shown.withLock { $0 } }
 
+  /// Also while a handover is prepared, and clients still come.
+  var isHandingOver: Bool { handsOver.load(ordering: .acquiring) }
+
   // MARK: On the queue
 
   private func tell(_ event: ServiceEvent) {
@@ -142,6 +146,7 @@ final class ServiceLane: @unchecked Sendable {
       defer { shown = view }
       return shown.phase != view.phase || shown.leader != view.leader
     }
+    handsOver.store(node.isHandingOver, ordering: .releasing)
     if isNew { around.changed() }
   }
 

@@ -62,9 +62,11 @@ package final class ProgramHooks: ServiceHooks {
     if case .promote(let term) = hook {
       do { try mark.set(term) } catch { return HookResult(.retry, reason: "\(error)") }
     }
-    let end = runner.run(
-      path, words, environment: environment(hook, term, isPlanned, secret), within: limit(of: hook),
-      keepsOutput: hook == .check || service.kind == .postgresql)
+    let environment = environment(hook, term, isPlanned, secret)
+    let end =
+      service.kind == .postgresql
+      ? runner.call(path, HookCall(words: words, environment: environment), within: limit(of: hook))
+      : runner.run(path, words, environment: environment, within: limit(of: hook), keepsOutput: hook == .check)
     if hook == .check { return checked(end, path) }
     let outcome = end.outcome(of: hook)
     if hook == .demote, outcome == .done { mark.clear() }

@@ -1,7 +1,10 @@
 // Programs that act on a service, run one after another on the caller's thread: each has a time limit, and may be ended before it.
 
+internal import FoundationEssentials
 internal import Kernel
 package import Primitives
+internal import Services
+internal import Synchronization
 
 /// How a program ended, and what it said.
 package struct ServiceProgramEnd: Sendable {
@@ -34,6 +37,8 @@ package final class ServiceProgramRunner: Sendable {
   static let patienceAfterKill = TimeSpan.seconds(2)
 
   private let interruption: WakeUp
+  /// The program that `call` has left running. It ends when its input is closed.
+  private let resident = Mutex<ServiceProgramRun?>(nil)
 
   package init() throws { interruption = try WakeUp() }
 
@@ -47,13 +52,38 @@ package final class ServiceProgramRunner: Sendable {
   package func run(
     _ path: String, _ arguments: [String], environment: [String], within limit: TimeSpan, keepsOutput: Bool = false
   ) -> ServiceProgramEnd {
+    unlessInterrupted { poller throws(SystemError) in
+      let run = ServiceProgramRun(
+        try Program(path, arguments: arguments, environment: environment, errorsApart: keepsOutput), keepsOutput)
+      return run.wait(poller, until: Clock.monotonic + limit).end
+    }
+  }
+
+  /// As `run`, for a program that stays between hooks and so keeps its connections. It is started anew after it has ended or was killed.
+  func call(_ path: String, _ call: HookCall, within limit: TimeSpan) -> ServiceProgramEnd {
+    unlessInterrupted { poller throws(SystemError) in
+      let kept = resident.withLock { $0.take() }.flatMap { $0.isAlive ? $0 : nil }
+      let run: ServiceProgramRun
+      if let kept {
+        run = kept
+      } else {
+        run = ServiceProgramRun(
+          try Program(path, arguments: [HookCall.command], environment: [], errorsApart: true, takesInput: true), true)
+      }
+      let (end, stays) = run.wait(poller, until: Clock.monotonic + limit, after: call)
+      if stays { resident.withLock { $0 = run } }
+      return end
+    }
+  }
+
+  private func unlessInterrupted(
+    _ work: (borrowing Poller) throws(SystemError) -> ServiceProgramEnd
+  ) -> ServiceProgramEnd {
     do throws(SystemError) {
       let poller = try Poller(capacity: 4)
       try poller.add(interruption.descriptor.raw, .read, token: Token.interruption.rawValue)
       if poller.wait(timeout: .zero) > 0 { return ServiceProgramEnd(way: .interrupted) }
-      let run = ServiceProgramRun(
-        try Program(path, arguments: arguments, environment: environment, errorsApart: keepsOutput), keepsOutput)
-      return run.wait(poller, until: Clock.monotonic + limit)
+      return try work(poller)
     } catch {
       return ServiceProgramEnd(way: .notStarted(error.description))
     }
@@ -74,7 +104,14 @@ private final class ServiceProgramRun: Sendable {
     self.keepsOutput = keepsOutput
   }
 
-  func wait(_ poller: borrowing Poller, until deadline: Instant) -> ServiceProgramEnd {
+  var isAlive: Bool { program.ending() == nil }
+
+  /// Waits for the program's end, or for its answer to `call`, after which it stays.
+  func wait(
+    _ poller: borrowing Poller, until deadline: Instant, after call: HookCall? = nil
+  ) -> (end: ServiceProgramEnd, stays: Bool) {
+    // A program that does not take its call has ended or hangs; the loop notices both.
+    if let call, let line = try? JSONEncoder().encode(call) { _ = program.tell(Array(line) + [UInt8(ascii: "\n")]) }
     var words = Words()
     var end = ServiceProgramEnd(way: .late)
     do throws(SystemError) {
@@ -83,7 +120,7 @@ private final class ServiceProgramRun: Sendable {
       if let errors = program.errorDescriptor { try poller.add(errors, .read, token: Token.errors.rawValue) }
     } catch {
       kill()
-      return ServiceProgramEnd(way: .notStarted(error.description))
+      return (ServiceProgramEnd(way: .notStarted(error.description)), false)
     }
     waiting: while Clock.monotonic < deadline {
       for index in 0..<poller.wait(timeout: deadline - Clock.monotonic) {
@@ -95,7 +132,9 @@ private final class ServiceProgramRun: Sendable {
           _ = read(&words, fromErrors: true, times: Self.readsAtEnd)
           end.way = ending.way
           break waiting
-        case .output: if !read(&words, fromErrors: false, times: 1) { poller.remove(program.outputDescriptor) }
+        case .output:
+          if !read(&words, fromErrors: false, times: 1) { poller.remove(program.outputDescriptor) }
+          if call != nil, let answer = words.answer { return (answer, true) }
         case .errors:
           if !read(&words, fromErrors: true, times: 1), let raw = program.errorDescriptor { poller.remove(raw) }
         case .interruption, nil:
@@ -108,13 +147,21 @@ private final class ServiceProgramRun: Sendable {
     words.lines.finish { words.last.append($0) }
     end.output = words.output
     end.lines = words.last.suffix(ServiceProgramRunner.keptLines)
-    return end
+    if call != nil, end.isGood { end.way = .signalled("it ended without an answer") }
+    return (end, false)
   }
 
   private struct Words {
     var output: [UInt8] = []
     var lines = OutputLines()
     var last: [String] = []
+
+    var answer: ServiceProgramEnd? {
+      guard output.last == UInt8(ascii: "\n"),
+        let answer = try? JSONDecoder().decode(HookAnswer.self, from: Data(output))
+      else { return nil }
+      return ServiceProgramEnd(way: .exited(answer.status), output: Array(answer.output.utf8), lines: [answer.reason])
+    }
   }
 
   /// False when nothing more will come.

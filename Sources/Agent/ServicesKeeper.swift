@@ -292,10 +292,11 @@ package final class ServicesKeeper: Sendable {
     var hasBegun = false
     while Clock.monotonic < deadline {
       try await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
+      let isPreparing = lane.isHandingOver
       let view = lane.view
       if view.leader == node { return }
       if view.phase != .leading { hasBegun = true } else if hasBegun { break }
-      if !hasBegun, Clock.monotonic >= deadline - Self.moveLimit + .seconds(2) {
+      if !hasBegun, !isPreparing, Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {
         throw Refusal(409, "\(node) cannot take \(service) now: its copy is not connected to this node")
       }
     }
@@ -303,20 +304,24 @@ package final class ServicesKeeper: Sendable {
   }
 
   /// Gives every service to another node, where one can have it. For a stop of the agent.
-  /// Returns whether none is left that runs as a leader here.
+  /// Returns whether nothing runs on here that clients must not reach: a leader, or a copy.
   package func handOver() async -> Bool {
     setDraining(true)
     let began = Clock.monotonic
     while Clock.monotonic < began + Self.patienceAtStop {
+      let isPreparing = state.withLock { $0.lanes.values.contains(where: \.isHandingOver) }
       let busy = views.filter { $0.phase != .following }
       // Where no copy is ready nothing begins.
-      if busy.allSatisfy({ $0.phase == .leading }), busy.isEmpty || Clock.monotonic >= began + Self.patienceToBegin {
+      if !isPreparing, busy.allSatisfy({ $0.phase == .leading }),
+        busy.isEmpty || Clock.monotonic >= began + Self.patienceToBegin
+      {
         break
       }
       try? await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
     }
     await endUnits()
-    return !views.contains { $0.role == .leader }
+    let copied = state.withLock { $0.settings.services.filter(\.hasCopies).map(\.name) }
+    return !views.contains { $0.role == .leader || ($0.role != .witness && copied.contains($0.name)) }
   }
 }
 

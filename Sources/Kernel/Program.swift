@@ -38,6 +38,8 @@ package struct Program: ~Copyable, Sendable {
   private let output: FileDescriptor
   /// Nil: its standard error goes where its standard output goes.
   private let errors: FileDescriptor?
+  /// Nil: its standard input is empty.
+  private let input: FileDescriptor?
 
   /// Becomes readable when the program itself has ended; what it started may still run.
   package var processDescriptor: Int32 { process.pidfd.raw }
@@ -54,9 +56,10 @@ package struct Program: ~Copyable, Sendable {
   /// Starts `path`. Its standard input is empty, beyond standard output and error it has no other descriptor;
   /// `environment` is all that it gets, `NAME=VALUE` each. `descriptorLimit`: how many descriptors it, and what it starts, may
   /// have open from its first moments on; nil: as many as we. `errorsApart`: standard error has a pipe of its own.
+  /// `takesInput`: its standard input is what `tell` writes.
   package init(
     _ path: String, arguments: [String] = [], environment: [String], descriptorLimit: UInt64? = nil,
-    errorsApart: Bool = false
+    errorsApart: Bool = false, takesInput: Bool = false
   ) throws(SystemError) {
     var ends: [Int32] = [-1, -1]
     try checkedCall("create a pipe") { afloat_pipe(&ends) }
@@ -69,7 +72,17 @@ package struct Program: ~Copyable, Sendable {
     var actions = posix_spawn_file_actions_t()
     posix_spawn_file_actions_init(&actions)
     defer { posix_spawn_file_actions_destroy(&actions) }
-    posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
+    if takesInput { try checkedCall("create a pipe") { afloat_pipe(&ends) } }
+    let input = takesInput ? FileDescriptor(owning: ends[1]) : nil
+    defer { if takesInput { close(ends[0]) } }
+    if takesInput {
+      // The program waits for its input; we never wait for the program.
+      _ = fcntl(ends[0], F_SETFL, 0)
+      _ = fcntl(ends[1], F_SETFL, O_NONBLOCK)
+      posix_spawn_file_actions_adddup2(&actions, ends[0], 0)
+    } else {
+      posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
+    }
     posix_spawn_file_actions_adddup2(&actions, theirs.raw, 1)
     posix_spawn_file_actions_adddup2(&actions, theirErrors.raw, 2)
     let code = afloat_spawn_closes_from(&actions, 3)
@@ -77,10 +90,19 @@ package struct Program: ~Copyable, Sendable {
     process = try ChildProcess.spawn(path, arguments: arguments, &actions, ownGroup: true, environment: environment)
     self.output = output
     self.errors = errors
+    self.input = input
     if let descriptorLimit { afloat_limit_open_files_of(process.pid, descriptorLimit) }
   }
 
   package var group: ProcessGroup { ProcessGroup(leader: process.pid) }
+
+  /// Writes to its standard input. False unless the pipe took everything at once.
+  package borrowing func tell(_ bytes: [UInt8]) -> Bool {
+    switch input {
+    case .some(let input): Glibc.write(input.raw, bytes, bytes.count) == bytes.count
+    case nil: false
+    }
+  }
 
   /// Waits until the program has ended, or there is something to be read, if that is asked for; sometimes for less.
   package borrowing func wait(forOutput: Bool) {

@@ -19,7 +19,7 @@ struct ServerState {
         then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) else pg_current_wal_flush_lsn() end, '0/0')
     """
 
-  init(_ connection: borrowing Connection) throws(HookEnd) {
+  init(_ connection: Connection) throws(HookEnd) {
     guard let row = try connection.ask(Self.question).first, row.count == 4 else { throw .tryAgain("no answer") }
     isLeader = row[0] == "f"
     identity = row[1] ?? ""
@@ -30,8 +30,9 @@ struct ServerState {
 
 extension DebianCluster {
   func check() throws(HookEnd) -> CopyReport {
+    if isTorn { return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy") }
     guard postmaster != nil else {
-      let isThere = Files.exists("\(data)/global/pg_control")
+      let isThere = hasData
       return CopyReport(
         role: isThere ? .stopped : .none, holdsUserData: holdsUserData, isFit: false,
         reason: isThere ? "PostgreSQL is not running" : "there is no data in \(data)")
@@ -43,13 +44,30 @@ extension DebianCluster {
     }
   }
 
-  private func look(_ connection: consuming Connection) throws(HookEnd) -> CopyReport {
+  private func look(_ connection: Connection) throws(HookEnd) -> CopyReport {
     let state = try ServerState(connection)
-    let start = try connection.ask("select extract(epoch from pg_postmaster_start_time())").first?[0] ?? ""
-    return state.isLeader ? try lead(connection, state, start) : try follow(connection, state, start)
+    let facts = try connection.ask(
+      "select extract(epoch from pg_postmaster_start_time()), current_setting('server_version_num'), current_setting('wal_level')"
+    ).joined().map { $0 ?? "" }
+    guard facts.count == 3 else { throw .tryAgain("no answer") }
+    try makeSlots(connection, reserve: state.isLeader)
+    var report = state.isLeader ? try lead(connection, state, facts[0]) : try follow(connection, state, facts[0])
+    if let fault = diskFault ?? Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {
+      (report.isFit, report.reason) = (false, fault)
+    }
+    return report
   }
 
-  private func lead(_ connection: borrowing Connection, _ state: ServerState, _ start: String) throws(HookEnd)
+  /// Why such a server must not lead. Older ones acknowledge writes alone for a moment after their start.
+  static func fault(version: Int, logLevel: String) -> String? {
+    let (major, minor) = version.quotientAndRemainder(dividingBy: 10_000)
+    if major < 15 || minor < [15: 13, 16: 9, 17: 5][major, default: 0] {
+      return "PostgreSQL \(major).\(minor) is too old: install 15.13, 16.9, 17.5 or later"
+    }
+    return logLevel == "minimal" ? "wal_level is minimal, which copies cannot follow: set it to replica" : nil
+  }
+
+  private func lead(_ connection: Connection, _ state: ServerState, _ start: String) throws(HookEnd)
     -> CopyReport
   {
     // Data that is on the disk now need not be written while clients wait.
@@ -58,8 +76,7 @@ extension DebianCluster {
       _ = try? connection.ask("checkpoint")
       try connection.ask("set statement_timeout = 0")
     }
-    try connection.ask("set synchronous_commit = local; select pg_logical_emit_message(true, 'afloat', '')")
-    try makeSlots(connection, reserve: true)
+    if !session.isInHurry { try connection.ask("select pg_logical_emit_message(true, 'afloat', '')") }
     let rows = try connection.ask(
       """
       select application_name, pg_wal_lsn_diff(flush_lsn, '0/0') from pg_stat_replication
@@ -72,14 +89,14 @@ extension DebianCluster {
     return CopyReport(
       role: .leader,
       history: state.marks.history(state.identity, switches: switches, end: state.end, applied: state.end),
-      holdsUserData: holdsUserData, isFit: diskFault == nil, start: start, flushed: flushed, reason: diskFault ?? "",
+      holdsUserData: holdsUserData, start: start, flushed: flushed,
       process: postmaster)
   }
 
   /// How long a follower may take to replay what it has.
   private static let replayPatience = TimeSpan.milliseconds(800)
 
-  private func follow(_ connection: borrowing Connection, _ state: ServerState, _ start: String) throws(HookEnd)
+  private func follow(_ connection: Connection, _ state: ServerState, _ start: String) throws(HookEnd)
     -> CopyReport
   {
     let deadline = Clock.monotonic + Self.replayPatience
@@ -102,8 +119,7 @@ extension DebianCluster {
           role: .follower,
           history: state.marks.history(
             state.identity, switches: switches, end: max(state.end, applied), applied: applied),
-          holdsUserData: holdsUserData, isFit: diskFault == nil, start: start, isStreaming: row[2] == "t",
-          reason: diskFault ?? "")
+          holdsUserData: holdsUserData, start: start, isStreaming: row[2] == "t")
       }
       if Clock.monotonic >= deadline {
         return CopyReport(

@@ -13,7 +13,6 @@ extension DebianCluster {
   private static let general = """
     # Written by Afloat. Settings in other files of this folder with a later name win.
     listen_addresses = '*'
-    wal_level = replica
     hot_standby = on
     wal_log_hints = on
     restart_after_crash = off
@@ -54,20 +53,15 @@ extension DebianCluster {
 
   private var sourceFile: String { "\(configuration)/conf.d/afloat-source.conf" }
 
-  /// A leader that has lost power is missed within seconds.
-  static let keepalives = "keepalives_idle=2 keepalives_interval=1 keepalives_count=3 tcp_user_timeout=5000"
+  func source(at address: String?) -> String { address.map { access(to: $0, as: terms.node.text) } ?? "" }
 
   /// Nil: follow nobody. True if that is new.
   func setSource(_ address: String?) throws(HookEnd) -> Bool {
-    let source = address.map {
-      "host=\($0) port=\(port) user=\(Self.role) application_name=\(terms.node) passfile=\(passwordFile) connect_timeout=2"
-        + " \(Self.keepalives)"
-    }
     let slot = address == nil ? "" : Self.slot(of: terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
     let retry = address == nil ? "5s" : "100ms"
     let lines = [
-      ("primary_conninfo", source ?? ""), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
+      ("primary_conninfo", source(at: address)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
     ]
     return try write(sourceFile, lines.map { "\($0.0) = '\($0.1)'\n" }.joined(), mode: 0o644)
   }
@@ -81,11 +75,31 @@ extension DebianCluster {
         }.prefix(56), as: UTF8.self)
   }
 
-  func setAcknowledging(_ count: Int, _ copies: [String]) throws(HookEnd) -> String {
-    let names = copies.map { "\"\($0)\"" }.joined(separator: ", ")
-    let value = count == 0 ? "" : "ANY \(count) (\(names))"
-    try write("\(configuration)/conf.d/afloat-sync.conf", "synchronous_standby_names = '\(value)'\n", mode: 0o644)
-    return value
+  private var syncFile: String { "\(configuration)/conf.d/afloat-sync.conf" }
+  private static let waitsMark = "# Commits wait for copies.\n"
+
+  /// Whether the server's checkpointer is sure to know that commits wait. Sessions wait for no copy until it does.
+  var commitsWait: Bool { (try? Files.read(syncFile))?.starts(with: Self.waitsMark.utf8) ?? false }
+
+  /// - Parameter isKnown: the checkpointer has a list of copies already, or reads this one at its start.
+  func setAcknowledging(_ names: String, isKnown: Bool) throws(HookEnd) {
+    let mark = isKnown && !names.isEmpty ? Self.waitsMark : ""
+    try write(syncFile, "\(mark)synchronous_standby_names = '\(names)'\n", mode: 0o644)
+  }
+
+  /// Has the server read its files, and returns when it goes by this value of the setting.
+  func apply(_ name: String, _ value: String, _ connection: Connection) throws(HookEnd) {
+    let isSet = "current_setting('\(name)') = '\(value)'"
+    reload()
+    if try connection.wait(until: isSet, within: .milliseconds(200)) { return }
+    // Settings of the server's own file win over Afloat's; a copy brings them along.
+    for name in ["primary_conninfo", "primary_slot_name", "synchronous_standby_names"] {
+      try connection.ask("alter system reset \(name)")
+    }
+    reload()
+    if try connection.wait(until: isSet, within: .seconds(2)) { return }
+    throw .tryAgain(
+      "PostgreSQL does not take \(name) from \(configuration)/conf.d: another file sets it, or has an error")
   }
 
   func reload() {

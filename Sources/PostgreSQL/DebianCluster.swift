@@ -4,14 +4,16 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-struct DebianCluster: Sendable {
+struct DebianCluster {
   let terms: HookTerms
+  let session: Session
   let account: Account
   let configuration: String
   let data: String
   let port: String
 
-  init(_ terms: HookTerms) throws(HookEnd) {
+  init(_ terms: HookTerms, _ session: Session) throws(HookEnd) {
+    self.session = session
     self.terms = terms
     account = try Account("postgres")
     configuration = "/etc/postgresql/\(terms.version)/\(terms.cluster)"
@@ -25,7 +27,6 @@ struct DebianCluster: Sendable {
   }
 
   var unit: String { "postgresql@\(terms.version)-\(terms.cluster).service" }
-  func tool(_ name: String) -> String { "/usr/lib/postgresql/\(terms.version)/bin/\(name)" }
 
   // MARK: The process
 
@@ -41,17 +42,36 @@ struct DebianCluster: Sendable {
   /// It was started as a follower, and may not answer yet. The file goes before the server becomes a leader.
   var runsAsFollower: Bool { postmaster != nil && Files.exists("\(data)/standby.signal") }
 
+  var hasData: Bool { Files.exists("\(data)/global/pg_control") }
+
   func connect() throws(HookEnd) -> Connection {
-    guard postmaster != nil else { throw .tryAgain("PostgreSQL is not running") }
-    return try Connection(
+    guard let postmaster else { throw .tryAgain("PostgreSQL is not running") }
+    return try session.connection(to: postmaster, open: connectAnew)
+  }
+
+  func connectAnew() throws(HookEnd) -> Connection {
+    try Connection(
       [("host", "/var/run/postgresql"), ("port", port), ("user", "postgres"), ("dbname", "postgres")], as: account)
   }
 
   func connect(to address: String) throws(HookEnd) -> Connection {
-    try Connection(
-      [
-        ("host", address), ("port", port), ("user", Self.role), ("dbname", "postgres"), ("passfile", passwordFile),
-      ], as: account)
+    let connection = try Connection(access(to: address) + [("dbname", "postgres")], as: account)
+    session.provenSecret = terms.secret
+    return connection
+  }
+
+  /// libpq's keywords for another member's server. A server that has lost power is missed within seconds.
+  private func access(to address: String) -> [(String, String)] {
+    [
+      ("host", address), ("port", port), ("user", Self.role), ("passfile", passwordFile), ("gssencmode", "disable"),
+      ("keepalives_idle", "2"), ("keepalives_interval", "1"), ("keepalives_count", "3"), ("tcp_user_timeout", "5000"),
+    ]
+  }
+
+  /// The same for PostgreSQL's own programs, which call themselves `name` there.
+  func access(to address: String, as name: String) -> String {
+    (access(to: address) + [("application_name", name), ("connect_timeout", "2")]).map { "\($0.0)=\($0.1)" }
+      .joined(separator: " ")
   }
 
   /// The role that replicates, and that carries the marks of the terms.
@@ -59,15 +79,21 @@ struct DebianCluster: Sendable {
   var passwordFile: String { "\(configuration)/afloat.pass" }
 
   /// Always as a follower: only `promote` makes a leader. Returns when it answers.
-  func startFollowing(within limit: TimeSpan = .seconds(20)) throws(HookEnd) {
+  func startFollowing() throws(HookEnd) {
     try killLeftovers()
     try finishSwap()
     try write("\(data)/standby.signal", "", mode: 0o600, isTheirs: true)
+    // No write after a promotion is acknowledged alone before `sync` has said so.
+    try setAcknowledging("ANY 1 (*)", isKnown: true)
     // Debian's unit waits for ever for a server that did not start.
     _ = try? run("/usr/bin/systemctl", ["stop", unit], within: .seconds(5))
     _ = try? run("/usr/bin/systemctl", ["reset-failed", unit], within: .seconds(5))
     try run("/usr/bin/systemctl", ["start", "--no-block", unit], within: .seconds(5))
-    let deadline = Clock.monotonic + limit
+    try waitForAnswer()
+  }
+
+  func waitForAnswer() throws(HookEnd) {
+    let deadline = Clock.monotonic + .seconds(20)
     var reason = "it did not start: see journalctl -u \(unit) and /var/log/postgresql"
     while Clock.monotonic < deadline {
       Threads.sleep(.milliseconds(20))
@@ -120,6 +146,12 @@ struct DebianCluster: Sendable {
   }
 
   // MARK: Tools and files
+
+  /// Runs a program of PostgreSQL as its user. The agent limits the time.
+  func runTool(_ name: String, _ arguments: [String]) throws(HookEnd) {
+    let tool = "/usr/lib/postgresql/\(terms.version)/bin/\(name)"
+    try run("/usr/sbin/runuser", ["-u", "postgres", "--", tool] + arguments, within: .seconds(7 * 24 * 3600))
+  }
 
   /// Throws with what it printed, unless it ends with 0.
   func run(_ path: String, _ arguments: [String], within limit: TimeSpan) throws(HookEnd) {

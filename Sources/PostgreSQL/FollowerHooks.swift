@@ -1,4 +1,4 @@
-// `follow` and `rebuild`: a copy leaves its leader for another one, or is made anew from that one's data.
+// `follow`: a copy leaves its leader for another one, if its data allows that.
 
 internal import Kernel
 internal import Primitives
@@ -10,7 +10,13 @@ extension DebianCluster {
     let (name, address) = try terms.address(of: leader)
     guard name != terms.node else { throw .nowhere("a node does not follow itself") }
     try prepare()
+    if isTorn {
+      try stop(inOrder: false)
+      throw .rebuild("a rewind of the data here was cut short")
+    }
     if postmaster == nil {
+      try finishSwap()
+      guard hasData else { throw .rebuild("there is no data in \(data)") }
       _ = try setSource(nil)
       try startFollowing()
     }
@@ -27,14 +33,14 @@ extension DebianCluster {
     }
     _ = try setSource(address)
     try leave(connection, for: address)
-    try makeSlots(connection, reserve: false)
   }
 
   /// Throws unless everything here is there as well.
   private func compare(_ own: ServerState, withThatOf name: NodeName, at address: String) throws(HookEnd) {
     // Our own state is read first, since the leader goes on writing.
     let known = try check().history
-    let other = try ServerState(connect(to: address))
+    let remote = try connect(to: address)
+    let other = try ServerState(remote)
     guard own.identity == other.identity else {
       if holdsUserData {
         throw .notHere(
@@ -47,99 +53,31 @@ extension DebianCluster {
     // A follower there is about to lead, and may have yet to receive or to replay what is here.
     let isBehind = !other.isLeader && there.isPrefix(of: here)
     guard here.isPrefix(of: there) || isBehind else { throw .rebuild("the data here has left that of \(name)") }
+    if other.isLeader, try !keepsLog(remote, from: here.end) {
+      throw .rebuild("\(name) has removed a part of the log that is missing here")
+    }
+  }
+
+  /// Whether the server still has its write-ahead log from this position on. The name of a segment ends with its number.
+  private func keepsLog(_ server: Connection, from position: UInt64) throws(HookEnd) -> Bool {
+    try server.holds(
+      """
+      min(substr(name, 9) collate "C") <= substr(pg_walfile_name('0/1'::pg_lsn + \(position)), 9)
+      from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'
+      """)
   }
 
   /// Returns when no receiver is connected to another node than `address`.
-  func leave(_ connection: borrowing Connection, for address: String? = nil) throws(HookEnd) {
-    reload()
-    for _ in 0..<400 {
-      let host = try connection.ask("select conninfo from pg_stat_wal_receiver").first?[0]
-      guard let host else { return }
-      if let address, host.contains("host=\(address) ") { return }
-      Threads.sleep(.milliseconds(5))
+  func leave(_ connection: Connection, for address: String? = nil) throws(HookEnd) {
+    try apply("primary_conninfo", source(at: address), connection)
+    // A receiver that is still connecting does not say to whom, so its age has to tell.
+    let now = try connection.ask("select extract(epoch from clock_timestamp())").first?[0] ?? "0"
+    let earlier = """
+      select from pg_stat_get_activity(null) process left join pg_stat_wal_receiver receiver using (pid)
+      where backend_type = 'walreceiver' and coalesce(sender_host <> '\(address ?? "")', backend_start < to_timestamp(\(now)))
+      """
+    guard try connection.wait(until: "not exists(\(earlier))", within: .seconds(2)) else {
+      throw .tryAgain("the earlier leader is still connected")
     }
-    throw .tryAgain("the earlier leader is still connected")
-  }
-
-  // MARK: Made anew
-
-  private var newFolder: String { "\(data)/afloat.new" }
-  /// The new folder is whole, and the old data goes.
-  private var swapMark: String { "\(data)/afloat.swap" }
-  /// The old data is gone, and the new one is on its way to its place.
-  private var movingMark: String { "\(data)/afloat.moving" }
-
-  /// The copy arrives beside the data that is there; only when it is whole, that one goes. May be ended and begun again at any time.
-  func rebuild(_ leader: String) throws(HookEnd) {
-    let (name, address) = try terms.address(of: leader)
-    guard name != terms.node else { throw .nowhere("a node is not copied from itself") }
-    try prepare()
-    if !Files.exists(swapMark) {
-      try mayReplace(address, name)
-      try remove([newFolder])
-      try run(
-        "/usr/sbin/runuser",
-        [
-          "-u", "postgres", "--", tool("pg_basebackup"), "--pgdata=\(newFolder)", "--wal-method=stream",
-          "--checkpoint=fast",
-          "--no-password",
-          "--dbname=host=\(address) port=\(port) user=\(Self.role) passfile=\(passwordFile) application_name=afloat-copy"
-            + " \(Self.keepalives)",
-        ], within: .seconds(7 * 24 * 3600))
-      try write(swapMark, "\(name)\n", mode: 0o600, isTheirs: true)
-    }
-    try stop(inOrder: false)
-    try finishSwap()
-    _ = try setSource(address)
-    try startFollowing()
-  }
-
-  /// Data that somebody uses is replaced by a later state of itself only.
-  private func mayReplace(_ address: String, _ name: NodeName) throws(HookEnd) {
-    let other = try connect(to: address)
-    let state = try ServerState(other)
-    guard try other.ask("select from pg_tablespace where spcname not in ('pg_default', 'pg_global')").isEmpty else {
-      throw .notHere("\(name) has tablespaces: copy it by hand with pg_basebackup")
-    }
-    guard holdsUserData else { return }
-    guard try identity() == state.identity else {
-      throw .notHere("the data here is of another origin than that of \(name), and somebody uses it: it is left alone")
-    }
-  }
-
-  /// The system identifier, from the control file: its first eight bytes.
-  private func identity() throws(HookEnd) -> String {
-    guard let bytes = try? Files.read("\(data)/global/pg_control"), bytes.count >= 8 else {
-      throw .notHere("\(data)/global/pg_control cannot be read, and there is data: it is left alone")
-    }
-    return String(bytes[..<8].reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) })
-  }
-
-  /// Goes on where a replacement of the data was cut short; the server must be stopped. Each step can be repeated: what has moved is not
-  /// in the new folder any more.
-  func finishSwap() throws(HookEnd) {
-    let isMoving = Files.exists(movingMark)
-    guard isMoving || Files.exists(swapMark) else { return }
-    func names(in folder: String) throws(HookEnd) -> [String] {
-      do { return try Files.names(in: folder) } catch { throw .tryAgain("\(error)") }
-    }
-    if !isMoving {
-      guard Files.exists("\(newFolder)/global/pg_control") else {
-        throw .notHere(
-          "\(newFolder) was to replace the data and is not whole: remove \(swapMark) if the data in \(data) is good")
-      }
-      try remove(names(in: data).filter { !$0.hasPrefix("afloat.") && $0 != "lost+found" }.map { "\(data)/\($0)" })
-      try write(movingMark, "", mode: 0o600, isTheirs: true)
-    }
-    // A copy has what its leader's own replacement may have left behind.
-    for name in try names(in: newFolder) where !name.hasPrefix("afloat.") {
-      do { try Files.rename("\(newFolder)/\(name)", to: "\(data)/\(name)") } catch { throw .tryAgain("\(error)") }
-    }
-    try remove([newFolder, swapMark])
-    try remove([movingMark])
-  }
-
-  private func remove(_ paths: [String]) throws(HookEnd) {
-    if !paths.isEmpty { try run("/usr/bin/rm", ["-rf", "--"] + paths, within: .seconds(3600)) }
   }
 }

@@ -21,60 +21,43 @@ extension DebianCluster {
     } else {
       // To wait in the server would take a tenth of a second at least.
       try connection.ask("select pg_promote(false)")
-      try waitUntilLeading(connection)
+      guard try connection.wait(until: "not pg_is_in_recovery()", within: .seconds(30)) else {
+        throw .tryAgain("the promotion takes long")
+      }
     }
-    if try setSource(nil) { reload() }
     try mark(connection, term)
   }
 
-  private func waitUntilLeading(_ connection: borrowing Connection) throws(HookEnd) {
-    let deadline = Clock.monotonic + .seconds(30)
-    while try connection.ask("select pg_is_in_recovery()").first?[0] != "f" {
-      guard Clock.monotonic < deadline else { throw .tryAgain("the promotion takes long") }
-      Threads.sleep(.milliseconds(3))
-    }
-  }
-
-  private func needsRestart(_ connection: borrowing Connection) throws(HookEnd) -> Bool {
+  private func needsRestart(_ connection: Connection) throws(HookEnd) -> Bool {
     // The server reads its files a moment after it was told.
-    for _ in 0..<50 {
-      if try connection.ask("select from pg_settings where name = 'restart_after_crash' and setting = 'off'").count == 1
-      {
-        break
-      }
-      Threads.sleep(.milliseconds(10))
-    }
+    _ = try connection.wait(until: "current_setting('restart_after_crash') = 'off'", within: .milliseconds(500))
     return try !connection.ask("select from pg_settings where pending_restart").isEmpty
   }
 
   /// Writes down which term writes from here on, and the role that replicates. Followers are not waited for.
-  private func mark(_ connection: borrowing Connection, _ term: Term) throws(HookEnd) {
+  private func mark(_ connection: Connection, _ term: Term) throws(HookEnd) {
     let state = try ServerState(connection)
     var marks = state.marks
     guard marks.add(term, switches: switches, end: state.end) else { return }
     let role = Self.role
-    let exists = try !connection.ask("select from pg_roles where rolname = '\(role)'").isEmpty
-    let password = try connection.encrypted(terms.secret, of: role)
-    try connection.ask(
-      """
-      set synchronous_commit = local;
-      begin;
-      \(exists ? "alter" : "create") role \(role) login replication password '\(password)';
-      comment on role \(role) is '\(marks.comment)';
-      commit
-      """)
-    // Settings of the server's own file would win over Afloat's; a copy brings them along.
-    let own = try connection.ask(
-      """
-      select name from pg_file_settings where sourcefile like '%/postgresql.auto.conf'
-        and name in ('primary_conninfo', 'primary_slot_name', 'synchronous_standby_names')
-      """)
-    for name in own.compactMap(\.first) { if let name { try connection.ask("alter system reset \(name)") } }
-    if !own.isEmpty { reload() }
+    var statements: [String] = []
+    // To hash a password takes longer than all the rest.
+    if state.marks.stretches.isEmpty || session.provenSecret != terms.secret {
+      let exists = try connection.holds("exists(select from pg_roles where rolname = '\(role)')")
+      let password = try connection.encrypted(terms.secret, of: role)
+      statements = [
+        "\(exists ? "alter" : "create") role \(role) login replication password '\(password)'",
+        "grant connect on database postgres to \(role)", "grant pg_checkpoint to \(role)",
+        "grant execute on function \(Self.functionsOfRebuild) to \(role)",
+      ]
+    }
+    // Statements that are sent together are one transaction.
+    try connection.ask((statements + ["comment on role \(role) is '\(marks.comment)'"]).joined(separator: "; "))
   }
 
   /// A leader keeps what its followers lack. A follower has the slots too, for the day when it leads.
-  func makeSlots(_ connection: borrowing Connection, reserve: Bool) throws(HookEnd) {
+  func makeSlots(_ connection: Connection, reserve: Bool) throws(HookEnd) {
+    if session.isInHurry { return }
     let there = try connection.ask(
       "select slot_name, active, restart_lsn is null from pg_replication_slots where slot_type = 'physical'")
     for node in terms.members.keys where node != terms.node {
@@ -91,6 +74,7 @@ extension DebianCluster {
   /// Runs as a follower that follows nobody.
   func demote() throws(HookEnd) {
     try prepare()
+    if isTorn { return try stop(inOrder: false) }
     if postmaster != nil, let connection = try? connect(), let state = try? ServerState(connection), !state.isLeader {
       _ = try setSource(nil)
       try leave(connection)
@@ -112,19 +96,20 @@ extension DebianCluster {
       throw .nowhere("sync takes a number and at least as many copies: sync 1 n2 n3")
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
-    let value = try setAcknowledging(count, Array(words.dropFirst()))
-    reload()
-    let listed = words.dropFirst().map { "'\($0)'" }.joined(separator: ", ")
-    for _ in 0..<200 {
-      // A new session starts with what the server goes by. The processes that send to the copies follow a moment later.
-      let connection = try connect()
-      let others = try connection.ask(
-        "select from pg_stat_replication where (sync_priority > 0) <> (application_name in (\(listed.isEmpty ? "''" : listed)))"
-      )
-      if try connection.ask("show synchronous_standby_names").first?[0] == value, others.isEmpty { return }
-      Threads.sleep(.milliseconds(10))
+    let copies = count == 0 ? [] : words.dropFirst()
+    let names = count == 0 ? "" : "ANY \(count) (\(copies.map { "\"\($0)\"" }.joined(separator: ", ")))"
+    let connection = try connect()
+    try setAcknowledging(names, isKnown: commitsWait)
+    try apply("synchronous_standby_names", names, connection)
+    // The processes that send to the copies follow a moment later.
+    let listed = "application_name = any('{\(copies.map { "\"\($0)\"" }.joined(separator: ","))}')"
+    let differing = "select from pg_stat_replication where state <> 'startup' and (sync_priority > 0) <> (\(listed))"
+    guard try connection.wait(until: "not exists(\(differing))", within: .seconds(2)) else {
+      throw .tryAgain("the connections of the copies do not go by synchronous_standby_names yet")
     }
-    throw .tryAgain(
-      "the server does not take over conf.d/afloat-sync.conf: does another file set synchronous_standby_names?")
+    guard count > 0, !commitsWait else { return }
+    // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.
+    try connectAnew().ask("checkpoint")
+    try setAcknowledging(names, isKnown: true)
   }
 }

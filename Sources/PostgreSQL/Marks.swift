@@ -35,6 +35,15 @@ struct Marks {
     return true
   }
 
+  /// Whether a copy went on in a term after these marks had left it. Only then do the timelines of both mean the same, as `pg_rewind`
+  /// believes.
+  func wasOverrun(by copy: History) -> Bool {
+    guard let last = copy.stretches.last, last.term != nil, let place = stretches.dropLast().lastIndex(of: last) else {
+      return false
+    }
+    return copy.applied > stretches[place + 1].start
+  }
+
   var comment: String {
     Self.prefix
       + stretches.suffix(History.maximumStretches).map { "\($0.term?.description ?? "-")@\($0.start)" }.joined(

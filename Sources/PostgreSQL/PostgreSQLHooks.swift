@@ -1,8 +1,10 @@
-// The program `afloat-postgresql`: one hook per run. docs/POSTGRESQL.md says what each does and how it ends.
+// The program `afloat-postgresql`: one hook per run, or with `serve` one for each line of its input.
+// docs/POSTGRESQL.md says what each does and how it ends.
 
 internal import FoundationEssentials
 internal import Glibc
 internal import Kernel
+internal import Primitives
 internal import Services
 
 package enum PostgreSQLHooks {
@@ -18,56 +20,90 @@ package enum PostgreSQLHooks {
 
     """
 
-  /// Runs a hook to its end; the exit status.
+  /// Clients may be waiting for these hooks, and for the looks that follow them so soon.
+  private static let urgent = ["promote", "follow", "demote", "sync"]
+  private static let hurry = TimeSpan.milliseconds(700)
+
+  /// Returns the exit status.
   package static func run(_ words: [String], environment: [String: String]) -> Int32 {
+    guard let hook = words.first, hook != "--help", hook != "-h" else {
+      print(usage, terminator: "")
+      return words.isEmpty ? 6 : 0
+    }
+    if hook == HookCall.command { return serve() }
+    let answer = answer(words, environment, Session())
+    if !answer.output.isEmpty { print(answer.output) }
+    if !answer.reason.isEmpty { writeLine(answer.reason, to: STDERR_FILENO) }
+    return answer.status
+  }
+
+  /// Answers the agent's calls until it closes the input.
+  private static func serve() -> Int32 {
+    let session = Session()
+    while let line = readLine() {
+      guard let call = try? JSONDecoder().decode(HookCall.self, from: Data(line.utf8)) else { return 6 }
+      var environment: [String: String] = [:]
+      for parts in call.environment.map({ $0.split(separator: "=", maxSplits: 1) }) where parts.count == 2 {
+        environment[String(parts[0])] = String(parts[1])
+      }
+      writeLine(json(answer(call.words, environment, session)), to: STDOUT_FILENO)
+    }
+    return 0
+  }
+
+  private static func answer(_ words: [String], _ environment: [String: String], _ session: Session) -> HookAnswer {
     do throws(HookEnd) {
-      guard let hook = words.first, hook != "--help", hook != "-h" else {
-        print(usage, terminator: "")
-        return words.isEmpty ? 6 : 0
-      }
       guard geteuid() == 0 else { throw .nowhere("only root starts and stops PostgreSQL") }
-      let cluster = try DebianCluster(HookTerms(environment))
-      if hook == "check" { return look(cluster) }
-      // One that an earlier agent left behind may still run.
-      let lock: FileDescriptor?
-      do {
-        lock = try Files.lock("/run/afloat-postgresql-\(cluster.terms.version)-\(cluster.terms.cluster).lock")
-      } catch {
-        throw .tryAgain("\(error)")
-      }
-      guard lock != nil else { throw .tryAgain("another hook is at work") }
-      switch (hook, words.count) {
-      case ("promote", 1): try cluster.promote()
-      case ("demote", 1): try cluster.demote()
-      case ("follow", 2): try cluster.follow(words[1])
-      case ("rebuild", 2): try cluster.rebuild(words[1])
-      case ("sync", 2...): try cluster.acknowledge(Array(words.dropFirst()))
-      default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
-      }
-      // Clients may be waiting for the next look, which would take a process of its own.
-      if ["promote", "follow", "sync"].contains(hook), let report = try? cluster.check() { show(report) }
-      return 0
+      let cluster = try DebianCluster(HookTerms(environment), session)
+      if words.first == "check" { return look(cluster) }
+      if urgent.contains(words.first ?? "") { session.hurriesUntil = Clock.monotonic + hurry }
+      try change(cluster, words)
+      // The agent would ask for a look next.
+      let report = ["promote", "follow", "sync"].contains(words[0]) ? try? cluster.check() : nil
+      return HookAnswer(status: 0, output: report.map(json) ?? "")
     } catch {
-      let line = Array("\(error.reason)\n".utf8)
-      _ = write(2, line, line.count)
-      return error.status
+      return HookAnswer(status: error.status, reason: error.reason)
     }
   }
 
-  private static func look(_ cluster: DebianCluster) -> Int32 {
+  private static func change(_ cluster: DebianCluster, _ words: [String]) throws(HookEnd) {
+    // A hook that an earlier agent left behind may still run.
+    let lock: FileDescriptor?
+    do {
+      lock = try Files.lock("/run/afloat-postgresql-\(cluster.terms.version)-\(cluster.terms.cluster).lock")
+    } catch {
+      throw .tryAgain("\(error)")
+    }
+    guard let lock else { throw .tryAgain("another hook is at work") }
+    defer { withExtendedLifetime(lock) {} }
+    switch (words.first, words.count) {
+    case ("promote", 1): try cluster.promote()
+    case ("demote", 1): try cluster.demote()
+    case ("follow", 2): try cluster.follow(words[1])
+    case ("rebuild", 2): try cluster.rebuild(words[1])
+    case ("sync", 2...): try cluster.acknowledge(Array(words.dropFirst()))
+    default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
+    }
+  }
+
+  private static func look(_ cluster: DebianCluster) -> HookAnswer {
     do throws(HookEnd) {
       let report = try cluster.check()
-      show(report)
-      return report.isFit ? 0 : 1
+      return HookAnswer(status: report.isFit ? 0 : 1, output: json(report))
     } catch {
-      show(CopyReport(role: .stopped, isFit: false, reason: error.reason))
-      return error.status
+      return HookAnswer(
+        status: error.status, output: json(CopyReport(role: .stopped, isFit: false, reason: error.reason)))
     }
   }
 
-  private static func show(_ report: CopyReport) {
+  private static func json(_ value: some Encodable) -> String {
     let encoder = JSONEncoder()
     encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-    print(String(decoding: (try? encoder.encode(report)) ?? Data(), as: UTF8.self))
+    return String(decoding: (try? encoder.encode(value)) ?? Data(), as: UTF8.self)
+  }
+
+  private static func writeLine(_ text: String, to descriptor: Int32) {
+    let line = Array("\(text)\n".utf8)
+    _ = write(descriptor, line, line.count)
   }
 }

@@ -33,6 +33,9 @@ package struct ServiceNode: Sendable {
   var firstLeader: NodeName?
   /// It counts also where other copies may have more, for those are lost.
   var acceptsLoss = false
+  /// The operator's word ends then, or every node would leave the lead for ever to one that cannot take it.
+  var choiceEnds = Instant.distantFuture
+  private static let choiceLifetime = TimeSpan.seconds(60)
   /// Until then this node does not stand for the lease: it has just handed it on.
   var restsUntil = Instant(nanoseconds: .min)
   /// Until then it waits for a verdict, and then for the promotion.
@@ -87,6 +90,7 @@ package struct ServiceNode: Sendable {
     case .choose(let node, let acceptsLoss):
       firstLeader = node
       self.acceptsLoss = acceptsLoss
+      choiceEnds = now + Self.choiceLifetime
     case .tick: break
     }
     proceed(now)
@@ -96,6 +100,7 @@ package struct ServiceNode: Sendable {
 
   /// Does whatever the state asks for now, and says when to look again.
   private mutating func proceed(_ now: Instant) {
+    if now >= choiceEnds { (firstLeader, acceptsLoss) = (nil, false) }
     if now >= sendAt { sendAgain(now) }
     if case .standing(let candidacy) = phase { judge(candidacy, now) }
     if isDraining || (copy.report?.role == .leader && copy.report?.isFit == false) { leave(now) }

@@ -29,7 +29,7 @@ extension Reader {
       let kind = self.kind(fields)
       let lease = serviceLease(fields["lease"], configuration.cluster, entry)
       var service = ServiceConfiguration(
-        name: name, kind: kind ?? .run, programs: kind == .unit ? nil : fields["run"].flatMap(programs),
+        name: name, kind: kind ?? .run, programs: kind ?? .run != .run ? nil : fields["run"].flatMap(programs),
         ports: fields["ports"].flatMap(ports) ?? [], lease: lease,
         isAutomatic: choice(fields["failover"], ["automatic": true, "manual": false]) ?? true,
         prefer: fields["prefer"].flatMap { prefer($0, references, holds: "leads") })
@@ -38,6 +38,8 @@ extension Reader {
       service.units = fields["units"].flatMap(units) ?? []
       service.vip = fields["vip"].flatMap { followedVIP($0, service, &references) }
       if let field = fields["postgresql"] { postgresql(field, configuration.cluster, &service) }
+      // Debian gives its first cluster this port.
+      if kind == .postgresql, fields["ports"] == nil, service.cluster == "15/main" { service.ports = [5432] }
       if let kind { checkKeys(of: kind, fields) }
       checkOwners(of: service, fields, &owners)
       configuration.warnings += warnings(service, configuration.cluster)
@@ -60,18 +62,20 @@ extension Reader {
 
   private func checkKeys(of kind: ServiceConfiguration.Kind, _ fields: Fields) {
     let owners: [(key: String, kind: ServiceConfiguration.Kind)] = [
-      ("run", .run), ("units", .unit), ("postgresql", .postgresql),
+      ("units", .unit), ("postgresql", .postgresql),
     ]
     for (key, owner) in owners {
-      if let field = fields[key], kind != owner, key != "run" || kind != .unit {
+      if let field = fields[key], kind != owner {
         add(
           field.keyPosition, "\(field.path) has no meaning with kind: \(kind.rawValue)",
           "remove it, or write kind: \(owner.rawValue)")
       }
     }
-    if kind == .unit {
+    if kind != .run, let run = fields["run"] {
       // Its times; there are no programs.
-      if let run = fields["run"] { _ = self.fields(run, Keys(Self.times), shape: "{timeout: 10s, demote_timeout: 5s}") }
+      _ = self.fields(run, Keys(Self.times), shape: "{timeout: 10s, demote_timeout: 5s}")
+    }
+    if kind == .unit {
       _ = required(fields, "units", "the units of systemd that run where the service leads, for instance [nfs-server]")
       { $0 }
     }
@@ -218,9 +222,14 @@ extension Reader {
           + "(leave it out: \(databases / 2) of the other copies then \(databases / 2 == 1 ? "has" : "have") each write first)"
       )
     }
-    if service.vip == nil, service.ports.isEmpty {
+    if let copies = service.synchronous, copies > 0, copies < databases / 2 {
       warnings.append(
-        "service \"\(service.name)\" has neither vip nor ports: nothing leads clients to its leader, or keeps them from other copies"
+        "service \"\(service.name)\" has synchronous: \(copies): a new leader has to hear \(databases - copies) of the \(databases) "
+          + "copies, so a majority may stay without one (leave it out: \(databases / 2))")
+    }
+    if service.ports.isEmpty {
+      warnings.append(
+        "service \"\(service.name)\" has no ports: nothing keeps clients from a former leader (pg_lsclusters names the port)"
       )
     }
     return warnings

@@ -59,7 +59,8 @@ struct Main {
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
-    var setup = SimulationSetup(seed: first, nodeCount: nodes, length: .seconds(Int64(seconds)), plantedFaults: fault ?? [])
+    var setup = SimulationSetup(
+      seed: first, nodeCount: nodes, length: .seconds(Int64(seconds)), plantedFaults: fault ?? [])
     setup.vipCount = vips
     setup.quorum = text("--quorum").map { $0 == "yes" }
     setup.heartbeat = heartbeat.map { .milliseconds(Int64($0)) }

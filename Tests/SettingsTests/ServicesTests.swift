@@ -181,6 +181,12 @@ private func file(_ services: String, vip: String = "", members: String = member
       try parse(file("db: {kind: postgresql, vip: db}", vip: ", prefer: [n1]")).warnings == [
         "vips.db.prefer has no effect: the VIP follows service \"db\" (write it there)"
       ])
-    #expect(try parse(file("db: {kind: postgresql}")).warnings.first?.contains("neither vip nor ports") == true)
+    let other = try parse(file("db: {kind: postgresql, vip: db, postgresql: {cluster: 15/orders}}"))
+    #expect(other.warnings.first?.contains("has no ports") == true)
+  }
+
+  @Test func postgreSQLHasItsPortByDefaultAndTakesTimesAndFailback() throws {
+    let service = try parse(file("db: {kind: postgresql, vip: db, failback: 5m, run: {timeout: 30s}}")).services[0]
+    #expect(service.ports == [5432] && service.timeout == .seconds(30) && service.failback == .after(.seconds(300)))
   }
 }

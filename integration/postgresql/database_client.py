@@ -15,6 +15,7 @@ import asyncio
 import itertools
 import json
 import random
+import select
 import sys
 import time
 from collections.abc import Iterator
@@ -26,6 +27,8 @@ from psycopg2 import extensions
 WRITERS = 4
 PAUSE = 0.02
 CONNECT_PATIENCE = 0.2
+# A SYN that nobody answers is replaced after so long; the kernel would repeat it after a second.
+SYN_PATIENCE = 0.03
 TRIES = 5
 # A server that has accepted a write keeps a backend for it, so a writer asks anew at growing intervals only.
 PATIENCE = 0.1
@@ -56,6 +59,16 @@ async def answered(connection: Any) -> None:
             await moved
         finally:
             leave(descriptor)
+
+
+async def accepted(connection: Any) -> bool:
+    """Whether the server's kernel answers a new connection soon."""
+    deadline = time.monotonic() + SYN_PATIENCE
+    while not select.select([], [connection], [], 0)[1]:
+        if time.monotonic() > deadline:
+            return False
+        await asyncio.sleep(SYN_PATIENCE / 3)
+    return True
 
 
 class Client:
@@ -90,8 +103,10 @@ class Client:
         try:
             connection = psycopg2.connect(
                 host=self.address, user="judge", dbname="postgres", sslmode="disable", gssencmode="disable", async_=1)
-            await answered(connection)
-            return connection
+            if await accepted(connection):
+                await answered(connection)
+                return connection
+            connection.close()
         except (psycopg2.Error, OSError):
             pass
         except asyncio.CancelledError:
