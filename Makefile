@@ -43,14 +43,19 @@ sim: dependencies  ## simulate the cluster over many seeds: make sim SEEDS=1000
 fuzz: dependencies  ## run every fuzzer for a while: make fuzz SECONDS=120
 	@$(PYTHON) integration/run_all.py fuzz --seconds $(or $(SECONDS_EACH),$(SECONDS),120)
 
-prove: build  ## the long proofs, about 90 minutes: histories of elections, models of the quorum rules, fuzzers, five minutes beside a host that is off
+prove: build  ## the long proofs, about four hours: simulated histories, models, fuzzers, faults on real packets and databases
 	$(RELEASE)/afloat-sim --seeds 5000
 	$(RELEASE)/afloat-sim --seeds 1000 --vips 60
+	$(RELEASE)/afloat-sim --seeds 30000 --quorum yes --seconds 5
+	$(RELEASE)/afloat-sim --seeds 30000 --service database
+	$(RELEASE)/afloat-sim --seeds 10000 --service unit
 	@$(PYTHON) integration/models/voters.py --seconds 600
 	@$(PYTHON) integration/models/leases.py --seconds 600
 	@$(PYTHON) integration/models/record.py --seconds 600
 	@$(PYTHON) integration/run_all.py fuzz --seconds 120
 	@$(PYTHON) integration/benchmarks/bench_calm.py --nodes 2 --off 1 --heartbeat 10ms --minutes 5
+	@$(PYTHON) integration/benchmarks/bench_quorum.py --mixed 100
+	@$(PYTHON) integration/benchmarks/bench_postgresql.py
 
 lint:  ## style of Swift, Python and shell sources
 	@cluster/lab/install-dependencies lint

@@ -39,8 +39,8 @@ private let term = Term("17.n2")!
 
   @Test func `get their arguments and their surroundings`() throws {
     let hooks = try hooks(
-      "echo \"$* $AFLOAT_SERVICE $AFLOAT_MEMBERS $AFLOAT_TERM $AFLOAT_PLANNED $AFLOAT_ROLE $AFLOAT_CLUSTER\" >> \(folder)/out",
-      hasCopies: true, kind: .postgresql)
+      "echo \"$* $AFLOAT_SERVICE $AFLOAT_MEMBERS $AFLOAT_TERM $AFLOAT_PLANNED $AFLOAT_ROLE\" >> \(folder)/out",
+      hasCopies: true)
     for hook: Hook in [
       .follow(node("n2")), .sync(CommitRule(copies: [node("n3"), node("n2")], acknowledgements: 1)), .promote(term),
       .rebuild(from: node("n2")),
@@ -51,10 +51,28 @@ private let term = Term("17.n2")!
     let members = "db n1=192.0.2.11,n2=192.0.2.12"
     #expect(
       try written() == [
-        "follow n2 \(members) 3.n2 no follower 15/main", "sync 1 n2 n3 \(members) 3.n2 no follower 15/main",
-        "promote \(members) 17.n2 no leader 15/main", "rebuild n2 \(members) 3.n2 no leader 15/main",
-        "demote \(members)  yes leader 15/main",
+        "follow n2 \(members) 3.n2 no follower", "sync 1 n2 n3 \(members) 3.n2 no follower",
+        "promote \(members) 17.n2 no leader", "rebuild n2 \(members) 3.n2 no leader",
+        "demote \(members)  yes leader",
       ])
+  }
+
+  @Test func `of PostgreSQL share one process until it hangs or ends`() throws {
+    let hooks = try hooks(
+      """
+      while read -r call; do
+        case $call in *demote*) sleep 60 ;; *rebuild*) exit 0 ;; esac
+        case $call in *AFLOAT_CLUSTER=15*main*) printf '{"status": 5, "output": "", "reason": "%s"}\\n' "$1 $$" ;; esac
+      done
+      """, kind: .postgresql, timeout: .seconds(2))
+    func run(_ hook: Hook) -> HookResult { hooks.run(hook, term: nil, isPlanned: false) }
+    let first = run(.promote(term))
+    #expect(first.outcome == .refused && first.reason.hasPrefix("serve "))
+    #expect(run(.follow(node("n2"))).reason == first.reason)
+    #expect(run(.demote).reason.contains("took longer"))
+    #expect(run(.rebuild(from: node("n2"))).outcome == .retry, "an end without an answer is no success")
+    let last = run(.promote(term))
+    #expect(last.outcome == .refused && last.reason != first.reason)
   }
 
   @Test(arguments: [(0, HookOutcome.done), (1, .retry), (3, .needsRebuild), (5, .refused), (6, .refused), (77, .retry)])

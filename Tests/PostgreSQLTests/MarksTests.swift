@@ -18,6 +18,15 @@ import Testing
     #expect(Marks(comment: "somebody's own words").stretches.isEmpty && Marks(comment: nil).stretches.isEmpty)
   }
 
+  @Test(arguments: [
+    ("1.n1@0", 600, true), ("1.n1@0", 500, false), ("1.n1@0 2.n3@500", 600, false), ("1.n1@0 -@500", 600, false),
+    ("1.n1@0 3.n2@500", 600, false),
+  ])
+  func `allow a rewind only from a term that both know`(copy: String, end: UInt64, isAllowed: Bool) {
+    let history = marks(copy).history("", switches: [], end: end, applied: end)
+    #expect(marks("1.n1@0 3.n2@500").wasOverrun(by: history) == isAllowed)
+  }
+
   @Test func `begin with all that there is on a first start, and with the newest timeline later`() {
     var marks = Marks()
     _ = marks.add(term("1.n1"), switches: [], end: 300)
@@ -46,4 +55,9 @@ import Testing
     let text = "1\t0/3000148\tno recovery target specified\n\n2\t1/A0\tno recovery target specified\n"
     #expect(DebianCluster.switches(in: text) == [0x300_0148, 0x1_0000_00A0])
   }
+}
+
+@Test(arguments: [(140_018, false), (150_012, false), (150_013, true), (170_004, false), (180_000, true)])
+func `A server leads only from the version on that waits for its copies`(version: Int, mayLead: Bool) {
+  #expect((DebianCluster.fault(version: version, logLevel: "logical") == nil) == mayLead)
 }

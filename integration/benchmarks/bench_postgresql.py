@@ -109,7 +109,8 @@ def table(seen: Seen, faults: list[str]) -> None:
                   f"{sum(bool(one.two_leaders) for one in verdicts):12}  {', '.join(notes)}".rstrip())
 
 
-def main() -> None:
+def main() -> int:
+    """The exit status is 1 if Afloat broke a promise, or did not become whole again."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
     parser.add_argument("--rounds", type=int, default=5)
@@ -132,7 +133,8 @@ def main() -> None:
         with open(options.json, "w", encoding="utf-8") as file:
             trials = {name: {fault: [one and asdict(one) for one in found] for fault, found in each.items()} for name, each in seen.items()}
             json.dump({"versions": versions, "trials": trials}, file, indent=1)
+    return 0 if all(one and one.verdict.sound for found in seen.get("afloat", {}).values() for one in found) else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -14,24 +14,29 @@ from lab import Probe, wait_until
 LONG_ENOUGH = 8
 # A machine that is busy with other tests may stand still for longer than the default detection time of 35 ms.
 PATIENT = {"dead_after": 20, "alone_after": "1s"}
+NETWORKS = {
+    "IPv4": {},
+    "IPv6": {"ipv6": True, "member": lambda node: node.address6},
+    "two interfaces": {
+        "second": True, "interface": "[eth0, eth1]", "member": lambda node: f"{{address: [{node.address}, {node.second_address}]}}"},
+}
 
 
 def only(cluster, count):
     """Starts the first `count` agents; the other hosts are off."""
     for agent in cluster.agents[count:]:
         cluster.lan.pull_cable(agent.host)
+        if agent.host.has_second_interface():
+            cluster.lan.pull_cable(agent.host, second=True)
     for agent in cluster.agents[:count]:
         agent.start()
     return cluster.agents[:count]
 
 
 @pytest.mark.parametrize("transport", ["multicast", "unicast"])
-@pytest.mark.parametrize("family", ["IPv4", "IPv6"])
-def test_the_survivor_serves_while_all_others_are_off(stage, family, transport):
-    six = family == "IPv6"
-    cluster = stage.cluster(
-        start=False, ipv6=six, cluster={**PATIENT, "transport": transport},
-        member=lambda node: node.address6 if six else node.address)
+@pytest.mark.parametrize("network", NETWORKS)
+def test_the_survivor_serves_while_all_others_are_off(stage, network, transport):
+    cluster = stage.cluster(start=False, cluster={**PATIENT, "transport": transport}, **NETWORKS[network])
     (survivor,) = only(cluster, 1)
     cluster.wait_for_holder()
     with Probe(cluster.lan.client, cluster.vip) as probe:

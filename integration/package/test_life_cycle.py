@@ -188,18 +188,21 @@ def test_the_network_may_come_after_the_service(machines):
 
 
 @pytest.mark.parametrize("cut", [False, True], ids=["reboot", "power cut"])
-def test_the_holder_goes_and_comes_back(machines, cut):
+def test_each_node_in_turn_holds_goes_and_comes_back(machines, cut):
     three = machines(3)
     configure(three)
     for machine in three:
         machine.run("systemctl", "start", "afloat")
-    first = one_holder(three)
-    others = [one for one in three if one is not first]
-    if cut:
-        first.cut_power()
-    else:
-        first.power_off()
-    second = one_holder(others)
-    first.boot()
-    wait_until(lambda: first.run("afloat", "status", check=False).returncode == 0, 30, "all is well on the node that came back")
-    assert holders(three) == [second]
+    one_holder(three)
+    for machine in three:
+        wait_until(
+            lambda one=machine: holders(three) == [one] or one.run("afloat", "move", "web", one.name, check=False).returncode == 0,
+            30, "a move", every=0.2)
+        if cut:
+            machine.cut_power()
+        else:
+            machine.power_off()
+        successor = one_holder([one for one in three if one is not machine])
+        machine.boot()
+        wait_until(lambda one=machine: one.run("afloat", "status", check=False).returncode == 0, 30, "all is well on its return")
+        assert holders(three) == [successor]

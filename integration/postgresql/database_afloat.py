@@ -37,14 +37,15 @@ def package() -> Path:
 
 
 class Afloat(System):
-    """Afloat with a profile of heartbeat and lease. Everything else is as it is by default."""
+    """Afloat with a profile of heartbeat and lease, and maybe one machine as a witness. Everything else is as it is by default."""
 
     notices_within = 5.0
 
-    def __init__(self, lan: Any, profile: str = "lan") -> None:
+    def __init__(self, lan: Any, profile: str = "lan", witness: str = "") -> None:
         self.packages = tuple(dependencies(package()))
         super().__init__(lan)
         self.profile = profile
+        self.witness = witness
 
     def set_up(self) -> None:
         self.install()
@@ -54,7 +55,9 @@ class Afloat(System):
         """Package and configuration on every machine, with a new database each. Nothing runs yet but these databases."""
         at_once(self._install, self.machines)
         key = self.machines[0].run("afloat", "keygen").stdout
-        members = ", ".join(f"{one.name}: {one.host.address}" for one in self.machines)
+        members = ", ".join(
+            f"{one.name}: {{address: {one.host.address}, role: {'witness' if one.name == self.witness else 'voter'}}}"
+            for one in self.machines)
         for machine in self.machines:
             machine.run("sh", "-c", "umask 077; cat > /etc/afloat/cluster.key", stdin=key)
             machine.path("/etc/afloat/afloat.yaml").write_text(
@@ -79,8 +82,8 @@ class Afloat(System):
             (service,) = json.loads(said)
         except ValueError:
             return False
-        others = [member for member in service["members"] if member["name"] != leader.name]
-        return service["leader"] == leader.name and all(one["counts"] and one["fit"] and one["streaming"] for one in others)
+        others = [member for member in service["members"] if member["name"] not in (leader.name, self.witness)]
+        return service.get("leader") == leader.name and all(one["counts"] and one["fit"] and one["streaming"] for one in others)
 
     def move(self, leader: Machine, target: Machine) -> None:
         leader.run("afloat", "move", "db", target.name)

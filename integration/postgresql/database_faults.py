@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import re
 import signal
 import time
 from collections.abc import Callable
@@ -10,7 +12,7 @@ from pathlib import Path
 
 from database_system import DATA, System, at_once
 
-from lab import Machine, Volume
+from lab import Machine, Volume, wait_until
 
 Mend = Callable[[], None]
 WAL = f"{DATA}/15/main/pg_wal"
@@ -114,7 +116,7 @@ def kill_during_promotion(system: System, leader: Machine) -> Mend:
     successor = _first_with_history(others, before, time.monotonic() + system.notices_within + 30)
     for pid in databases[successor.name]:
         # Some backends have ended by themselves.
-        if Path(f"/proc/{pid}/comm").exists():
+        with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
     def mend() -> None:
@@ -140,20 +142,61 @@ def move(system: System, leader: Machine) -> Mend:
 
 def restart_agents(system: System, leader: Machine) -> Mend:
     """One after the other, the leader's first, as an upgrade does it."""
+    began = time.time()
     for machine in [leader, *system.others(leader)]:
         machine.run("systemctl", "restart", "afloat")
         system.wait_until_calm()
+    said = "".join(one.run("journalctl", "--unit=afloat", f"--since=@{began:.3f}").stdout for one in system.machines)
+    planned, led = said.count("it goes to another node"), set(re.findall(r"leads it from now on \(term (\S+)\)", said))
+    if not led or planned < len(led):
+        raise RuntimeError(f"{planned} planned moves gave the terms {sorted(led)}")
     return lambda: None
 
 
-def interrupt(system: System, leader: Machine) -> Mend:
+def _restarts_nothing(fault: Callable[[System, Machine], None]) -> Callable[[System, Machine], Mend]:
+    """A fault after which each database has to be the same process in the same role."""
+
+    def strike(system: System, leader: Machine) -> Mend:
+        def states() -> list[str]:
+            return [system.sql(one, "select pg_postmaster_start_time(), pg_is_in_recovery()") for one in system.machines]
+
+        def compare() -> None:
+            if states() != before:
+                raise RuntimeError(f"a database was restarted or promoted: {before} became {states()}")
+
+        before = states()
+        fault(system, leader)
+        return compare
+
+    return strike
+
+
+@_restarts_nothing
+def fail_candidacy(system: System, leader: Machine) -> None:
+    """The leader is away for half a second. Another node wins the lease, and its agent does not reach the third one."""
+    one, other = system.others(leader)
+    votes = [machine.path("/var/lib/afloat/services/db") for machine in (one, other)]
+    before = [file.read_text() for file in votes]
+    for machine, peer in ((one, other), (other, one)):
+        rules = "".join(f"ip saddr {peer.host.address} tcp {end} 7076 drop; " for end in ("sport", "dport"))
+        machine.host.run("nft", f"table ip agents {{ chain incoming {{ type filter hook input priority 0; {rules}}}; }}")
+    system.lan.silence(leader.host)
+    time.sleep(0.5)
+    wait_until(lambda: [file.read_text() for file in votes] != before, 10, "a candidacy")
+    system.lan.restore(leader.host)
+    wait_until(lambda: system.holder() is leader, 20, "the return of the leader", every=0.1)
+    for machine in (one, other):
+        machine.host.run("nft", "delete table ip agents")
+
+
+@_restarts_nothing
+def interrupt(system: System, leader: Machine) -> None:
     """A hundred interruptions of the leader's network, of 150 ms each: not a reason to do anything."""
     for _ in range(100):
         system.lan.silence(leader.host)
         time.sleep(0.15)
         system.lan.restore(leader.host)
         time.sleep(0.35)
-    return lambda: None
 
 
 FAULTS: dict[str, tuple[str, Callable[[System, Machine], Mend]]] = {
@@ -171,5 +214,6 @@ FAULTS: dict[str, tuple[str, Callable[[System, Machine], Mend]]] = {
     "all-power": ("power cut of all machines", cut_all_power),
     "move": ("planned move", move),
     "restarts": ("restart of every agent in turn", restart_agents),
+    "candidacy": ("leader away for 0.5 s, candidacy fails", fail_candidacy),
     "interruptions": ("100 interruptions of 150 ms", interrupt),
 }

@@ -6,7 +6,7 @@ from lab import wait_until
 
 
 def tables(system, machine):
-    return system.sql(machine, "select relname from pg_class where relname like 'of_%' order by 1")
+    return system.sql(machine, "select relname from pg_class where relname like 'of_%' order by 1", check=False)
 
 
 def test_databases_with_data_of_their_own_are_left_alone(stage):

@@ -1,6 +1,7 @@
 """What operators type about a service that runs on one node: `services`, `move`, `pause`, `resume`, `drain`, and what programs ask."""
 
 import json
+import time
 
 import pytest
 
@@ -17,12 +18,13 @@ esac
 
 
 @pytest.fixture
-def queue(stage, tmp_path):
+def queue(stage, tmp_path, request):
+    """A cluster with the service; the parameter has further keys of it."""
     program = tmp_path / "queue"
     program.write_text(PROGRAM.format(folder=tmp_path))
     program.chmod(0o755)
     run = ", ".join(f"{hook}: {program}" for hook in ("check", "promote", "demote"))
-    service = f"  queue: {{run: {{{run}, every: 200ms, demote_timeout: 1s}}, vip: web, ports: [5672]}}"
+    service = f"  queue: {{run: {{{run}, every: 200ms, demote_timeout: 1s}}, vip: web, ports: [5672]{getattr(request, 'param', '')}}}"
     cluster = stage.cluster(heartbeat="20ms", extra=["services:", service])
     wait_until(lambda: leader(cluster), 20, "a leader")
     return cluster
@@ -94,3 +96,34 @@ def test_a_drain_takes_the_service_away(queue):
     assert f"{first.name} hands service queue over" in done.stdout
     # The others name the new leader as soon as they have heard of it.
     wait_until(lambda: leader(queue) not in (None, first), 5, "another leader")
+
+
+def test_a_pause_outlasts_a_restart_of_every_agent(queue):
+    leader(queue).afloat("pause", "queue")
+    queue.stop()
+    queue.start()
+    wait_until(lambda: all(service(one).get("paused") for one in queue.agents), 20, "the pause everywhere")
+
+
+@pytest.mark.parametrize("queue", [", failover: manual"], indirect=True)
+def test_with_manual_failover_a_dead_leader_is_replaced_by_a_move_only(queue):
+    first = leader(queue)
+    other = next(one for one in queue.agents if one is not first)
+    first.kill()
+    # An automatic failover takes demote_timeout and three seconds.
+    time.sleep(6)
+    assert service(other).get("leader") is None
+    done = other.afloat("move", "queue", other.name)
+    assert done.returncode == 0, done.stderr
+    assert service(other)["leader"] == other.name
+
+
+@pytest.mark.parametrize("queue", [", prefer: [n2], failback: at_once"], indirect=True)
+def test_a_service_goes_back_to_its_preferred_node_unless_an_operator_moved_it(queue):
+    wait_until(lambda: leader(queue) is queue["n2"], 20, "the preferred leader")
+    assert queue["n2"].afloat("drain", "n2").returncode == 0
+    queue["n2"].afloat("undrain", "n2")
+    wait_until(lambda: leader(queue) is queue["n2"], 30, "the failback")
+    assert queue["n2"].afloat("move", "queue", "n3").returncode == 0
+    time.sleep(2)
+    assert leader(queue) is queue["n3"]

@@ -3,7 +3,7 @@
 
 Three nodes run the programs of the older commit with one configuration and one state folder each. One after another gets the
 programs of today, and then the older ones again, while a client sends 2,000 requests/s through the VIP. No request may fail, a
-drain that was asked for before must be known all the time, and the two versions must agree about the holder whatever runs where.
+weight that was set before must still hold at the end, and the two versions must agree about the holder whatever runs where.
 """
 
 import os

@@ -1,0 +1,77 @@
+"""Copies of PostgreSQL that cannot simply follow heal by themselves, and one that may lack writes leads only on an operator's word."""
+
+from database_afloat import Afloat
+
+from lab import wait_until
+
+DATA = "/var/lib/postgresql/15/main"
+ALONE = "set synchronous_commit = local; "
+
+
+def numbers(system, machine):
+    return system.sql(machine, "select string_agg(number::text, ' ' order by number) from judged", check=False)
+
+
+def test_a_former_leader_is_rewound_and_broken_copies_are_made_anew(stage):
+    system = Afloat(stage.lan(nodes=3, clients=0), profile="vm")
+    system.start()
+    old = system.wait_until_calm()
+    system.sql(old, "create table untouched as select 1; insert into judged values (1); checkpoint")
+    file = old.path(f"{DATA}/" + system.sql(old, "select pg_relation_filepath('untouched')"))
+    written = file.stat().st_mtime_ns
+
+    system.lan.silence(old.host)
+    system.sql(old, ALONE + "insert into judged values (2)")
+    leader = wait_until(lambda: system.holder() is not old and system.holder(), 30, "another leader")
+    system.sql(leader, "insert into judged values (3)")
+    system.lan.restore(old.host)
+    wait_until(lambda: numbers(system, old) == "1 3", 60, "the former leader without its own write", every=0.2)
+    assert file.stat().st_mtime_ns == written, "it was copied whole"
+
+    def lose_the_log():
+        wait_until(lambda: system.sql(leader, "select count(*) from pg_stat_replication") == "1", 20, "the end of its connection")
+        system.sql(leader, "alter system set wal_keep_size = 0; alter system set max_slot_wal_keep_size = '32MB'; select pg_reload_conf()")
+        system.sql(leader, "insert into untouched values (1); select pg_switch_wal(); checkpoint;" * 5)
+
+    harms = {
+        "a removed data folder": lambda: old.run("rm", "-r", DATA),
+        "a rewind that was cut short": lambda: old.run("touch", "/etc/postgresql/15/main/afloat.rewinding"),
+        "a long absence": lose_the_log,
+    }
+    for number, (name, harm) in enumerate(harms.items(), 4):
+        system.wait_until_calm(60)
+        written = file.stat().st_mtime_ns
+        old.run("systemctl", "stop", "afloat")
+        old.run("systemctl", "stop", "postgresql@15-main")
+        harm()
+        system.sql(leader, f"insert into judged values ({number})")
+        old.run("systemctl", "start", "afloat")
+        wait_until(lambda: numbers(system, old) == numbers(system, leader), 60, f"a copy after {name}", every=0.2)
+        assert file.stat().st_mtime_ns != written, name
+
+
+def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
+    system = Afloat(stage.lan(nodes=3, clients=1), profile="vm", witness="n3")
+    system.boot()
+    system.set_up()
+    leader = wait_until(system.holder, 60, "a leader")
+    wait_until(lambda: system.ready(leader), 60, "a copy that counts", every=0.2)
+    (copy,) = system.others(leader, system["n3"])
+    system.sql(leader, "create table judged as select 1 as number")
+
+    copy.run("systemctl", "stop", "afloat")
+    knock = system.lan.client.run("curl", "-s", "--connect-timeout", "0.5", f"{copy.host.address}:5432", check=False)
+    assert knock.returncode == 28, "a copy without its agent lets clients in"
+    copy.power_off()
+    system.sql(leader, "insert into judged values (2)")
+    leader.cut_power()
+    copy.boot()
+    wait_until(lambda: f"{leader.name} went on without it" in system.explain(copy), 60, "a reason", every=0.2)
+    assert system.holder() is None
+
+    assert copy.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False).returncode != 0
+    copy.run("afloat", "resume", "db", "--from", copy.name, "--accept-loss")
+    wait_until(lambda: system.holder() is copy, 60, "the chosen leader")
+    leader.boot()
+    wait_until(lambda: system.ready(copy), 90, "the former leader as a copy", every=0.2)
+    assert numbers(system, leader) == "1"
