@@ -160,6 +160,8 @@ package enum AgentProgram {
     _ directories: Directories
   ) throws -> any ServiceHooks {
     if service.kind == .unit { return try UnitHooks(service, runFolder: directories.run) }
+    // PostgreSQL keeps its log for each member that it knows.
+    let members = members.filter { service.kind != .postgresql || $0.role == .voter }
     return try ProgramHooks(
       service,
       .init(

@@ -292,11 +292,13 @@ final class ServiceLane: @unchecked Sendable {
       case .some(.none): .none
       }
     var reasons = [diskFault, node.shortage?.words, report?.reason].compactMap { $0 }.filter { !$0.isEmpty }
+    if node.holdsForeignData { reasons.append("its data is of another origin, and stays until you remove it") }
     if reasons.isEmpty, !hookFault.isEmpty { reasons = [hookFault] }
     if wantsLease, !around.isFenced(name) { reasons.append("its ports are not behind the kernel gate") }
     return ServiceView(
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
-      position: report?.history?.end, isFit: report?.isFit ?? false, isStreaming: report?.isStreaming ?? false,
+      position: report?.history?.end, isFit: report?.isFit == true && !node.holdsForeignData,
+      isStreaming: report?.isStreaming ?? false,
       copies: record?.copies ?? [], acknowledgements: record?.acknowledgements ?? 0, isPaused: node.isPaused,
       reason: reasons.joined(separator: "; "), hook: node.copy.running?.words,
       sinceUnixNanoseconds: sinceUnixNanoseconds)

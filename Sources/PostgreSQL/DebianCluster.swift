@@ -86,6 +86,7 @@ struct DebianCluster {
     // No write after a promotion is acknowledged alone before `sync` has said so.
     try setAcknowledging("ANY 1 (*)", isKnown: true)
     // Debian's unit waits for ever for a server that did not start.
+    _ = try? run("/usr/bin/systemctl", ["kill", "--signal=KILL", unit], within: .seconds(5))
     _ = try? run("/usr/bin/systemctl", ["stop", unit], within: .seconds(5))
     _ = try? run("/usr/bin/systemctl", ["reset-failed", unit], within: .seconds(5))
     try run("/usr/bin/systemctl", ["start", "--no-block", unit], within: .seconds(5))
@@ -171,9 +172,10 @@ struct DebianCluster {
   /// True if the file was another one before. `isTheirs`: it belongs to PostgreSQL's user.
   @discardableResult
   func write(_ path: String, _ text: String, mode: UInt32, isTheirs: Bool = false) throws(HookEnd) -> Bool {
+    // Also of a file that is right already: a power cut may have come before its owner reached the disk.
+    defer { if isTheirs { lchown(path, account.id, account.group) } }
     if let now = try? Files.read(path), now == Array(text.utf8) { return false }
     do { try Files.replace(path, with: Array(text.utf8), mode: mode) } catch { throw .tryAgain("\(error)") }
-    if isTheirs { chown(path, account.id, account.group) }
     return true
   }
 }

@@ -26,7 +26,10 @@ extension DebianCluster {
     do {
       try compare(own, withThatOf: name, at: address)
     } catch {
-      // In any case it leaves the earlier leader. The settings may say so already, and the server not go by them yet.
+      // A leader without a free connection, or a long replay, is no reason to end a stream from that very leader.
+      let streams = "exists(select from pg_stat_wal_receiver where status = 'streaming' and sender_host = '\(address)')"
+      if error.isPassing, try connection.holds(streams) { return }
+      // Otherwise it leaves the earlier leader. The settings may say so already, and the server not go by them yet.
       _ = try setSource(nil)
       try leave(connection)
       throw error
@@ -59,7 +62,7 @@ extension DebianCluster {
   }
 
   /// Whether the server still has its write-ahead log from this position on. The name of a segment ends with its number.
-  private func keepsLog(_ server: Connection, from position: UInt64) throws(HookEnd) -> Bool {
+  func keepsLog(_ server: Connection, from position: UInt64) throws(HookEnd) -> Bool {
     try server.holds(
       """
       min(substr(name, 9) collate "C") <= substr(pg_walfile_name('0/1'::pg_lsn + \(position)), 9)

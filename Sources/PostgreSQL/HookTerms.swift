@@ -8,6 +8,8 @@ package struct HookEnd: Error {
   package var status: Int32
   package var reason: String
 
+  var isPassing: Bool { status == 1 }
+
   /// It may work in a moment.
   static func tryAgain(_ reason: String) -> HookEnd { HookEnd(status: 1, reason: reason) }
   /// The copy here cannot follow as it is.

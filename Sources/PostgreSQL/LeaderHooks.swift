@@ -60,8 +60,11 @@ extension DebianCluster {
     if session.isInHurry { return }
     let there = try connection.ask(
       "select slot_name, active, restart_lsn is null from pg_replication_slots where slot_type = 'physical'")
-    for node in terms.members.keys where node != terms.node {
-      let slot = Self.slot(of: node.text)
+    let wanted = terms.members.keys.filter { $0 != terms.node }.map { Self.slot(of: $0.text) }
+    for slot in there.compactMap({ $0[0] }) where slot.hasPrefix(Self.slot(of: "")) && !wanted.contains(slot) {
+      _ = try? connection.ask("select pg_drop_replication_slot('\(slot)')")
+    }
+    for slot in wanted {
       if let row = there.first(where: { $0[0] == slot }) {
         // Inactive slots of a follower would keep everything; those of a new leader keep nothing yet.
         guard row[1] == "f", (row[2] == "t") == reserve else { continue }

@@ -35,13 +35,13 @@ struct Marks {
     return true
   }
 
-  /// Whether a copy went on in a term after these marks had left it. Only then do the timelines of both mean the same, as `pg_rewind`
-  /// believes.
-  func wasOverrun(by copy: History) -> Bool {
-    guard let last = copy.stretches.last, last.term != nil, let place = stretches.dropLast().lastIndex(of: last) else {
-      return false
-    }
-    return copy.applied > stretches[place + 1].start
+  /// The position at which these marks left a term in which the copy went on. Nil for any other copy, whose timelines need not mean the
+  /// same as ours, as `pg_rewind` believes.
+  func fork(of copy: History) -> UInt64? {
+    guard let last = copy.stretches.last, last.term != nil, let place = stretches.dropLast().lastIndex(of: last),
+      copy.applied > stretches[place + 1].start
+    else { return nil }
+    return stretches[place + 1].start
   }
 
   var comment: String {
@@ -63,10 +63,11 @@ struct Marks {
 }
 
 extension DebianCluster {
-  /// Where the timelines of this copy began, by the newest history file.
+  /// Where the timelines of this copy began, by the newest one that has a segment. A follower also fetches the history files of
+  /// timelines that it cannot enter.
   var switches: [UInt64] {
-    let files = Files.entries(of: "\(data)/pg_wal").filter { $0.hasSuffix(".history") && $0.utf8.count == 16 }
-    guard let newest = files.max(), let bytes = try? Files.read("\(data)/pg_wal/\(newest)") else { return [] }
+    let newest = Files.entries(of: "\(data)/pg_wal").filter { $0.utf8.count == 24 && $0.allSatisfy(\.isHexDigit) }.max()
+    guard let newest, let bytes = try? Files.read("\(data)/pg_wal/\(newest.prefix(8)).history") else { return [] }
     return Self.switches(in: String(decoding: bytes, as: UTF8.self))
   }
 

@@ -24,6 +24,8 @@ extension DebianCluster {
     try prepare()
     if !Files.exists(swapMark) {
       try mayReplace(address, name)
+      // This copy must acknowledge nothing more: its replacement would lack those writes.
+      if postmaster != nil { try demote() }
       try remove([newFolder])
       if rewind(to: name, at: address) { return }
       // An operator may have removed the folder itself. Without the one above it, a disk is missing.
@@ -34,13 +36,23 @@ extension DebianCluster {
         [
           "--pgdata=\(newFolder)", "--wal-method=stream", "--checkpoint=fast", "--no-password",
           "--dbname=\(access(to: address, as: "afloat-copy"))",
-        ])
+        ] + slotOption(at: address))
+      // No server runs on the old data once the mark is there.
+      try stop(inOrder: false)
       try write(swapMark, "\(name)\n", mode: 0o600, isTheirs: true)
     }
     try stop(inOrder: false)
     try finishSwap()
     _ = try setSource(address)
-    try startFollowing()
+    // A large copy replays for long before it answers.
+    do { try startFollowing() } catch { if !runsAsFollower { throw error } }
+  }
+
+  /// This node's slot keeps the log from the end of the copy until the server here streams.
+  private func slotOption(at address: String) throws(HookEnd) -> [String] {
+    let slot = Self.slot(of: terms.node.text)
+    let isFree = "exists(select from pg_replication_slots where slot_name = '\(slot)' and not active)"
+    return try connect(to: address).holds(isFree) ? ["--slot=\(slot)"] : []
   }
 
   /// Data that somebody uses is replaced by a later state of itself only.

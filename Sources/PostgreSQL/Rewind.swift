@@ -16,9 +16,10 @@ extension DebianCluster {
     do throws(HookEnd) {
       let leader = try connect(to: address)
       let other = try ServerState(leader)
-      guard other.isLeader, let here = try check().history, other.marks.wasOverrun(by: here) else { return false }
+      guard other.isLeader, let here = try check().history, let fork = other.marks.fork(of: here) else { return false }
       // The leader's control file names its new timeline only after a checkpoint.
       try leader.ask("checkpoint")
+      guard try keepsLog(leader, from: fork) else { return false }
       try stop(inOrder: true)
       let arguments = [
         "--target-pgdata=\(data)", "--no-ensure-shutdown",

@@ -3,8 +3,9 @@
 internal import Primitives
 
 extension ServiceNode {
-  /// The least time between two failbacks of one node. The preferred node may fail at each promotion, or its file may prefer this one.
-  private static let failbackInterval = TimeSpan.seconds(300)
+  /// The time between two failbacks of one node doubles within these bounds. The preferred node may fail at each promotion, or its
+  /// file may prefer this one.
+  private static let failbackPauses = TimeSpan.seconds(10) ... .seconds(3600)
 
   /// Whether this node could lead now, if the lease were here.
   var isReady: Bool {
@@ -62,7 +63,10 @@ extension ServiceNode {
       let since = standbys.since(best, now), now >= since + wait
     else { return }
     move(to: best, now)
-    if isHandingOver { failbackAt = now + Self.failbackInterval }
+    guard isHandingOver else { return }
+    let (least, most) = (Self.failbackPauses.lowerBound, Self.failbackPauses.upperBound)
+    failbackPause = now >= failbackAt + most ? least : min(failbackPause * 2, most)
+    failbackAt = now + failbackPause
   }
 
   private func couldSucceed(_ node: NodeName, _ leadership: Leadership, _ now: Instant) -> Bool {

@@ -97,13 +97,16 @@ extension ServiceNode {
     return leadership.isChosen && voter.promised == leadership.registered.stamp.term
   }
 
+  /// Data of another origin that somebody uses has nothing to do with this service.
+  package var holdsForeignData: Bool {
+    guard let chosen, let report = copy.report, report.holdsUserData else { return false }
+    guard let history = report.history else { return report.role == .leader }
+    return history.identity != chosen.record.history.identity
+  }
+
   /// The database here leads, and must not any more.
   private var isDeposed: Bool {
-    guard let chosen, chosen.record.leader != me else { return false }
-    // Data of another origin that somebody uses has nothing to do with this service.
-    if let report = copy.report, report.holdsUserData, report.history?.identity != chosen.record.history.identity {
-      return false
-    }
+    guard let chosen, chosen.record.leader != me, !holdsForeignData else { return false }
     return voter.accepted.map { $0.stamp <= chosen.stamp } ?? true
   }
 
@@ -131,7 +134,8 @@ extension ServiceNode {
     case .rebuild(let leader):
       copy.report = nil
       copy.source = outcome == .done ? leader : nil
-      copy.needsRebuild = outcome != .done
+      // One that failed may have left a good copy: `follow` decides anew.
+      copy.needsRebuild = false
       if outcome != .done { copy.retryAt = now + setup.patience }
     }
     if hook != .check, let report { checked(report, now) }

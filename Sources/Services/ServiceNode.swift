@@ -51,6 +51,7 @@ package struct ServiceNode: Sendable {
   var placedAfter: Term?
   /// No failback begins here before then.
   var failbackAt = Instant(nanoseconds: .min)
+  var failbackPause = TimeSpan.zero
   /// Whose process served last, and under which term: it may go on at once.
   var served: (start: String, term: Term)?
   var effects: [ServiceEffect] = []

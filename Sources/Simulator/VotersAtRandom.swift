@@ -59,6 +59,8 @@ extension Simulation {
     guard hosts.allSatisfy({ $0.memberStage % 2 == 0 }), allFoldersCount,
       voters[host].disk.accepted.map({ $0.document.new.count > 2 }) == true
     else { return }
+    // A round that is under way may have heard of this folder, and make it one of two voters.
+    guard voters.allSatisfy({ $0.round == nil }) else { return }
     note("n\(host + 1) loses its disk")
     crashHost(host)
     voters[host] = SimulatedVoter(folder: voters[host].folder + Self.folders, disk: DocumentAcceptor())

@@ -24,7 +24,7 @@ import Testing
   ])
   func `allow a rewind only from a term that both know`(copy: String, end: UInt64, isAllowed: Bool) {
     let history = marks(copy).history("", switches: [], end: end, applied: end)
-    #expect(marks("1.n1@0 3.n2@500").wasOverrun(by: history) == isAllowed)
+    #expect(marks("1.n1@0 3.n2@500").fork(of: history) == (isAllowed ? 500 : nil))
   }
 
   @Test func `begin with all that there is on a first start, and with the newest timeline later`() {

@@ -26,8 +26,9 @@ def test_databases_with_data_of_their_own_are_left_alone(stage):
     assert tables(system, two) == "of_n2"
 
     # It joins once its own data has been removed by hand.
-    one.run("systemctl", "stop", "postgresql@15-main")
-    one.run("pg_dropcluster", "15", "main")
-    one.run("pg_createcluster", "15", "main")
+    wait_until(lambda: "another origin" in system.explain(one), 20, "the reason why it does not follow")
+    one.run("systemctl", "stop", "afloat", "postgresql@15-main")
+    one.run("rm", "-r", "/var/lib/postgresql/15/main")
+    one.run("systemctl", "start", "afloat")
     wait_until(lambda: tables(system, one) == "of_n2", 60, "a copy on n1")
     assert tables(system, three) == "of_n3"
