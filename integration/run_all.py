@@ -184,7 +184,7 @@ def integration(tally, options):
             os.unlink(path)
     command = [PYTHON, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider"]
     choice = ["-k", options.k] if options.k else []
-    status, _ = run("integration", [*command, "integration", f"--junitxml={report}", *choice], 2400)
+    status, _ = run("integration", [*command, "integration", f"--junitxml={report}", *choice], 3600)
     # A machine that stands still for a moment (it is shared) looks like a failure: a few tests get a second chance, by
     # themselves. It is said which, and one that fails again has failed.
     doubtful = failures_in(report)

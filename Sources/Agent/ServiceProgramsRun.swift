@@ -42,6 +42,8 @@ package final class ServiceProgramRunner: Sendable {
 
   package init() throws { interruption = try WakeUp() }
 
+  deinit { if let run = resident.withLock({ $0.take() }) { run.kill() } }
+
   /// A hook begins: what was interrupted before does not concern it.
   package func begin() { interruption.clear() }
 
@@ -180,7 +182,7 @@ private final class ServiceProgramRun: Sendable {
     return true
   }
 
-  private func kill() {
+  func kill() {
     program.killTree()
     let deadline = Clock.monotonic + ServiceProgramRunner.patienceAfterKill
     while program.ending() == nil {

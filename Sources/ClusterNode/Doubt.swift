@@ -99,11 +99,7 @@ extension NodeCore {
   /// Until when this node may answer for the VIP, on its own clock: what it sent last, and the detection time that its
   /// peers are sure to know of. Nil: not at all, from now on.
   func liveUntil(_ vip: VIPIndex) -> Instant? {
-    if isLeased(vip.value) {
-      // A closure in place of the guard would copy the whole node.
-      guard let end = leaseEnd(vip) else { return nil }
-      return voting.local(end)
-    }
+    if isLeased(vip.value) { return leaseEnd(vip).map { voting.local($0) } }
     guard doubt == nil, vips[vip.value].answers, let lastSendAt else { return nil }
     return lastSendAt + gateSpan
   }

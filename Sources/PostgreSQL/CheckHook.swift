@@ -50,7 +50,8 @@ extension DebianCluster {
       "select extract(epoch from pg_postmaster_start_time()), current_setting('server_version_num'), current_setting('wal_level')"
     ).joined().map { $0 ?? "" }
     guard facts.count == 3 else { throw .tryAgain("no answer") }
-    try makeSlots(connection, reserve: state.isLeader)
+    // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
+    if !state.marks.stretches.isEmpty { try makeSlots(connection, reserve: state.isLeader) }
     var report = state.isLeader ? try lead(connection, state, facts[0]) : try follow(connection, state, facts[0])
     if let fault = diskFault ?? Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {
       (report.isFit, report.reason) = (false, fault)

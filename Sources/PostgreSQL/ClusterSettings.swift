@@ -16,6 +16,7 @@ extension DebianCluster {
     hot_standby = on
     wal_log_hints = on
     restart_after_crash = off
+    recovery_init_sync_method = syncfs
     wal_keep_size = 512MB
     max_slot_wal_keep_size = 4GB
     wal_receiver_timeout = 2s

@@ -82,6 +82,7 @@ struct DebianCluster {
   func startFollowing() throws(HookEnd) {
     try killLeftovers()
     try finishSwap()
+    try forgetLaterTimelines()
     try write("\(data)/standby.signal", "", mode: 0o600, isTheirs: true)
     // No write after a promotion is acknowledged alone before `sync` has said so.
     try setAcknowledging("ANY 1 (*)", isKnown: true)

@@ -63,11 +63,22 @@ struct Marks {
 }
 
 extension DebianCluster {
-  /// Where the timelines of this copy began, by the newest one that has a segment. A follower also fetches the history files of
-  /// timelines that it cannot enter.
+  /// The name of the history file of the newest timeline that has a segment here.
+  private var ownHistory: String? {
+    Files.entries(of: "\(data)/pg_wal").filter { $0.utf8.count == 24 && $0.allSatisfy(\.isHexDigit) }.max()
+      .map { "\($0.prefix(8)).history" }
+  }
+
+  /// A follower also fetches the history files of timelines that it cannot enter, and would refuse to start with them.
+  func forgetLaterTimelines() throws(HookEnd) {
+    guard let ownHistory else { return }
+    let later = Files.entries(of: "\(data)/pg_wal").filter { $0.hasSuffix(".history") && $0 > ownHistory }
+    try remove(later.map { "\(data)/pg_wal/\($0)" })
+  }
+
+  /// Where the timelines of this copy began.
   var switches: [UInt64] {
-    let newest = Files.entries(of: "\(data)/pg_wal").filter { $0.utf8.count == 24 && $0.allSatisfy(\.isHexDigit) }.max()
-    guard let newest, let bytes = try? Files.read("\(data)/pg_wal/\(newest.prefix(8)).history") else { return [] }
+    guard let ownHistory, let bytes = try? Files.read("\(data)/pg_wal/\(ownHistory)") else { return [] }
     return Self.switches(in: String(decoding: bytes, as: UTF8.self))
   }
 

@@ -22,12 +22,12 @@ extension DebianCluster {
     let (name, address) = try terms.address(of: leader)
     guard name != terms.node else { throw .nowhere("a node is not copied from itself") }
     try prepare()
-    if !Files.exists(swapMark) {
+    if !Files.exists(swapMark), !Files.exists(movingMark) {
       try mayReplace(address, name)
-      // This copy must acknowledge nothing more: its replacement would lack those writes.
-      if postmaster != nil { try demote() }
       try remove([newFolder])
       if rewind(to: name, at: address) { return }
+      // This copy must acknowledge nothing more: its replacement would lack those writes.
+      if postmaster != nil { try demote() }
       // An operator may have removed the folder itself. Without the one above it, a disk is missing.
       if mkdir(data, 0o700) == 0 { chown(data, account.id, account.group) }
       guard Files.exists(data) else { throw .notHere("\(data) cannot be made: is its disk mounted?") }

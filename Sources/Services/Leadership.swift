@@ -134,5 +134,7 @@ package struct Leadership: Hashable, Sendable {
 struct Handover: Hashable, Sendable {
   /// Nil: any node, of a service that each can run.
   var successor: NodeName?
+  /// An operator asked for it, so no failback undoes it.
+  var isOrdered = false
   var hasBegun = false
 }

@@ -13,19 +13,19 @@ extension ServiceNode {
     return report.isFit && report.history != nil && report.role == .follower
   }
 
-  private mutating func move(to node: NodeName, _ now: Instant) {
+  mutating func move(to node: NodeName, isOrdered: Bool = false, _ now: Instant) {
     guard case .leading(var leadership) = phase, leadership.isOpen, leadership.handover == nil, !isPaused, node != me
     else { return }
     if setup.stopsWithLease {
       guard setup.databases.contains(node), standbys.contains(node, now) else { return }
-      leadership.handover = Handover(successor: node)
+      leadership.handover = Handover(successor: node, isOrdered: isOrdered)
       begin(&leadership, now)
     } else {
       guard let report = copy.report, report.flushed[node] != nil, leadership.record.copies.contains(node) else {
         return
       }
       // It begins after the next look, which prepares the end.
-      leadership.handover = Handover(successor: node)
+      leadership.handover = Handover(successor: node, isOrdered: isOrdered)
     }
     phase = .leading(leadership)
     copy.checkAt = now
@@ -37,6 +37,9 @@ extension ServiceNode {
     leadership.isOpen = false
     leadership.handover?.hasBegun = true
     standsUntil = now + setup.patience
+    if let handover = leadership.handover, handover.isOrdered, let node = handover.successor {
+      effects.append(.send(.placed(after: leadership.record.term), to: node))
+    }
   }
 
   /// This node is drained: the copy that has most leads next. Where none could, this node goes on.
@@ -45,13 +48,6 @@ extension ServiceNode {
     let flushed = copy.report?.flushed ?? [:]
     let ready = setup.databases.filter { couldSucceed($0, leadership, now) }
     if let best = ready.max(by: { (flushed[$0] ?? 0, $1) < (flushed[$1] ?? 0, $0) }) { move(to: best, now) }
-  }
-
-  /// An operator's move, which no failback undoes.
-  mutating func place(on node: NodeName, _ now: Instant) {
-    guard !isHandingOver else { return }
-    move(to: node, now)
-    if isHandingOver, let term = knownTerm { effects.append(.send(.placed(after: term), to: node)) }
   }
 
   mutating func failBack(_ now: Instant) {

@@ -85,7 +85,7 @@ package struct ServiceNode: Sendable {
     case .databaseEnded:
       copy.report = nil
       lostDatabase(now)
-    case .move(let node): place(on: node, now)
+    case .move(let node): move(to: node, isOrdered: true, now)
     case .paused(let isPaused): self.isPaused = isPaused
     case .draining(let isDraining): self.isDraining = isDraining
     case .choose(let node, let acceptsLoss):
