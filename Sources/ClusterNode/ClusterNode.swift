@@ -133,7 +133,7 @@ package struct ClusterNode<Authenticator: DatagramAuthenticator>: ~Copyable {
     defer { core.voting.hasNews = false }
     return core.voting.hasNews
   }
-  package func liveUntil(_ vip: VIPIndex) -> Instant? { core.liveUntil(vip) }
+  package func liveUntil(_ vip: VIPIndex) -> Instant? { core.vips[vip.value].answers ? core.liveUntil(vip) : nil }
   package var selfIndex: MemberIndex { core.selfIndex }
 
   /// The node claims the VIP in its heartbeats.

@@ -198,7 +198,8 @@ extension NodeCore {
   private mutating func noteMajority(now: Instant) {
     var heard: UInt64 = 1 << UInt64(selfIndex.value)
     for slot in 0..<memberCount where members.isHeardBothWays(MemberIndex(slot), now: now) {
-      heard |= 1 << UInt64(slot)
+      // A boot that has not spoken as a voter may have lost the folder that an earlier one voted from.
+      if voting.newest[slot].nanoseconds != .min { heard |= 1 << UInt64(slot) }
     }
     voting.heard = heard
     let hasMajority = voting.leases.electorate.isQuorum(heard)

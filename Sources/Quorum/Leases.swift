@@ -14,6 +14,8 @@ package struct Leases: ~Copyable, Sendable {
     var isWanted = false
     /// A better candidate is heard: this one asks for nothing before.
     var defersUntil = Instant(nanoseconds: .min)
+    /// It has asked in vain for long enough by then; nil while it leads or does not ask.
+    var givesWayAt: Instant?
     /// The release that is told, and in how many more heartbeats.
     var released = Instant(nanoseconds: 0)
     var releaseRepeats = 0
@@ -78,6 +80,7 @@ package struct Leases: ~Copyable, Sendable {
   /// From the next heartbeat on this node asks for the thing. True if it did not before.
   package mutating func want(_ index: Int, thing: UInt64, length: TimeSpan, rank: UInt64) -> Bool {
     let isNew = !wishes[index].isWanted
+    if isNew { wishes[index].givesWayAt = nil }
     wishes[index].thing = thing
     wishes[index].length = length
     wishes[index].rank = rank
@@ -111,7 +114,9 @@ package struct Leases: ~Copyable, Sendable {
   /// A heartbeat is about to leave: asks for everything that is wanted, this node's own vote first.
   package mutating func beginHeartbeat(now: Instant, boot bootNow: Instant) {
     sentAt = max(bootNow, sentAt + .nanoseconds(1))
-    for index in wishes.indices where asks(index, now: now, boot: bootNow) {
+    for index in wishes.indices where wishes[index].isWanted {
+      giveWayIfStuck(index, now: now, boot: bootNow)
+      guard asks(index, now: now, boot: bootNow) else { continue }
       holder.ask(index, length: wishes[index].length, now: sentAt)
       let request = LeaseRequest(
         thing: wishes[index].thing, node: ownSlot, boot: boot, sentAt: sentAt, length: wishes[index].length,
@@ -120,6 +125,22 @@ package struct Leases: ~Copyable, Sendable {
         _ = holder.count(index, from: ownSlot, sentAt: sentAt, electorate: electorate, now: bootNow)
       }
     }
+  }
+
+  /// Candidates that do not hear each other can split the votes, and each would renew its share for ever. So a candidate gives its
+  /// votes back once every earlier promise must have ended, at a moment that differs from node to node.
+  private mutating func giveWayIfStuck(_ index: Int, now: Instant, boot bootNow: Instant) {
+    guard !holder.isLive(index, now: bootNow), now >= wishes[index].defersUntil else {
+      return wishes[index].givesWayAt = nil
+    }
+    let length = wishes[index].length
+    guard let due = wishes[index].givesWayAt else {
+      let share = Int64(StableHash.combine(boot, UInt64(bitPattern: now.nanoseconds)) % 64)
+      return wishes[index].givesWayAt = now + length * (96 + share) / 64
+    }
+    guard now >= due else { return }
+    release(index, now: now)
+    (wishes[index].defersUntil, wishes[index].givesWayAt) = (now + length, nil)
   }
 
   private func asks(_ index: Int, now: Instant, boot bootNow: Instant) -> Bool {

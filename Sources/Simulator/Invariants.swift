@@ -44,6 +44,8 @@ struct InvariantWatch {
   var removalAt: [[Int64]]
   /// When some host was last open for each VIP that needs a lease.
   var openAt: [Int64]
+  /// By VIP and host: until when it waits after its system refused the address.
+  var refusedUntil: [[Int: Int64]]
   /// Unplanned takings, and those of them where another acted within the same interval.
   var takings = 0
   var coincidences = 0
@@ -57,6 +59,7 @@ struct InvariantWatch {
 
   init(vipCount: Int, count: Int) {
     lastAnnouncer = Array(repeating: nil, count: vipCount)
+    refusedUntil = Array(repeating: [:], count: vipCount)
     openAt = Array(repeating: 0, count: vipCount)
     announcedAt = Array(repeating: .min, count: vipCount)
     vacantSince = Array(repeating: nil, count: vipCount)

@@ -34,16 +34,22 @@ extension Simulation {
       network.delay.upperBound < quickestHeartbeat.nanoseconds / 2
     else { return }
     for vip in 0..<vipCount where now - watch.openAt[vip] > patience {
-      for host in 0..<count where canLead(host, vip, since: now - patience) && !isRefused(host, vip) {
+      for host in 0..<count
+      where canLead(host, vip, since: now - patience) && !isRefused(host, vip, since: now - patience) {
         violate("MAJORITY", "vip\(vip) has no holder, and n\(host + 1) is linked with a majority")
       }
     }
   }
 
-  /// Its system refused the address lately.
-  private mutating func isRefused(_ host: Int, _ vip: Int) -> Bool {
+  mutating func noteRefusal(_ host: Int, _ vip: Int) {
     nodes[host].snapshot(into: &watch.status, now: clocks[host].local(now))
-    return watch.status.vips[vip].failedUntil != nil
+    if let until = watch.status.vips[vip].failedUntil { watch.refusedUntil[vip][host] = clocks[host].trueTime(until) }
+  }
+
+  /// It has waited to try the address again at some moment since then.
+  private mutating func isRefused(_ host: Int, _ vip: Int, since time: Int64) -> Bool {
+    noteRefusal(host, vip)
+    return watch.refusedUntil[vip][host, default: .min] > time
   }
 
   private func canLead(_ host: Int, _ vip: Int, since time: Int64) -> Bool {

@@ -25,6 +25,7 @@ extension Simulation {
       case .release(let vip, let cause):
         note("n\(host + 1) releases vip\(vip.value): \(cause)")
         if case .yielded = cause { totals.yields += 1 }
+        if usesQuorum, cause == .addressFailed { noteRefusal(host, vip.value) }
         watch.removalAt[vip.value][host] = now
         work(host, .remove(vip))
       case .announce(let vip):

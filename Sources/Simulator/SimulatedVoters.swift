@@ -12,6 +12,7 @@ struct SimulatedVoter {
     case prepare(Ballot)
     case answer(Ballot, DocumentAnswer)
     case accept(AcceptedDocument)
+    case refused(promised: Ballot)
   }
 
   var folder: UInt64
@@ -24,6 +25,8 @@ struct SimulatedVoter {
   var waitsUntil: Int64 = 0
   /// It was told of a newer document, and has promised not to take it.
   var isBehind = false
+  /// The highest ballot that others have said they promised.
+  var highest = Ballot.none
 }
 
 extension Simulation {
@@ -96,7 +99,7 @@ extension Simulation {
     let other = Int(random.below(UInt64(count)))
     if other != host, let accepted = voters[host].disk.accepted { send(.accept(accepted), from: host, to: other) }
     guard now >= voters[host].promisedUntil, wantsRound(host), random.chance(1, in: 3) else { return }
-    let ballot = voters[host].disk.begin(proposer: voters[host].folder)
+    let ballot = voters[host].disk.begin(proposer: voters[host].folder, above: voters[host].highest)
     voters[host].round = DocumentRound(ballot: ballot, faults: setup.plantedFaults.quorum)
     voters[host].roundBegan = now
     voters[host].waitsUntil = 0
@@ -157,7 +160,9 @@ extension Simulation {
     guard agentRuns(host) else { return }
     switch message {
     case .prepare(let ballot):
-      guard voters[host].disk.prepare(ballot) else { return }
+      guard voters[host].disk.prepare(ballot) else {
+        return send(.refused(promised: voters[host].disk.promised), from: host, to: from)
+      }
       voters[host].round = nil
       voters[host].promisedUntil = now + LeaseLimits.longestPromise.nanoseconds + 500_000_000
       send(.answer(ballot, answer(of: host)), from: host, to: from)
@@ -165,6 +170,7 @@ extension Simulation {
       guard voters[host].round?.ballot == ballot else { return }
       voters[host].round?.handle(answer)
       decide(host)
+    case .refused(let promised): voters[host].highest = max(voters[host].highest, promised)
     case .accept(let proposal): accept(proposal, at: host)
     }
   }

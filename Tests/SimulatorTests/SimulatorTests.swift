@@ -22,6 +22,13 @@ struct SimulationTests {
     #expect(Simulation.run(setup).violation == nil)
   }
 
+  @Test("finds a holder where votes are split, or a voter has lost its disk", arguments: [UInt64(2096), 2166, 4134])
+  func split(seed: UInt64) {
+    var setup = SimulationSetup(seed: seed, length: .seconds(5))
+    setup.quorum = true
+    #expect(Simulation.run(setup).violation == nil)
+  }
+
   @Test("goes through rounds for a minute at least")
   func long() {
     var setup = SimulationSetup(seed: 4, nodeCount: 3)
