@@ -8,8 +8,8 @@ internal import Primitives
 extension ClusterRequests {
   /// Longer than a leader tries.
   private static let moveLimit = Duration.seconds(70)
-  /// A new leader serves clients when its copies have what the old one had.
-  private static let openingLimit = TimeSpan.seconds(5)
+  /// A new leader serves clients when it has started, and its copies have all that the old one had.
+  private static let openingLimit = TimeSpan.seconds(60)
   private static let takeOverLimit = TimeSpan.seconds(60)
   private static let lookInterval = Duration.milliseconds(5)
 
@@ -40,6 +40,12 @@ extension ClusterRequests {
 
   package func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
     let name = request.vip
+    if let to = NodeName(request.to), views.leader(of: name) != to {
+      if store.intents.drain(of: to) != nil { throw Refusal(409, "\(to) is drained (afloat undrain \(to) ends that)") }
+      if let view = views[to, name], !view.isFit, !view.reason.isEmpty {
+        throw Refusal(409, "\(to) cannot lead \(name) now: \(view.reason)")
+      }
+    }
     guard let leader = views.leader(of: name) else {
       if let to = NodeName(request.to), plan.services.contains(where: { $0.name == name && !$0.isAutomatic }) {
         return try await takeOver(name, by: to)
@@ -69,7 +75,7 @@ extension ClusterRequests {
       }
       try await Task.sleep(for: Self.lookInterval)
     }
-    throw Refusal(504, "\(node) has not taken \(name): \(views[node, name]?.reason ?? "its agent is not heard")")
+    throw notTaken(name, by: node)
   }
 
   func moveFromHere(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
@@ -93,9 +99,16 @@ extension ClusterRequests {
         return APIMoveAnswer(
           vip: name, from: plan.node.text, to: request.to, gapMilliseconds: gap > 0 ? gap.rounded() : nil)
       }
+      // Another node has been registered since.
+      if views[plan.node, name]?.leader != to { break }
       try await Task.sleep(for: Self.lookInterval)
     }
-    return APIMoveAnswer(vip: name, from: plan.node.text, to: request.to, gapMilliseconds: nil)
+    throw notTaken(name, by: to)
+  }
+
+  private func notTaken(_ name: String, by node: NodeName) -> Refusal {
+    let reason = views[node, name]?.reason ?? "its agent is not heard"
+    return Refusal(504, "\(node) has not taken \(name)\(reason.isEmpty ? "" : ": \(reason)") (afloat services \(name))")
   }
 
   // MARK: Pauses and first starts

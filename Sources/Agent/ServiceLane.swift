@@ -38,6 +38,7 @@ package struct ServiceSurroundings: Sendable {
 final class ServiceLane: @unchecked Sendable {
   /// A look that took longer has met a disk or a server that hangs.
   private static let soon = TimeSpan.seconds(3)
+  private static let startFaultLifetime = TimeSpan.seconds(30)
   /// Between two looks at whether the fence is there.
   private static let fenceInterval = TimeSpan.milliseconds(200)
 
@@ -61,6 +62,8 @@ final class ServiceLane: @unchecked Sendable {
   /// The last look at it failed.
   private var hasDoubted = false
   private(set) var hookFault = ""
+  /// Why the last start of the service failed. Looks and other hooks in between would hide it.
+  private var startFault: (hook: String, reason: String, until: Instant)?
   private(set) var diskFault: String?
   private(set) var sinceUnixNanoseconds: Int64 = 0
   private var leaderSeen: Term?
@@ -222,14 +225,24 @@ final class ServiceLane: @unchecked Sendable {
       let result = hooks.run(hook, term: term, isPlanned: isPlanned, secret: secret)
       queue.async { [self] in
         running = nil
-        if result.reason != hookFault, !result.reason.isEmpty, hook != .check {
+        if result.reason != hookFault, result.reason != startFault?.reason, !result.reason.isEmpty, hook != .check {
           around.record("service_hook_failed", name, "\(hook.words): \(result.reason)")
         }
         hookFault = result.reason
+        noteStart(hook, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
         if let report { watchLeader(report) }
         tell(.hookEnded(hook, result.outcome, report))
       }
+    }
+  }
+
+  private func noteStart(_ hook: Hook, _ result: HookResult) {
+    if let fault = startFault, fault.hook == hook.words || Clock.monotonic > fault.until { startFault = nil }
+    switch hook {
+    case .promote, .demote:
+      if result.outcome != .done { startFault = (hook.words, result.reason, Clock.monotonic + Self.startFaultLifetime) }
+    default: break
     }
   }
 
@@ -263,7 +276,11 @@ final class ServiceLane: @unchecked Sendable {
   // MARK: Words
 
   private var termWords: String { node.knownTerm.map { "term \($0)" } ?? "no term yet" }
-  private var leaseWords: String { lease == 0 ? "this node has no lease any more" : "it goes to another node" }
+  private var leaseWords: String {
+    if lease == 0 { return "this node has no lease any more" }
+    if node.isHandingOver { return "it goes to another node" }
+    return node.copy.report?.role == .leader ? "another node has stood for it" : "it has ended here, or does not answer"
+  }
 
   private func noteChange() { sinceUnixNanoseconds = Clock.unixNanoseconds }
 
@@ -291,7 +308,8 @@ final class ServiceLane: @unchecked Sendable {
       case .stopped, nil: .stopped
       case .some(.none): .none
       }
-    var reasons = [diskFault, node.shortage?.words, report?.reason].compactMap { $0 }.filter { !$0.isEmpty }
+    let shortage = node.shortage == .copies([node.me], missing: 1) ? "waits for its own copy" : node.shortage?.words
+    var reasons = [diskFault, shortage, startFault?.reason ?? report?.reason].compactMap { $0 }.filter { !$0.isEmpty }
     if node.holdsForeignData { reasons.append("its data is of another origin, and stays until you remove it") }
     if reasons.isEmpty, !hookFault.isEmpty { reasons = [hookFault] }
     if wantsLease, !around.isFenced(name) { reasons.append("its ports are not behind the kernel gate") }
@@ -299,7 +317,8 @@ final class ServiceLane: @unchecked Sendable {
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
       position: report?.history?.end, isFit: report?.isFit == true && !node.holdsForeignData,
       isStreaming: report?.isStreaming ?? false,
-      copies: record?.copies ?? [], acknowledgements: record?.acknowledgements ?? 0, isPaused: node.isPaused,
+      copies: record?.copies ?? [], acknowledgements: report?.commitsAlone == true ? 0 : record?.acknowledgements ?? 0,
+      isPaused: node.isPaused,
       reason: reasons.joined(separator: "; "), hook: node.copy.running?.words,
       sinceUnixNanoseconds: sinceUnixNanoseconds)
   }

@@ -279,7 +279,7 @@ package final class ServicesKeeper: Sendable {
     }
   }
 
-  /// Has another node lead a service that this node leads. Returns how long clients had to wait, or throws `Refusal`.
+  /// Hands over a service that this node leads. Returns when a leader is registered anew or the time is over, or throws `Refusal`.
   package func move(_ service: String, to node: NodeName) async throws {
     guard let lane = lane(service) else { throw Refusal(404, "this node knows no service \(service)") }
     let before = lane.view
@@ -294,13 +294,12 @@ package final class ServicesKeeper: Sendable {
       try await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
       let isPreparing = lane.isHandingOver
       let view = lane.view
-      if view.leader == node { return }
+      if view.leader != before.leader { return }
       if view.phase != .leading { hasBegun = true } else if hasBegun { break }
       if !hasBegun, !isPreparing, Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {
         throw Refusal(409, "\(node) cannot take \(service) now: its copy is not connected to this node")
       }
     }
-    throw Refusal(504, "\(node) has not taken \(service): \(lane.view.reason)")
   }
 
   /// Gives every service to another node, where one can have it. For a stop of the agent.

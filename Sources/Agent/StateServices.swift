@@ -101,7 +101,7 @@ extension APISources {
       name: name.text, role: isLeader ? "leader" : role(view, service),
       counts: counts, fit: view.isFit, streaming: isLeader ? nil : view.isStreaming,
       position: service.hasCopies ? view.position : nil,
-      behindBytes: behind, reason: isLeader ? "" : reason(view, counts: counts, hasLeader: leader != nil))
+      behindBytes: behind, reason: isLeader ? view.reason : reason(view, counts: counts, hasLeader: leader != nil))
   }
 
   private func role(_ view: ServiceView, _ service: ServiceConfiguration) -> String {
@@ -132,7 +132,7 @@ extension Verdict {
         continue
       }
       guard service.leader != nil else {
-        critical.append(vacancy(of: service, sources))
+        critical.append(vacancy(of: service, configured, sources))
         continue
       }
       if service.paused {
@@ -144,14 +144,23 @@ extension Verdict {
   }
 
   /// `service db has no leader for 12 s (n1: has to hear 1 more of the copies on n2, n3; n2: not heard)`.
-  private static func vacancy(of service: APIService, _ sources: APISources) -> String {
+  private static func vacancy(of service: APIService, _ configured: ServiceConfiguration, _ sources: APISources)
+    -> String
+  {
     let span = sources.serviceViews.leaderless[service.name].map { " for \(ago(APISources.milliseconds($0)))" } ?? ""
     if service.state == "promoting", let node = sources.serviceViews.node(in: .promoting, service.name) {
-      return "service \(service.name) has no leader\(span): \(node) takes over"
+      return "service \(service.name) has no leader\(span): \(node) takes over\(aside(node.text, service, sources))"
     }
     var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
+    if !configured.isAutomatic { causes.insert("failover is manual: afloat move \(service.name) NODE", at: 0) }
     if service.paused { causes.insert("paused until afloat resume \(service.name)", at: 0) }
     return "service \(service.name) has no leader\(span) (\(causes.joined(separator: "; ")))"
+  }
+
+  /// The node's own reason in brackets, if it gives one.
+  private static func aside(_ node: String?, _ service: APIService, _ sources: APISources) -> String {
+    let reason = node.flatMap { NodeName($0) }.flatMap { sources.serviceViews[$0, service.name] }?.reason ?? ""
+    return reason.isEmpty ? "" : " (\(reason))"
   }
 
   /// Faults that would matter at the next failure: missing copies, and members that could not lead.
@@ -163,7 +172,9 @@ extension Verdict {
     let wanted = configured.synchronous ?? databases / 2
     if configured.hasCopies, let have = service.acknowledgements, have < wanted {
       let copies = have == 0 ? "no other copy" : have == 1 ? "1 other copy" : "\(have) other copies"
-      faults.append("service \(service.name): \(copies) has each write before it is acknowledged, instead of \(wanted)")
+      faults.append(
+        "service \(service.name): \(copies) has each write before it is acknowledged, instead of \(wanted)"
+          + aside(service.leader, service, sources))
     }
     for member in service.members where member.fit == false && member.role != "leader" {
       faults.append("service \(service.name): \(member.name) could not lead (\(member.reason))")

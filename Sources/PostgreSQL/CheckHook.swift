@@ -53,6 +53,9 @@ extension DebianCluster {
     // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
     if !state.marks.stretches.isEmpty { try makeSlots(connection, reserve: state.isLeader) }
     var report = state.isLeader ? try lead(connection, state, facts[0]) : try follow(connection, state, facts[0])
+    if state.isLeader, !session.isInHurry, let reason = try settingAgainstCopies(connection) {
+      (report.commitsAlone, report.reason) = (true, reason)
+    }
     if let fault = diskFault ?? Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {
       (report.isFit, report.reason) = (false, fault)
     }

@@ -88,6 +88,24 @@ extension DebianCluster {
     try write(syncFile, "\(mark)synchronous_standby_names = '\(names)'\n", mode: 0o644)
   }
 
+  /// A setting that lets a leader acknowledge writes alone, in words. A list of copies from `ALTER SYSTEM` is removed.
+  func settingAgainstCopies(_ connection: Connection) throws(HookEnd) -> String? {
+    guard commitsWait else { return nil }
+    let rows = try connection.ask(
+      """
+      select name, setting, sourcefile from pg_file_settings where applied and (
+        name = 'synchronous_standby_names' and sourcefile not like '%/afloat-sync.conf'
+        or name = 'synchronous_commit' and lower(setting) in ('off', 'local', 'false', 'no', '0'))
+      order by name desc
+      """)
+    guard let row = rows.first?.map({ $0 ?? "" }) else { return nil }
+    if row[0] == "synchronous_standby_names", row[2].hasSuffix("/postgresql.auto.conf") {
+      _ = try? connection.ask("alter system reset synchronous_standby_names")
+      reload()
+    }
+    return "\(row[2]) sets \(row[0]) = '\(row[1])'"
+  }
+
   /// Has the server read its files, and returns when it goes by this value of the setting.
   func apply(_ name: String, _ value: String, _ connection: Connection) throws(HookEnd) {
     let isSet = "current_setting('\(name)') = '\(value)'"

@@ -97,15 +97,37 @@ struct DebianCluster {
   func waitForAnswer() throws(HookEnd) {
     let deadline = Clock.monotonic + .seconds(20)
     var reason = "it did not start: see journalctl -u \(unit) and /var/log/postgresql"
+    var lookAt = Clock.monotonic + .seconds(1)
     while Clock.monotonic < deadline {
       Threads.sleep(.milliseconds(20))
-      guard postmaster != nil else { continue }
+      guard postmaster != nil else {
+        guard Clock.monotonic >= lookAt else { continue }
+        if let failure = startFailure {
+          throw .tryAgain("PostgreSQL does not start: \(failure) (journalctl -u \(unit))")
+        }
+        lookAt = Clock.monotonic + .milliseconds(500)
+        continue
+      }
       do throws(HookEnd) {
         _ = try connect()
         return
       } catch { reason = error.reason }
     }
     throw .tryAgain(reason)
+  }
+
+  /// The server's last complaints, once systemd has given up its unit.
+  private var startFailure: String? {
+    guard (try? run("/usr/bin/systemctl", ["is-failed", unit], within: .seconds(2))) != nil else { return nil }
+    let journal = try? Program.run(
+      "/usr/bin/journalctl", arguments: ["--unit=\(unit)", "--lines=20", "--output=cat"], limit: 1 << 20,
+      timeout: .seconds(2))
+    let complaints = String(decoding: journal?.output ?? [], as: UTF8.self).split(separator: "\n").filter { line in
+      !line.contains("starting up")
+        && ["FATAL:", "DETAIL:", " in file ", "Error: invalid"].contains { line.contains($0) }
+    }
+    let words = complaints.suffix(2).compactMap { $0.split(separator: ":  ", maxSplits: 1).last }
+    return words.isEmpty ? "its unit has failed" : words.joined(separator: "; ")
   }
 
   /// Processes of this cluster, also those whose postmaster is gone: as long as one lives, no other server starts.

@@ -5,7 +5,7 @@ internal import Primitives
 
 extension CopyReport: Codable {
   private enum Key: String, CodingKey {
-    case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid
+    case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid, alone
     case userData = "user_data"
   }
   private struct Part: Codable {
@@ -30,6 +30,7 @@ extension CopyReport: Codable {
     }
     if role == .follower { try container.encode(isStreaming, forKey: .streaming) }
     try container.encodeIfPresent(process, forKey: .pid)
+    if commitsAlone { try container.encode(true, forKey: .alone) }
     if !isFit { try container.encode(false, forKey: .fit) }
     if !reason.isEmpty { try container.encode(reason, forKey: .reason) }
   }
@@ -59,6 +60,7 @@ extension CopyReport: Codable {
       isStreaming: try container.decodeIfPresent(Bool.self, forKey: .streaming) ?? false,
       reason: try container.decodeIfPresent(String.self, forKey: .reason) ?? "",
       process: try container.decodeIfPresent(Int32.self, forKey: .pid))
+    commitsAlone = try container.decodeIfPresent(Bool.self, forKey: .alone) ?? false
   }
 
   /// A number alone will do.

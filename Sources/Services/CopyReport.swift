@@ -24,6 +24,8 @@ package struct CopyReport: Hashable, Sendable {
   package var reason: String
   /// Of a leader: the process whose end is the end of the service.
   package var process: Int32?
+  /// Of a leader: a setting has it acknowledge writes without its copies, as `reason` says.
+  package var commitsAlone = false
 
   package init(
     role: Role, history: History? = nil, holdsUserData: Bool = true, isFit: Bool = true, start: String = "",

@@ -104,6 +104,9 @@ enum Changes {
   private static func differences(_ path: String, _ before: Any, _ after: Any) -> [String] {
     let (left, right) = (words(before), words(after))
     if left == right { return [] }
+    if path == "is_automatic" {
+      return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]
+    }
     let mirrors = (Mirror(reflecting: before), Mirror(reflecting: after))
     if isWrittenOut(before) || mirrors.0.displayStyle != .struct || mirrors.1.displayStyle != .struct {
       guard max(left.count, right.count) <= longestValue else { return ["\(path) changes"] }
@@ -120,6 +123,8 @@ enum Changes {
 
   private static func words(_ value: Any) -> String {
     if let span = value as? TimeSpan { return Quantities.text(span) }
+    if case .after(let span)? = value as? Failback { return Quantities.text(span) }
+    if value as? Failback == .atOnce { return "at_once" }
     let mirror = Mirror(reflecting: value)
     if mirror.displayStyle == .optional { return mirror.children.first.map { words($0.value) } ?? "none" }
     if mirror.displayStyle == .collection {

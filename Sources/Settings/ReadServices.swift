@@ -218,7 +218,8 @@ extension Reader {
     var warnings: [String] = []
     if service.synchronous == 0, databases > 1 {
       warnings.append(
-        "service \"\(service.name)\" has synchronous: 0: writes that were acknowledged are lost when its leader fails "
+        "service \"\(service.name)\" has synchronous: 0: writes that were acknowledged are lost with its leader, "
+          + "so nobody takes over before afloat resume \(service.name) --from NODE --accept-loss "
           + "(leave it out: \(databases / 2) of the other copies then \(databases / 2 == 1 ? "has" : "have") each write first)"
       )
     }

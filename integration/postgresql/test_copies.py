@@ -59,6 +59,20 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     (copy,) = system.others(leader, system["n3"])
     system.sql(leader, "create table judged as select 1 as number")
 
+    # Settings that would lose writes are undone or told of, and so is one that keeps a server from starting.
+    system.sql(leader, "alter system set synchronous_standby_names = ''; alter system set synchronous_commit = local; "
+                       "select pg_reload_conf()")
+    wait_until(lambda: "auto.conf sets synchronous_commit = 'local')" in system.explain(copy), 20, "a warning", every=0.2)
+    assert copy.name in system.sql(leader, "show synchronous_standby_names")
+    system.sql(leader, "alter system reset synchronous_commit; select pg_reload_conf()")
+    mistake = copy.path("/etc/postgresql/15/main/conf.d/own.conf")
+    mistake.write_text("max_connections = 20\n")
+    copy.run("systemctl", "stop", "postgresql@15-main", check=False)
+    wait_until(lambda: "max_connections = 20 is a lower" in system.explain(leader), 30, "the server's own words", every=0.2)
+    assert "cannot lead db now" in leader.run("afloat", "move", "db", copy.name, check=False).stderr
+    mistake.unlink()
+    wait_until(lambda: system.ready(leader), 60, "a copy that counts again", every=0.2)
+
     copy.run("systemctl", "stop", "afloat")
     knock = system.lan.client.run("curl", "-s", "--connect-timeout", "0.5", f"{copy.host.address}:5432", check=False)
     assert knock.returncode == 28, "a copy without its agent lets clients in"

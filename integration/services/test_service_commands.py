@@ -10,7 +10,7 @@ from lab import wait_until
 PROGRAM = """#!/bin/sh
 mark={folder}/$AFLOAT_NODE
 case $1 in
-  promote) touch $mark ;;
+  promote) if test -e $mark.broken; then echo no licence >&2; exit 1; fi; touch $mark ;;
   demote) rm -f $mark ;;
   check) [ "$AFLOAT_ROLE" = follower ] || test -e $mark ;;
 esac
@@ -96,6 +96,16 @@ def test_a_drain_takes_the_service_away(queue):
     assert f"{first.name} hands service queue over" in done.stdout
     # The others name the new leader as soon as they have heard of it.
     wait_until(lambda: leader(queue) not in (None, first), 5, "another leader")
+    assert f"{first.name} is drained" in first.afloat("move", "queue", first.name).stderr
+
+
+def test_a_move_to_a_node_where_the_service_does_not_start_fails_and_says_why(queue, tmp_path):
+    first = leader(queue)
+    other = next(one for one in queue.agents if one is not first)
+    (tmp_path / f"{other.name}.broken").touch()
+    done = first.afloat("move", "queue", other.name)
+    assert done.returncode == 1 and "no licence" in done.stderr, done
+    wait_until(lambda: leader(queue) not in (None, other), 20, "a leader elsewhere")
 
 
 def test_a_pause_outlasts_a_restart_of_every_agent(queue):
