@@ -15,11 +15,11 @@ import Testing
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
   }
 
-  /// Each with a seed that shows it.
+  /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
-    ("hears-too-few", 103), ("resumes-deposed", 5), ("reads-before-fence", 86), ("forgets-records", 2),
-    ("compares-positions", 190), ("opens-early", 30), ("opens-unregistered", 107), ("relaxes-early", 2100),
-    ("believes-replay", 233), ("counts-unfinished-copies", 16), ("forgets-promises", 398),
+    ("hears-too-few", 6), ("resumes-deposed", 3), ("reads-before-fence", 53), ("forgets-records", 2),
+    ("compares-positions", 720), ("opens-early", 19), ("opens-unregistered", 662), ("relaxes-early", 572),
+    ("believes-replay", 77), ("counts-unfinished-copies", 120), ("forgets-promises", 76),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {
