@@ -148,7 +148,7 @@ package struct LeaseVoter: ~Copyable, Sendable {
   /// where it was let go.
   package func freeSince(_ thing: UInt64, besides boot: UInt64) -> Instant {
     guard let promise = promise(of: thing) else { return quietUntil }
-    return promise.boot == boot || promise.isReleased ? Instant(nanoseconds: 0) : promise.until
+    return promise.boot == boot || promise.isReleased ? Instant(nanoseconds: 0) : max(promise.until, quietUntil)
   }
 
   /// The boot has ended, and answers for nothing any more.

@@ -136,7 +136,8 @@ package struct Leases: ~Copyable, Sendable {
     let length = wishes[index].length
     guard let due = wishes[index].givesWayAt else {
       let share = Int64(StableHash.combine(boot, UInt64(bitPattern: now.nanoseconds)) % 64)
-      return wishes[index].givesWayAt = now + length * (96 + share) / 64
+      // A voter that has restarted is quiet for a promise of the longest lease.
+      return wishes[index].givesWayAt = now + max(length, longest) * 3 / 2 + length * share / 64
     }
     guard now >= due else { return }
     release(index, now: now)

@@ -168,6 +168,21 @@ private func request(_ node: Int, sentAt: Int64 = 0, rank: UInt64 = 1, length: T
     #expect(leads)
   }
 
+  @Test(arguments: [Int64(100), 600]) func aCandidateGivesWayOnlyAfterEveryPromiseAndQuietTime(longest: Int64) throws {
+    var stuck = node(0)
+    stuck.longest = .milliseconds(longest)
+    stuck.rest(0)
+    _ = stuck.want(0, thing: 1, length: length, rank: 0)
+    var silent: [Int64] = []
+    for time in stride(from: 10, to: longest * 3 / 2 + 240, by: 10) {
+      stuck.beginHeartbeat(now: at(time), boot: at(time))
+      if stuck.request(0, now: at(time), boot: at(time)) == nil { silent.append(time) }
+    }
+    let hasReleased = stuck.tellsRelease(0)
+    #expect(hasReleased && silent.count == 10)
+    #expect(try #require(silent.first) > longest * 5 / 4)
+  }
+
   @Test func aLeaderKeepsItsVotesWhoeverAsks() {
     var leader = node(0)
     _ = leader.hearGrant(0, from: 1, sentAt: at(0), boot: at(1))
