@@ -151,6 +151,11 @@ extension ServiceNode {
     if let term = copy.owed, !copy.isRunningStale { pay(term, report) }
     guard case .leading(var leadership) = phase else { return }
     if leadership.isPromoted, report.role != .leader { return lostDatabase(now) }
+    // A promotion that an earlier agent began has ended after ours, and marked the data with its older term.
+    if leadership.isPromoted, !isPaused, let mark = report.history?.stretches.last?.term, mark < leadership.record.term
+    {
+      return stand(now)
+    }
     leadership.update(report, setup, now: now, faults)
     if leadership.isHandoverDue(report) { begin(&leadership, now) }
     if !leadership.isOpen || leadership.next != nil || leadership.handover != nil { copy.checkAt = now + setup.retry }

@@ -15,6 +15,10 @@ import Testing
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
   }
 
+  @Test(arguments: [UInt64(18416), 20399]) func `lead again after a late promotion by an earlier agent`(seed: UInt64) {
+    #expect(ServiceSimulation.run(ServiceSimulationSetup(seed: seed)).violation == nil)
+  }
+
   /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
     ("hears-too-few", 6), ("resumes-deposed", 3), ("reads-before-fence", 53), ("forgets-records", 2),
