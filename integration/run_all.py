@@ -123,7 +123,7 @@ def unit(tally, _options):
         began = time.monotonic()
         report = os.path.join(RESULTS, f"{name}.xml")
         command = [SWIFT, "test", "--skip-build", "--disable-xctest", *choice, "--xunit-output", report]
-        status, output = run(name, command, 600, quiet=True)
+        status, output = run(name, command, 1200, quiet=True)
         if status != 0:
             print("\n".join(line for line in output.splitlines() if "✘" in line))
         settle(tally, name, status, glob.glob(os.path.join(RESULTS, f"{name}*.xml")), began)

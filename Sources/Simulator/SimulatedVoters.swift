@@ -99,6 +99,16 @@ extension Simulation {
     let other = Int(random.below(UInt64(count)))
     if other != host, let accepted = voters[host].disk.accepted { send(.accept(accepted), from: host, to: other) }
     guard now >= voters[host].promisedUntil, wantsRound(host), random.chance(1, in: 3) else { return }
+    // Agents tell each other their promises, and begin no round that a quorum could not answer.
+    var reached: [Voter] = []
+    var newest = voters[host].disk.accepted
+    for other in 0..<count where other == host || (agentRuns(other) && isConnected(host, other)) {
+      let disk = voters[other].disk
+      reached.append(voter(of: other))
+      voters[host].highest = max(voters[host].highest, disk.promised)
+      if let accepted = disk.accepted, accepted.ballot > newest?.ballot ?? .none { newest = accepted }
+    }
+    guard let newest, newest.document.isQuorum({ reached.contains($0) }) else { return }
     let ballot = voters[host].disk.begin(proposer: voters[host].folder, above: voters[host].highest)
     voters[host].round = DocumentRound(ballot: ballot, faults: setup.plantedFaults.quorum)
     voters[host].roundBegan = now

@@ -23,7 +23,7 @@ import Testing
   static let faults: [(name: String, seed: UInt64)] = [
     ("hears-too-few", 6), ("resumes-deposed", 3), ("reads-before-fence", 53), ("forgets-records", 2),
     ("compares-positions", 720), ("opens-early", 19), ("opens-unregistered", 662), ("relaxes-early", 572),
-    ("believes-replay", 77), ("counts-unfinished-copies", 120), ("forgets-promises", 76),
+    ("believes-replay", 77), ("counts-unfinished-copies", 471), ("forgets-promises", 76),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {

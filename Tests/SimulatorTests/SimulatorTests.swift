@@ -89,7 +89,7 @@ struct PlantedFaultTests {
     ("announces-early", 1...4), ("keeps-address", 1...4), ("hearsay-ignored", 24...27), ("acts-out-of-turn", 17...20),
     ("last-resort-at-once", 8...11), ("strict-ignored", 6...9), ("no-copy-in-other-key", 4...7),
     ("untold-claims-count", 39...42), ("witness-acquires", 6...9), ("own-interval-for-all", 171...174),
-    ("vip-carrier-ignored", 5...8), ("unheard-claims", 98...101), ("addresses-ignored", 113...116),
+    ("vip-carrier-ignored", 12...15), ("unheard-claims", 98...101), ("addresses-ignored", 113...116),
   ]
 
   @Test("within the stated number of seeds", arguments: faults.map(\.name))

@@ -56,8 +56,11 @@ def test_a_stranger_that_claims_to_be_a_member_is_not_believed(stage, stranger):
         text = text.replace("name: lab", "name: other")
     impostor = Agent(cluster.lan["n3"], text, key=keygen() if stranger == "another key" else cluster.key)
     with Probe(cluster.lan.client, cluster.vip) as probe:
+        # It would leave the VIP to a holder that it hears in another key.
+        cluster.lan.silence(impostor.host)
         impostor.start()
         wait_until(lambda: impostor.holder() == "n3", 20, "the stranger alone with its VIP")
+        cluster.lan.restore(impostor.host)
         time.sleep(2)
         assert cluster.holder() is holder
         probe.assert_unharmed()

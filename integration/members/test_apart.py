@@ -52,6 +52,11 @@ def test_a_wrong_key_is_named_by_all_and_ends_with_a_reload(cluster):
     odd.stop()
     odd.write(cluster.configuration(), key=keygen())
     odd.start()
+    say(cluster.agents, "signs with another key than")
+    assert cluster.holders() == [cluster["n1"]], "it took the VIP of a holder that it hears"
+    cluster.lan.silence(odd.host)
+    wait_until(lambda: odd in cluster.holders(), 20, "a second holder")
+    cluster.lan.restore(odd.host)
     say(cluster.agents, "CRITICAL: n1 and n3 both hold VIP web", "signs with another key than")
     assert "this node signs with another key than n1 and n2" in verdict(odd)
     assert "n3 signs with another key than this node" in cluster["n2"].afloat("members").stdout
