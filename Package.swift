@@ -26,7 +26,9 @@ func room(
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-  .executableTarget(name: name, dependencies: dependencies, swiftSettings: swift)
+  // The static runtime has the linker export every symbol, and so keep code that nothing calls: megabytes in the package.
+  let lean = LinkerSetting.unsafeFlags(["-Xlinker", "--no-export-dynamic"], .when(configuration: .release))
+  return .executableTarget(name: name, dependencies: dependencies, swiftSettings: swift, linkerSettings: [lean])
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {

@@ -55,6 +55,7 @@ def test_it_runs_on_one_machine_which_clients_reach(machines):
         machine.run("systemctl", "start", "--no-block", "afloat")
     first = served(three, client)
     second = next(one for one in three if one is not first)
+    wait_until(lambda: second.run("afloat", "services").stdout.count("could take over") == 2, 20, "two nodes that stand by")
 
     assert second.run("afloat", "move", "jobs", second.name).returncode == 0
     assert served(three, client) is second
