@@ -45,7 +45,8 @@ def test_a_server_that_takes_a_body_slowly_and_steadily_gets_all_of_it(framing):
         connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok")
         time.sleep(0.2)
 
-    with front(handler, {"response": 1}, body=1) as balancer, Client(balancer.port, timeout=30) as client:
+    # The server's own buffer holds a second of its reading, which the balancer cannot see.
+    with front(handler, {"response": 2}, body=1) as balancer, Client(balancer.port, timeout=30) as client:
         body = b"x" * SIZE
         if framing == "counted":
             client.send(b"POST / HTTP/1.1\r\nHost: t\r\nContent-Length: %d\r\n\r\n" % SIZE)

@@ -201,7 +201,8 @@ def test_connection_does_not_name_the_id_away(logged):
             client.send(f"GET / HTTP/1.1\r\nHost: h\r\nX-Request-ID: {GIVEN}\r\nConnection: close, x-request-id\r\n\r\n")
             assert client.reader.response()[0] == 200
     ids = [seen_ids(head) for head in heads]
-    assert ids == [[log.next()["id"]], [GIVEN]] and ids[0] != ids[1]
+    logged_ids = {line["client"]: line["id"] for line in log.next(2)}
+    assert ids == [[logged_ids["127.0.0.1"]], [GIVEN]] and ids[0] != ids[1]
 
 
 def test_answers_of_our_own_carry_the_id_of_a_trusted_forwarder(logged):

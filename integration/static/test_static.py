@@ -315,6 +315,8 @@ def test_clients_that_do_not_read_cost_a_descriptor_for_their_idle_time_and_no_m
     while descriptors(site) > before + 10:
         assert time.monotonic() < end, "their files are still open"
         time.sleep(0.1)
+    # A read would wake one of the last few up again.
+    time.sleep(1)
     for wire in wires:
         assert len(wire.rest()) < len(BIG)  # reset, not a clean end
         wire.close()
