@@ -1,7 +1,7 @@
 // Members whose datagrams arrive and are not believed: they are signed with another key, or come from a boot that never says that
-// it hears this node. Nobody vouches for what they say, so nothing is decided by it. It is shown: such a member may hold what
-// another one holds, and only these datagrams tell of it. A forger gains a wrong word in `status` about members that are not
-// heard.
+// it hears this node. Nobody vouches for their words, so only a node that nobody hears goes by them (Unheard.swift). They are shown:
+// such a member may be a second holder, and only these datagrams tell of it. A forger gains a wrong word in `status` about members
+// that are not heard.
 
 import Election
 import Membership
