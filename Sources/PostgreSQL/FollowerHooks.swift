@@ -1,5 +1,6 @@
 // `follow`: a copy leaves its leader for another one, if its data allows that.
 
+internal import Glibc
 internal import Kernel
 internal import Primitives
 internal import Services
@@ -76,9 +77,14 @@ extension DebianCluster {
     // A receiver that is still connecting does not say to whom, so its age has to tell.
     let now = try connection.ask("select extract(epoch from clock_timestamp())").first?[0] ?? "0"
     let earlier = """
-      select from pg_stat_get_activity(null) process left join pg_stat_wal_receiver receiver using (pid)
+      select pid from pg_stat_get_activity(null) process left join pg_stat_wal_receiver receiver using (pid)
       where backend_type = 'walreceiver' and coalesce(sender_host <> '\(address ?? "")', backend_start < to_timestamp(\(now)))
       """
+    if try connection.wait(until: "not exists(\(earlier))", within: .milliseconds(100)) { return }
+    // A receiver that waits at the end of a timeline outlives the new setting.
+    for pid in try connection.ask(earlier).compactMap({ $0[0].flatMap { Int32($0) } }) where pid > 1 {
+      kill(pid, SIGTERM)
+    }
     guard try connection.wait(until: "not exists(\(earlier))", within: .seconds(2)) else {
       throw .tryAgain("the earlier leader is still connected")
     }

@@ -92,7 +92,7 @@ class Afloat(System):
         return machine.run("systemctl", "show", "--property=MainPID", "--value", "afloat").stdout.split()
 
     def manager(self, machine: Machine) -> list[str]:
-        return machine.run("pgrep", "afloat").stdout.split()
+        return machine.run("pgrep", "--full", "^[^ ]*afloat").stdout.split()
 
     def resume(self, machine: Machine) -> None:
         """Afloat starts by itself whatever was killed."""

@@ -21,7 +21,8 @@ WAL = f"{DATA}/15/main/pg_wal"
 def _kill(machine: Machine, pids: list[str]) -> None:
     if not pids:
         raise RuntimeError(f"{machine.name} runs nothing to kill")
-    machine.run("kill", "-KILL", *pids)
+    # They stand still first, or the end of one would have systemd end the others before us.
+    machine.run("sh", "-c", 'kill -STOP "$@" && { kill -KILL "$@" || true; }', "sh", *pids)
 
 
 def kill_database(system: System, leader: Machine) -> Mend:
