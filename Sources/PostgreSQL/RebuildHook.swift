@@ -25,7 +25,7 @@ extension DebianCluster {
     if !Files.exists(swapMark), !Files.exists(movingMark) {
       try mayReplace(address, name)
       try remove([newFolder])
-      if rewind(to: name, at: address) { return }
+      if rewind(to: address) { return }
       // This copy must acknowledge nothing more: its replacement would lack those writes.
       if postmaster != nil { try demote() }
       // An operator may have removed the folder itself. Without the one above it, a disk is missing.

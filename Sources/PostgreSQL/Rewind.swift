@@ -12,7 +12,7 @@ extension DebianCluster {
   var isTorn: Bool { Files.exists(tornMark) }
 
   /// True if the copy follows the leader afterwards.
-  func rewind(to name: NodeName, at address: String) -> Bool {
+  func rewind(to address: String) -> Bool {
     do throws(HookEnd) {
       let leader = try connect(to: address)
       let other = try ServerState(leader)
