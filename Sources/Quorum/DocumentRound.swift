@@ -63,15 +63,17 @@ package struct DocumentRound: Sendable {
     guard document.isQuorum({ voter in answers.contains { $0.voter == voter } }) else { return .wait }
     let isChosen = document.isQuorum { voter in answers.contains { $0.voter == voter && $0.accepted == newest } }
     guard isChosen || faults.contains(.successorOfUnchosen) else { return propose(document) }
+    // A node that promised a ballot whose round has ended takes nothing older, and gets no lease without the document.
+    let isEverywhere = answers.allSatisfy { $0.accepted == newest }
     guard document.isSettled else {
+      if isChosen, !isEverywhere { return propose(document) }
       if chosen?.document != newest { chosen = (newest, now) }
       let end = (chosen?.at ?? now) + LeaseLimits.longestPromise
       if now < end, !faults.contains(.settlesAtOnce) { return .waitUntil(end) }
       return propose(VotersDocument(settled: document.new))
     }
     if let change = change(of: document) { return change }
-    // One that promised a ballot whose round has ended takes nothing older.
-    return answers.allSatisfy { $0.accepted == newest } ? .settled : propose(document)
+    return isEverywhere ? .settled : propose(document)
   }
 
   private func propose(_ document: VotersDocument) -> Decision {

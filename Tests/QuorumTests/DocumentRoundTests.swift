@@ -77,6 +77,16 @@ private func proposal(_ document: VotersDocument) -> DocumentRound.Decision {
         == proposal(VotersDocument(settled: Array(abc[..<2]))))
   }
 
+  @Test func aNodeThatMissedAChangeGetsItBeforeTheWait() {
+    let change = VotersDocument(old: abc, new: Array(abc[..<2]))
+    let accepted = AcceptedDocument(ballot: Ballot(counter: 2), document: change)
+    var round = DocumentRound(ballot: Ballot(counter: 9))
+    for (node, known) in zip(abc, [accepted, accepted, settled]) {
+      round.handle(DocumentAnswer(voter: node, accepted: known, wanted: names(["a", "b"])))
+    }
+    #expect(round.decide(now: start) == proposal(change))
+  }
+
   @Test func aMinorityDecidesNothing() {
     #expect(decide([abc[0]], accepted: settled, wanted: ["a"]) == .wait)
   }
