@@ -44,6 +44,7 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var limits: Limits
   /// TCP keepalive towards clients; nil: the system's.
   package var keepalive: TimeSpan? = .seconds(60)
+  package var tls: ListenerTLS?
 
   package init(
     name: String, mode: ProxyMode, bind: [Endpoint], pool: String, servedByHeader: String? = nil,
@@ -107,13 +108,15 @@ package struct ServerOrder: Codable, Equatable, Sendable {
 
 /// Agent → balancer.
 package enum BalancerCommand: Codable, Sendable {
-  /// The first message. The listening sockets come with it (SCM_RIGHTS), listener by listener, bind by bind, worker by
+  /// The first message after those of `tls`. The listening sockets come with it (SCM_RIGHTS), listener by listener, bind by bind, worker by
   /// worker; already bound and listening, non-blocking, SO_REUSEPORT.
   case start(BalancerConfiguration)
   /// Another configuration, with as many threads, to be taken over without a connection being lost. With it come the
   /// sockets of `opened`, the addresses that are new, bind by bind, worker by worker. Answered by `reconfigured`, after
   /// which the sockets of addresses that are in it no more can be closed, or by `refused`.
   case reconfigure(BalancerConfiguration, revision: UInt64, opened: [Endpoint])
+  /// Comes before the `start` or `reconfigure` that needs it, and whenever certificates or keys change.
+  case tls(TLSUpdate)
   /// The whole list of orders that ask for something; replaces the one before.
   case orders([ServerOrder])
   /// The whole list of routes that go elsewhere; replaces the one before.

@@ -42,6 +42,7 @@ package struct ServerConfiguration: Codable, Equatable, Sendable {
   package var proxyHeader: ProxyHeaderVersion?
   /// The member that runs it, when it has one: that member's drain takes the server out.
   package var member: NodeName?
+  package var tls: ServerTLS?
 
   package init(
     name: String, endpoint: Endpoint, hostName: String? = nil, weight: Int = 100, maximumConnections: Int? = nil,
@@ -95,6 +96,8 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
   package var kind: Kind
   /// Nil: the server's own.
   package var port: UInt16?
+  /// Nil: the check speaks TLS if the server does, on the server's own port.
+  package var usesTLS: Bool?
   package var every = TimeSpan.seconds(2)
   package var timeout = TimeSpan.seconds(1)
   package var rise = 2
@@ -167,6 +170,7 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
     package var port: UInt16
     /// Between two look-ups.
     package var refresh = TimeSpan.seconds(10)
+    package var tls: ServerTLS?
 
     package init(name: String, port: UInt16) {
       self.name = name
@@ -175,7 +179,10 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
 
     package func servers(_ addresses: [IPAddress]) -> [ServerConfiguration] {
       addresses.map { address in
-        ServerConfiguration(name: Self.serverName(address), endpoint: Endpoint(address: address, port: port))
+        var server = ServerConfiguration(
+          name: Self.serverName(address), endpoint: Endpoint(address: address, port: port))
+        server.tls = tls
+        return server
       }
     }
 

@@ -46,6 +46,8 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     /// All of them have to fit.
     package var fields: [Field] = []
     package var sources: [AddressPrefix] = []
+    /// Names in the ClientHello, written like `hosts`; in mode tcp only.
+    package var serverNames: [String]?
 
     package init() {}
     package var isEmpty: Bool { self == Match() }
@@ -122,8 +124,10 @@ extension RouteConfiguration.Match {
     hosts.map { "host \($0)" } + paths.map { "path \($0)" } + pathPrefixes.map { "path_prefix \($0)" }
       + pathPatterns.map { "path_regex \($0)" } + methods.map { "method \($0)" }
       + fields.map { "header \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
-      + sources.map { "source \($0)" }
+      + connectionWords
   }
+
+  private var connectionWords: [String] { sources.map { "source \($0)" } + (serverNames ?? []).map { "sni \($0)" } }
 }
 
 /// `to` of a redirect in its parts.
