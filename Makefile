@@ -9,7 +9,7 @@ RELEASE_FLAGS = -c release --static-swift-stdlib
 PROGRAMS = afloat afloat-elector afloat-balancer
 
 .DEFAULT_GOAL := help
-.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-failover bench-calm bench-postgresql fuzz sim install uninstall package clean test-upgrade prove
+.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-tls bench-failover bench-calm bench-postgresql fuzz sim install uninstall package clean test-upgrade prove
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -80,6 +80,10 @@ bench-http: build  ## CPU per proxied request, Afloat against Debian's HAProxy a
 	@mkdir -p .build/results
 	@$(PYTHON) integration/benchmarks/bench_http.py --json .build/results/http.json $(ARGS)
 	@$(PYTHON) integration/benchmarks/plot.py http .build/results/http.json .build/results/http.svg
+
+bench-tls: build  ## CPU of https requests and handshakes, memory, a storm: against HAProxy, nginx and bare libssl; 5 minutes
+	@mkdir -p .build/results
+	@$(PYTHON) integration/benchmarks/bench_tls.py --json .build/results/tls.json $(ARGS)
 
 bench-failover: build  ## what a client misses at each kind of failover, Afloat against Debian's keepalived: ROUNDS=10
 	@$(PYTHON) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)

@@ -2,7 +2,7 @@
 """CPU time, throughput and latency of proxying: afloat-balancer, HAProxy and nginx, turn by turn.
 
     bench_http.py [--rounds 5] [--seconds 3] [--connections 4 32 256 2000] [--scenario NAME …] [--threads 1] [--no-nginx]
-                  [--beside HAPROXY] [--rate N] [--congestion bbr] [--json FILE] [--list]
+                  [--beside HAPROXY] [--older DIR] [--only NAME …] [--rate N] [--congestion bbr] [--json FILE] [--list]
 
 Each proxy runs with one thread, pinned to core 0; wrk (one thread) and the nginx backends run on core 1; everything is on
 the loopback of a namespace of its own. With `--threads 2` nothing is pinned. The CPU time is the scheduler's own (sum of
@@ -18,6 +18,8 @@ X-Forwarded-For, no log, no checks. Afloat also writes X-Forwarded-Proto, X-Forw
 scenario `features` both keep the client on its server by cookie, write the three X-Forwarded fields, set one more field and write an
 access log to a file. The scenario `costs` is Afloat alone: what each feature adds to a request.
 
+`--older DIR` adds the Afloat whose three programs lie in DIR, as `older`. `--only older shuttle` compares Afloat with these alone.
+
 `shuttle` (shuttle.c) is what passing bytes costs at the least: it reads and writes them and looks at nothing. Nobody who does the
 same by the same calls can need less; what of a proxy's cost is its own, and not the kernel's, is what lies above it.
 """
@@ -28,52 +30,23 @@ import json
 import math
 import os
 import re
-import signal
 import statistics
-import subprocess
 import sys
 
 sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster")))
 
-from lab import Agent, Lan, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab import Lan, sweep  # noqa: E402  (the path comes first)
+from proxy_stage import (  # noqa: E402
+    BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, cost, interleave, raise_descriptor_limit, resident_mb, version_of)
 
-HAPROXY_PROGRAM = os.environ.get("HAPROXY", "haproxy")
+# A proxy needs two descriptors for each connection, and some for itself.
+SPARE_DESCRIPTORS = 1000
 with open("/proc/sys/net/ipv4/tcp_available_congestion_control", encoding="ascii") as available:
     AVAILABLE = available.read()
-BACKEND = """
-daemon off; master_process off; pid {dir}/nginx.pid; error_log {dir}/nginx.err crit;
-events {{ worker_connections 16384; }}
-http {{
-  access_log off; keepalive_requests 100000000; keepalive_timeout 600s; default_type text/plain;
-  sendfile on; tcp_nopush on;
-  client_body_temp_path {dir}; proxy_temp_path {dir}; fastcgi_temp_path {dir}; uwsgi_temp_path {dir}; scgi_temp_path {dir};
-  server {{
-    listen {port} backlog=4096;
-    location / {{ return 200 "{body}"; }}
-    location /files/ {{ alias {files}/; open_file_cache max=16; }}
-  }}
-}}
-"""
-NGINX = """
-daemon off; master_process off; pid {dir}/proxy.pid; error_log {dir}/proxy.err crit;
-events {{ worker_connections 16384; }}
-http {{
-  access_log off; keepalive_requests 100000000; keepalive_timeout 600s;
-  client_body_temp_path {dir}; proxy_temp_path {dir}; fastcgi_temp_path {dir}; uwsgi_temp_path {dir}; scgi_temp_path {dir};
-  upstream app {{ server 127.0.0.1:9001; server 127.0.0.1:9002; keepalive 512; keepalive_requests 100000000; }}
-  server {{
-    listen 127.0.0.1:8003 backlog=4096;
-    location / {{
-      proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection "";
-      proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
-    }}
-  }}
-}}
-"""
 HAPROXY = """
 global
   nbthread {threads}
-  maxconn 6000
+  maxconn {connections}
   {tuning}
   log stdout format raw local0
 defaults
@@ -113,8 +86,8 @@ listen tcp
 """
 AFLOAT = """balancer: {{threads: {threads}}}
 listeners:
-  web: {{bind: ["127.0.0.1:8001"], pool: app}}
-  tcp: {{bind: ["127.0.0.1:8021"], mode: tcp, pool: plain}}
+  web: {{bind: ["127.0.0.1:{http}"], pool: app}}
+  tcp: {{bind: ["127.0.0.1:{tcp}"], mode: tcp, pool: plain}}
 pools:
   app:
     servers: {{s1: 127.0.0.1:9001, s2: 127.0.0.1:9002}}
@@ -127,7 +100,7 @@ FEATURES = """balancer: {{threads: {threads}}}
 log: {{access: {{to: {dir}/access.log, format: hap}}}}
 listeners:
   features:
-    bind: ["127.0.0.1:8011"]
+    bind: ["127.0.0.1:{http}"]
     routes:
       - {{match: {{path_prefix: /}}, pool: app, headers: {{request: {{set: {{X-Zone: a}}}}}}}}
 pools:
@@ -160,15 +133,16 @@ FEATURE_PORTS = {name: 8301 + place for place, name in enumerate((
 TWENTY_ROUTES = ", ".join(f"{{match: {{host: h{n}.example, path_prefix: /{n}}}, respond: {{}}}}" for n in range(20))
 # name: what is measured, path, connections (None: as asked for), whether per GiB, further arguments of wrk, who takes part
 SCENARIOS = {
-    "plain": ("keep-alive, 64 bytes", "/", None, False, [], ["afloat", "haproxy", "newer", "nginx", "shuttle"]),
+    "plain": ("keep-alive, 64 bytes", "/", None, False, [], ["afloat", "older", "haproxy", "newer", "nginx", "shuttle"]),
     "features": ("cookie, X-Forwarded-*, a header, access log", "/", [32], False, [],
-                 ["afloat-features", "haproxy-features", "newer-features"]),
+                 ["afloat-features", "older-features", "haproxy-features", "newer-features"]),
     "close": ("connection per request", "/", [32], False, ["-H", "Connection: close"],
-              ["afloat", "haproxy", "newer", "nginx"]),
-    "16k": ("keep-alive, 16 KiB", "/files/16k", [32], False, [], ["afloat", "haproxy", "newer", "nginx", "shuttle"]),
-    "1m": ("keep-alive, 1 MiB", "/files/1m", [16], False, [], ["afloat", "haproxy", "newer", "nginx", "shuttle"]),
-    "tcp": ("TCP mode, ping-pong of 64 bytes", "/", [32], False, [], ["afloat-tcp", "haproxy-tcp", "newer-tcp", "shuttle"]),
-    "tcp-bulk": ("TCP mode, 64 MiB a message", "/files/64m", [1, 16], True, [], ["afloat-tcp", "haproxy-splice", "haproxy-256k"]),
+              ["afloat", "older", "haproxy", "newer", "nginx"]),
+    "16k": ("keep-alive, 16 KiB", "/files/16k", [32], False, [], ["afloat", "older", "haproxy", "newer", "nginx", "shuttle"]),
+    "1m": ("keep-alive, 1 MiB", "/files/1m", [16], False, [], ["afloat", "older", "haproxy", "newer", "nginx", "shuttle"]),
+    "tcp": ("TCP mode, ping-pong of 64 bytes", "/", [32], False, [], ["afloat-tcp", "older-tcp", "haproxy-tcp", "newer-tcp", "shuttle"]),
+    "tcp-bulk": ("TCP mode, 64 MiB a message", "/files/64m", [1, 16], True, [],
+                 ["afloat-tcp", "older-tcp", "haproxy-splice", "haproxy-256k"]),
     "costs": ("what each feature adds", "/", [32], False, [], [*FEATURE_PORTS, "log"]),
 }
 
@@ -181,32 +155,17 @@ def cpu_nanoseconds(pid):
     return total
 
 
-def resident_mb(pid):
-    with open(f"/proc/{pid}/status", encoding="ascii") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith("VmRSS:")) / 1024
-
-
 def milliseconds(number, unit):
     return float(number) * {"us": 0.001, "ms": 1, "s": 1000}[unit]
 
 
-class Stage:
+class Stage(ProxyStage):
     """Backends and proxies in one namespace."""
 
     def __init__(self, host, options, needs):
-        self.host = host
-        self.threads = threads = options.threads
-        self.own, self.others = (("taskset", "-c", "0"), ("taskset", "-c", "1")) if threads == 1 else ((), ())
-        self.agents = []
+        super().__init__(host, options.threads, options.congestion)
+        self.most_connections = max(6000, *options.connections)
         self.proxies = {}
-        files = os.path.join(host.directory, "files")
-        os.mkdir(files)
-        for name, size in (("16k", 16 << 10), ("1m", 1 << 20), ("64m", 64 << 20)):
-            with open(os.path.join(files, name), "wb") as file:
-                file.write(os.urandom(1 << 14) * (size >> 14))
-        for port in (9001, 9002):
-            path = self._write(f"nginx-{port}.conf", BACKEND.format(dir=host.directory, port=port, body="x" * 64, files=files))
-            host.start(*self.others, "/usr/sbin/nginx", "-p", host.directory, "-c", path, log="nginx.log")
         plain = self._haproxy("haproxy", 8002, 8012, 8022)
         self.proxies["haproxy"] = plain, 8002
         self.proxies["haproxy-features"] = plain, 8012
@@ -218,58 +177,35 @@ class Stage:
         if options.beside:
             newer = self._haproxy("newer", 8702, 8712, 8722, program=options.beside)
             self.proxies |= {"newer": (newer, 8702), "newer-features": (newer, 8712), "newer-tcp": (newer, 8722)}
-        if "shuttle" in needs and threads == 1:
-            shuttle = os.path.join(host.directory, "shuttle")
-            source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "shuttle.c")
-            subprocess.run(["cc", "-O2", "-o", shuttle, source], check=True)
-            self.proxies["shuttle"] = host.start(*self.own, shuttle, "8800", "9001", "9002", log="shuttle.log").pid, 8800
+        if "shuttle" in needs and self.threads == 1:
+            self.proxies["shuttle"] = self.start_proxy("shuttle", self.compile("shuttle"), "8800", *BACKEND_PORTS), 8800
         if not options.no_nginx:
-            path = self._write("proxy.conf", NGINX.format(dir=host.directory))
-            self.proxies["nginx"] = host.start(*self.own, "/usr/sbin/nginx", "-p", host.directory, "-c", path, log="proxy.log").pid, 8003
-        pid = self._afloat(AFLOAT)
-        self.proxies["afloat"] = pid, 8001
-        self.proxies["afloat-tcp"] = pid, 8021
-        if "afloat-features" in needs:
-            self.proxies["afloat-features"] = self._afloat(FEATURES), 8011
+            self.proxies["nginx"] = self.start_nginx(8003), 8003
+        self._afloat("afloat", 8001, 8011, 8021, needs)
+        if options.older:
+            self._afloat("older", 8601, 8611, 8621, needs, os.path.abspath(options.older))
         if "log" in needs:
-            pid = self._afloat(COSTS, twenty=TWENTY_ROUTES, **FEATURE_PORTS)
+            pid = self.start_afloat(COSTS, twenty=TWENTY_ROUTES, **FEATURE_PORTS)
             self.proxies |= {name: (pid, port) for name, port in FEATURE_PORTS.items()}
             log = "log: {{access: {{to: {dir}/access.log}}}}\n"
             ports = {name: port + 100 for name, port in FEATURE_PORTS.items()}
-            self.proxies["log"] = self._afloat(log + COSTS, twenty=TWENTY_ROUTES, **ports), ports["none"]
+            self.proxies["log"] = self.start_afloat(log + COSTS, twenty=TWENTY_ROUTES, **ports), ports["none"]
         for _, port in self.proxies.values():
-            wait_until(lambda port=port: self._get(port, "-f").returncode == 0, 20, f"an answer on port {port}")
-
-    def _write(self, name, text):
-        path = os.path.join(self.host.directory, name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-        return path
+            self.wait_for(f"http://127.0.0.1:{port}/")
 
     def _get(self, port, *arguments):
         return self.host.run("curl", "-s", "-m", "1", *arguments, f"http://127.0.0.1:{port}/", check=False)
 
     def _haproxy(self, name, http, features, tcp, splice="", tuning="", program=HAPROXY_PROGRAM):
-        path = self._write(f"{name}.cfg", HAPROXY.format(
-            threads=self.threads, http=http, features=features, tcp=tcp, splice=splice, tuning=tuning))
-        return self.host.start(*self.own, program, "-db", "-f", path, log=f"{name}.log").pid
+        text = HAPROXY.format(
+            threads=self.threads, connections=self.most_connections, http=http, features=features, tcp=tcp, splice=splice, tuning=tuning)
+        return self.start_haproxy(name, text, program)
 
-    def _afloat(self, configuration, **values):
-        directory = os.path.join(self.host.directory, f"agent-{len(self.agents)}")
-        os.mkdir(directory)
-        everywhere, self.host.directory = self.host.directory, directory
-        try:
-            agent = Agent(self.host, configuration.format(threads=self.threads, dir=directory, **values))
-        finally:
-            self.host.directory = everywhere
-        # The agent and its children inherit the mask: the balancer's thread runs on core 0.
-        mask = os.sched_getaffinity(0)
-        if self.threads == 1:
-            os.sched_setaffinity(0, {0})
-        agent.start()
-        os.sched_setaffinity(0, mask)
-        self.agents.append(agent)
-        return wait_until(lambda: agent.balancer, 20, "a balancer")
+    def _afloat(self, name, http, features, tcp, needs, programs=None):
+        pid = self.start_afloat(AFLOAT, programs, http=http, tcp=tcp)
+        self.proxies |= {name: (pid, http), f"{name}-tcp": (pid, tcp)}
+        if f"{name}-features" in needs:
+            self.proxies[f"{name}-features"] = self.start_afloat(FEATURES, programs, http=features), features
 
     def cookie(self, port):
         """What the client brings along so as to stay on its server."""
@@ -323,29 +259,18 @@ class Stage:
             "rss_mb": resident_mb(pid),
         }
 
-    def stop(self):
-        for agent in self.agents:
-            agent.process.send_signal(signal.SIGTERM)
-            agent.process.wait(20)
-
-
-def cost(run, per_gib):
-    """µs of CPU per request, or s per GiB."""
-    return run["cpu_ns"] / 1e9 / run["gib"] if per_gib else run["cpu_ns"] / 1000 / run["requests"]
-
 
 def measure(stage, scenario, connections, options):
     """Interleaved runs of one scenario; prints and returns name → runs."""
     title, path, _, per_gib, arguments, names = SCENARIOS[scenario]
     names = [name for name in names if name in stage.proxies]
+    if options.only:
+        names = names[:1] + [name for name in names[1:] if name.split("-")[0] in options.only]
     extra = {name: stage.cookie(stage.proxies[name][1]) if scenario in ("features", "costs") else [] for name in names}
-    runs = {name: [] for name in names}
-    for number in range(-1, options.rounds):  # the first is to warm up and not counted
-        for name in names if number % 2 == 0 else reversed(names):
-            run = functools.partial(stage.run_at, options.rate) if options.rate else stage.run
-            result = run(name, path, connections, options.seconds if number >= 0 else 1, arguments + extra[name])
-            if number >= 0:
-                runs[name].append(result)
+    load = functools.partial(stage.run_at, options.rate) if options.rate else stage.run
+    for name in reversed(names):  # to warm up
+        load(name, path, connections, 1 + connections // 4000, arguments + extra[name])
+    runs = interleave(names, options.rounds, lambda name: load(name, path, connections, options.seconds, arguments + extra[name]))
     print(f"\n{scenario}: {title}, {connections} connections: median (least–most)")
     for name in names:
         cpu = [cost(run, per_gib) for run in runs[name]]
@@ -362,7 +287,7 @@ def measure(stage, scenario, connections, options):
         ratios = [cost(ours, per_gib) / cost(theirs, per_gib) for ours, theirs in zip(runs[names[0]], runs[other])]
         # A run of few large messages may end before the first of them.
         tails = [ours["p99_ms"] / theirs["p99_ms"] if theirs["p99_ms"] else math.nan for ours, theirs in zip(runs[names[0]], runs[other])]
-        print(f"  {'ratio':16} {statistics.median(ratios):7.2f} to {other} ({min(ratios):.2f}–{max(ratios):.2f}), "
+        print(f"  {'ratio':16} {statistics.median(ratios):7.3f} to {other} ({min(ratios):.2f}–{max(ratios):.2f}), "
               f"p99 {statistics.median(tails):.2f} ({min(tails):.2f}–{max(tails):.2f}); below 1: Afloat needs less", flush=True)
     return runs
 
@@ -376,6 +301,8 @@ def main():
     parser.add_argument("--threads", type=int, default=1, choices=[1, 2])
     parser.add_argument("--no-nginx", action="store_true")
     parser.add_argument("--beside", metavar="HAPROXY", help="another HAProxy in the same rounds")
+    parser.add_argument("--older", metavar="DIR", help="another build of Afloat in the same rounds")
+    parser.add_argument("--only", nargs="+", choices=["older", "haproxy", "newer", "nginx", "shuttle"], help="compare with these alone")
     parser.add_argument("--rate", type=int, help="requests per second, the same for each; not for tcp-bulk and close")
     parser.add_argument(
         "--congestion", default="cubic", choices=AVAILABLE.split(),
@@ -391,11 +318,13 @@ def main():
         parser.error("--rate is for requests on connections that are kept: choose scenarios other than tcp-bulk and close")
     if os.cpu_count() < 2:
         sys.exit("the comparison needs two cores")
+    most = (raise_descriptor_limit() - SPARE_DESCRIPTORS) // 2
+    if max(options.connections) > most:
+        print(f"the hard limit of open files (ulimit -Hn) allows {most} connections: that number stands in for larger ones")
+        options.connections = sorted({min(count, most) for count in options.connections})
     sweep()
     programs = [HAPROXY_PROGRAM, *([options.beside] if options.beside else [])]
-    version = " and ".join(
-        subprocess.run([program, "-v"], capture_output=True, text=True).stdout.splitlines()[0].split(" - ")[0] for program in programs)
-    nginx = subprocess.run(["/usr/sbin/nginx", "-v"], capture_output=True, text=True).stderr.strip().split(": ")[-1]
+    version, nginx = " and ".join(map(version_of, programs)), version_of("/usr/sbin/nginx")
     place = "pinned to core 0, wrk and the backends on core 1" if options.threads == 1 else "nothing pinned"
     load = f"h2load at {options.rate} requests/s," if options.rate else "wrk"
     print(f"{version}, {nginx}; {load} {options.seconds} s a run, {options.rounds} interleaved rounds; "
@@ -403,9 +332,6 @@ def main():
     seen = {}
     needs = {name for scenario in options.scenario for name in SCENARIOS[scenario][5]}
     with Lan(nodes=1, clients=0) as lan:
-        # By the routes: a namespace may not be free to choose its own default.
-        for destination in ("127.0.0.0/8", "127.0.0.1"):
-            lan.nodes[0].run("ip", "route", "change", "local", destination, "dev", "lo", "table", "local", "congctl", options.congestion)
         print(f"congestion control: {options.congestion}")
         stage = Stage(lan.nodes[0], options, needs)
         for scenario in options.scenario:
