@@ -1,4 +1,4 @@
-// Clients' connections: accepted, woken by events. WorkerClosing.swift has their end.
+// Clients' connections: accepted, woken by events. Worker+Closing.swift has their end.
 
 internal import HTTP1
 internal import Kernel

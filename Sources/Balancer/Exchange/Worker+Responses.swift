@@ -272,7 +272,7 @@ extension Worker {
   /// The rest of a body of known length is worth it: an answer's tail is read together with what may come behind it.
   @inline(__always)  // once per read of a body
   private func isSpliced(_ upstream: Upstream) -> Bool {
-    upstream.pointee.bodyFraming == .counted && upstream.pointee.bodyRemaining >= Int64(ByteStream.splicedWindow)
+    upstream.pointee.bodyFraming == .counted && upstream.pointee.bodyRemaining >= Int64(Transport.splicedWindow)
       && upstream.pointee.stream.isLarge && pipe.isOpen
   }
 

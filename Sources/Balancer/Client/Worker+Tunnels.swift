@@ -140,7 +140,7 @@ extension Worker {
 
   /// `count` grows by what was taken from the sender, `spliced` by what of it was not copied.
   private mutating func pass(
-    _ sender: inout ByteStream, _ receiver: inout ByteStream, _ count: inout Int, _ spliced: inout Int
+    _ sender: inout Transport, _ receiver: inout Transport, _ count: inout Int, _ spliced: inout Int
   ) -> Passed {
     if !receiver.output.isEmpty {
       if !receiver.flush(&buffers) { return .receiverFailed }

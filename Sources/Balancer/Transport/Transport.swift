@@ -14,7 +14,7 @@ enum ReadOutcome {
 
 /// One socket. Read and write first, wait for readiness only after the kernel has said no: the descriptor is registered
 /// once, edge-triggered, for everything.
-struct ByteStream {
+struct Transport {
   /// Reads for a stream start with this much and grow while the other side keeps up.
   static let smallestWindow: Int32 = 16 * 1024
   /// Streams that fill reads of half of this are spliced from here on: two copies saved are worth a third call.
@@ -22,7 +22,7 @@ struct ByteStream {
 
   var descriptor: Int32 = -1
   /// How much is read at a time when bytes are passed on.
-  var window = ByteStream.smallestWindow
+  var window = Transport.smallestWindow
   /// More may be there to read: the last read filled its room, or an event said so.
   var mayRead = false
   var isRegistered = false

@@ -7,7 +7,7 @@ internal import Primitives
 internal import ProxyProtocol
 internal import Synchronization
 
-typealias Upstream = UnsafeMutablePointer<ServerConnection>
+typealias Upstream = UnsafeMutablePointer<UpstreamConnection>
 
 extension Worker {
   /// Heads of answers: more generous than requests, servers are ours.

@@ -15,7 +15,7 @@ enum SpliceOutcome {
 extension Worker {
   /// Passes on at most `limit` bytes from `sender`, which holds nothing, to `receiver`, for which nothing waits.
   mutating func splice(
-    _ sender: inout ByteStream, _ receiver: inout ByteStream, limit: Int
+    _ sender: inout Transport, _ receiver: inout Transport, limit: Int
   ) -> SpliceOutcome {
     switch pipe.move(from: sender.descriptor, to: receiver.descriptor, limit: limit, rest: receiveStart) {
     case .moved(let taken, let left):
@@ -45,7 +45,7 @@ extension Worker {
   func isSpliced(_ client: Client) -> Bool {
     client.pointee.phase == .body && client.pointee.stream.isLarge && client.pointee.stream.mayRead
       && client.pointee.exchange.bodyFraming.isCounted && client.pointee.exchange.isPastHolding
-      && client.pointee.exchange.bodyByteCount > Int64(ByteStream.splicedWindow)
+      && client.pointee.exchange.bodyByteCount > Int64(Transport.splicedWindow)
       && !client.pointee.exchange.bodyIsDropped && pipe.isOpen
   }
 

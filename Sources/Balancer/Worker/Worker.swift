@@ -2,8 +2,7 @@
 // leaves its worker, so nothing here is locked. All state is in this one struct, a local variable of the thread, and is
 // changed by mutating methods: the compiled code neither counts references nor checks exclusivity.
 //
-// The methods are spread over files by what they deal with: WorkerClients, WorkerServers, WorkerRequests,
-// WorkerResponses, WorkerFailures, WorkerRoutes, WorkerTunnels, WorkerDeadlines, WorkerHandover, WorkerSwap, WorkerLog.
+// The methods stand in the folder of the layer that they work on: Transport, Client, Exchange, Upstream, Log.
 
 internal import Balancing
 internal import HTTP1
@@ -72,7 +71,7 @@ struct Worker: ~Copyable {
   var listening: [ListeningPlace] = []
 
   var clients: Slab<ClientConnection>
-  var upstreams: Slab<ServerConnection>
+  var upstreams: Slab<UpstreamConnection>
   var timers: TimerWheel
   var buffers = BufferPool()
   var pipe = SplicePipe(byteCount: Worker.largestWindow)
@@ -319,13 +318,13 @@ struct Worker: ~Copyable {
 
   /// How much to read at a time from `stream`, whose bytes go to another.
   @inline(__always)  // once per read of a body
-  func room(for stream: borrowing ByteStream) -> Int { room(upTo: Int(stream.window)) }
+  func room(for stream: borrowing Transport) -> Int { room(upTo: Int(stream.window)) }
 
   /// `most`, or less while much waits for slow readers: what is read may have to wait as well.
   @inline(__always)  // once per read
   func room(upTo most: Int) -> Int {
     let lent = buffers.lentByteCount
     if lent <= Self.tightBufferByteCount { return most }
-    return Int(ByteStream.smallestWindow) / (lent <= Self.tightestBufferByteCount ? 1 : 2)
+    return Int(Transport.smallestWindow) / (lent <= Self.tightestBufferByteCount ? 1 : 2)
   }
 }

@@ -1,0 +1,98 @@
+// A client's connection, as a worker's slab holds it.
+
+internal import HTTP1
+internal import Primitives
+
+enum ClientPhase: UInt8 {
+  /// The header of the proxy before us is awaited: who the client is, is not known yet.
+  case proxyHeader
+  /// Between requests, or a request's head is incomplete.
+  case head
+  /// A request's body is being read.
+  case body
+  /// The request has been read; its answer is not finished.
+  case waiting
+  /// Bytes are passed on both ways: TCP mode, or after a 101.
+  case tunnel
+  /// A file is being sent.
+  case file
+  /// The last answer is on its way out, then the connection is closed.
+  case closing
+  /// All has been sent and our direction ended; what the client still sends is read and dropped, for a while: Worker+Closing.swift.
+  case lingering
+}
+
+/// A file on its way to a client.
+struct SentFile {
+  /// -1: none.
+  var descriptor: Int32 = -1
+  /// How often the kernel was asked for what comes next and did not have it in memory yet.
+  var lookCount: UInt8 = 0
+  /// The connection's deadline is for the next look.
+  var waitsForDisk = false
+  var offset: Int64 = 0
+  var end: Int64 = 0
+  /// How the exchange ends when all of it has been sent.
+  var ending = Ending.none
+}
+
+struct ClientConnection: SlabItem {
+  var generation: UInt32 = 0
+  var nextFree: Int32 = -1
+  /// In the server slab; -1 while no request is with a server.
+  var server: Int32 = -1
+  /// The same, of the connection that the client has signed in on, while no request is on it; -1: there is none.
+  var pinned: Int32 = -1
+  var listener: Int32 = -1
+  var phase = ClientPhase.head
+  var isOpen = false
+  /// Another request may follow on this connection.
+  var keepsAlive = true
+  /// It asked for no end, and we make one: its next request may be on its way.
+  var expectsMore = false
+  /// A request came before the answer to the one before it had ended: what the client has not read yet may be several answers.
+  var sendsAhead = false
+  /// It lingers while the balancer stops or its address leaves the node: it gets less time.
+  var isHurried = false
+  /// It was over a limit of connections, has been told so, and counts for `Worker.refusedCount` instead.
+  var isRefused = false
+  /// Its local address is about to leave the node: the next answer is its last.
+  var isLeaving = false
+  /// It is leaving, and was connected before that began.
+  var wasThereBefore = false
+  var isTrusted = false
+  /// It speaks TLS to the proxy that told us of it.
+  var isSecure = false
+  /// A part of a head has come, and its deadline runs.
+  var headHasBegun = false
+  /// A head has been complete on this connection.
+  var hasServed = false
+  var hasForwardingText = false
+  /// Whether it counts in the table of connections per source.
+  var isCountedBySource = false
+  var waitingPlace = WaitingPlace.nowhere
+  /// Slot of the pool or of the server whose list it is in.
+  var waitingSlot: Int32 = -1
+  var waitingPool: Int32 = -1
+  var previousWaiting: Int32 = -1
+  var nextWaiting: Int32 = -1
+  /// Of the monotonic clock, in nanoseconds; 0 while it is in no list.
+  var waitingSince: Int64 = 0
+  /// The same, of the first part of a head that is not whole; 0: there is none.
+  var headSince: Int64 = 0
+  /// The server that the last request of this connection went to; -1 before the first.
+  var lastServer: Int32 = -1
+  /// When the connection was accepted, its last answer ended, or it began to linger.
+  var idleSince: Tick = 0
+  /// Bytes dropped while lingering.
+  var droppedByteCount: Int32 = 0
+  var forwardingText: ForwardingText?
+  var file = SentFile()
+  var address = IPAddress.anyV4
+  var port: UInt16 = 0
+  var stream = Transport()
+  var exchange = Exchange()
+
+  init() {}
+}
+

@@ -1,0 +1,61 @@
+// One request with its answer, or one tunnel: its route, its retries, and the state of its body.
+
+internal import Balancing
+internal import HTTP1
+
+/// One request and its answer.
+struct Exchange {
+  /// The request as it goes to the server: head and, if small, body. Kept until an answer begins, to be sent again
+  /// if it is safe.
+  var request = Buffer()
+  /// How much of `request` has been sent on the present connection.
+  var requestSentCount: Int32 = 0
+  /// Bytes of the body that were not put into `request` have gone out: it cannot be sent again.
+  var isPastHolding = false
+  /// No more of the request will be sent: the server does not take it.
+  var bodyIsDropped = false
+  var method = RequestMethod.other
+  var isOldVersion = false
+  var wantsUpgrade = false
+  /// It signs in the connection that it goes over, not itself alone.
+  var signsIn = false
+  var setsCookie = false
+  /// The first byte of an answer, perhaps an interim one, has come.
+  var answerHasBegun = false
+  /// The head of the final answer has been sent to the client.
+  var headIsSent = false
+  /// Since when the server has to wait until the client has taken what came of the answer; 0: it does not.
+  var heldSince: Tick = 0
+  /// It had to for a second or more.
+  var wasHeldUp = false
+  /// The client sends its body when it is told to go on.
+  var awaitsContinue = false
+  /// Bytes that the client sent of its body or took of its answer since its deadline was last put off.
+  var progress: Int32 = 0
+  var interimCount: UInt8 = 0
+  var replayCount: UInt8 = 0
+  /// It was sent once more to the same server, after a kept connection had been closed.
+  var hasStayed = false
+  var connectFailureCount: UInt8 = 0
+  var bodyFraming = BodyFraming.none
+  /// Of a counted body: bytes still to come. Of a chunked one: content bytes so far.
+  var bodyByteCount: Int64 = 0
+  var chunkedBody = ChunkedBody()
+  // Servers and pools by their slots: places in a pool change with the configuration.
+  /// Where it goes; -1: nowhere, it is answered here.
+  var pool: Int32 = -1
+  /// Of its listener's; -1: none.
+  var route: Int32 = -1
+  /// What the pool's hash is taken of, where that is a header, a cookie or the URI.
+  var hashKey: UInt64 = 0
+  /// Where the value of Host stands in `request`; looked for only where servers have a Host of their own.
+  var host = ByteRange.empty
+  /// The client's Host while a server's stands in its place.
+  var originalHost = Buffer()
+  /// Servers that failed this request.
+  var tried = TriedServers()
+  /// The server of the client's affinity cookie; -1 without a cookie, -2 for a foreign one.
+  var cookieServer: Int32 = -1
+  var notes = ExchangeNotes()
+}
+

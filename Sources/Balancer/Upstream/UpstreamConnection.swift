@@ -1,0 +1,47 @@
+// A connection to a server, as a worker's slab holds it.
+
+internal import HTTP1
+
+enum UpstreamPhase: UInt8 {
+  case connecting
+  /// In the pool of idle connections.
+  case idle
+  /// Idle, and of use to one client only: Worker+Pinned.swift.
+  case pinned
+  /// An answer's head is awaited.
+  case head
+  /// An answer's body is being read.
+  case body
+  /// The answer is whole, its request is not yet.
+  case answered
+  case tunnel
+}
+
+struct UpstreamConnection: SlabItem {
+  var generation: UInt32 = 0
+  var nextFree: Int32 = -1
+  /// In the client slab; -1 while it is in the pool of idle ones.
+  var client: Int32 = -1
+  /// Slot of the server.
+  var server: Int32 = -1
+  var phase = UpstreamPhase.connecting
+  var isOpen = false
+  /// A client has signed in on it, or begun to: nobody else gets it.
+  var isPinned = false
+  /// It has carried an answer before this one.
+  var isReused = false
+  /// The answer lets the connection carry another request.
+  var keepsAlive = false
+  /// The answer began before its request was whole: the server may leave the rest unread, and the next request behind it.
+  var isEarly = false
+  var bodyFraming = BodyFraming.none
+  var outgoing = OutgoingFraming.asReceived
+  var idleSince: Tick = 0
+  var previousIdle: Int32 = -1
+  var nextIdle: Int32 = -1
+  var bodyRemaining: Int64 = 0
+  var chunkedBody = ChunkedBody()
+  var stream = Transport()
+
+  init() {}
+}
