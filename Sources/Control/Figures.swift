@@ -71,6 +71,8 @@ package struct ListenerFigures: Codable, Equatable, Sendable {
   package var refused: UInt64
   /// Of the bytes in and out, those that were not copied on their way through (splice(2)).
   package var splicedBytes: UInt64
+  /// Completed handshakes by their kind, `full` or `resumed`; nil without TLS.
+  package var handshakes: [String: UInt64]?
   package var traffic: TrafficFigures
   /// How exchanges ended that were not simply answered: by the name of the cause.
   package var endings: [String: UInt64]
@@ -92,6 +94,7 @@ package struct ListenerFigures: Codable, Equatable, Sendable {
   enum CodingKeys: String, CodingKey {
     case name, connections, accepted, requests, refused, traffic, endings
     case splicedBytes = "spliced_bytes"
+    case handshakes
   }
 }
 

@@ -56,7 +56,7 @@ package struct ListenerTLS: Codable, Hashable, Sendable {
 
 package struct ServerTLS: Codable, Hashable, Sendable {
   package var verifies = true
-  /// The name for SNI and verification; nil: the server's host name, or else its address.
+  /// The name for SNI and verification; nil: the server's `host`, its host name, or else its address.
   package var name: String?
   /// The file of `ca`; nil: the system's authorities.
   package var authorities: String?

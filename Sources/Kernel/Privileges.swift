@@ -45,6 +45,11 @@ package enum Privileges {
     return warning
   }
 
+  /// Keeps this process's memory from core files and from other processes of its user. Call after `drop`.
+  package static func forbidDumps() throws(SystemError) {
+    if afloat_forbid_dumps() != 0 { throw .last("forbid core files") }
+  }
+
   /// Who runs the children on a machine without a user `afloat`.
   package static let standInUser = "nobody"
 

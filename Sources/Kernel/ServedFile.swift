@@ -40,6 +40,12 @@ package enum ServedFile {
     afloat_read_cached(raw, bytes, room, offset)
   }
 
+  /// As `readCached`, but the call waits for the disk.
+  package static func read(_ raw: Int32, _ bytes: UnsafeMutablePointer<UInt8>, _ room: Int, at offset: Int64) -> Int {
+    let count = pread(raw, bytes, room, off_t(offset))
+    return count < 0 ? -Int(errno) : count
+  }
+
   /// Whether the byte at `offset` would have to be waited for. False where the kernel cannot tell.
   package static func isOnDisk(_ raw: Int32, at offset: Int64) -> Bool {
     var byte: UInt8 = 0

@@ -17,6 +17,8 @@ int afloat_pidfd_open(pid_t pid);
 int afloat_leave_network(void);
 int afloat_pidfd_send_signal(int pidfd, int signal);
 void afloat_set_thread_name(const char *name);
+/// No core file, and no tracing by other processes of the same user. 0, or -1 with errno.
+int afloat_forbid_dumps(void);
 // Gives the calling thread SCHED_FIFO at `priority`.
 int afloat_set_fifo(int priority);
 // As above, inherited by the threads that the calling thread starts.
