@@ -39,10 +39,10 @@ struct SentFile {
 struct ClientConnection: SlabItem {
   var generation: UInt32 = 0
   var nextFree: Int32 = -1
-  /// In the server slab; -1 while no request is with a server.
-  var server: Int32 = -1
-  /// The same, of the connection that the client has signed in on, while no request is on it; -1: there is none.
-  var pinned: Int32 = -1
+  /// `nobody` while no request is with a server.
+  var upstream = UpstreamIndex.nobody
+  /// The same, of the connection that the client has signed in on, while no request is on it; `nobody`: there is none.
+  var pinned = UpstreamIndex.nobody
   var listener: Int32 = -1
   var phase = ClientPhase.head
   var isOpen = false
@@ -71,17 +71,17 @@ struct ClientConnection: SlabItem {
   /// Whether it counts in the table of connections per source.
   var isCountedBySource = false
   var waitingPlace = WaitingPlace.nowhere
-  /// Slot of the pool or of the server whose list it is in.
-  var waitingSlot: Int32 = -1
-  var waitingPool: Int32 = -1
-  var previousWaiting: Int32 = -1
-  var nextWaiting: Int32 = -1
+  /// The server whose list it is in, if it waits for one server only.
+  var waitingServer = ServerSlot.nobody
+  var waitingPool = PoolSlot.nobody
+  var previousWaiting = ClientIndex.nobody
+  var nextWaiting = ClientIndex.nobody
   /// Of the monotonic clock, in nanoseconds; 0 while it is in no list.
   var waitingSince: Int64 = 0
   /// The same, of the first part of a head that is not whole; 0: there is none.
   var headSince: Int64 = 0
-  /// The server that the last request of this connection went to; -1 before the first.
-  var lastServer: Int32 = -1
+  /// The server that the last request of this connection went to; `nobody` before the first.
+  var lastServer = ServerSlot.nobody
   /// When the connection was accepted, its last answer ended, or it began to linger.
   var idleSince: Tick = 0
   /// Bytes dropped while lingering.
@@ -95,4 +95,3 @@ struct ClientConnection: SlabItem {
 
   init() {}
 }
-

@@ -50,8 +50,8 @@ extension Worker {
     } else if limit > 0 && !shared.sources.admit(address, listener: listener, limit: limit) {
       refusal = "your address has reached its limit of connections"
     }
-    let index = refusal == nil ? clients.take() : -1
-    if index < 0 {
+    let index = refusal == nil ? clients.take() : .nobody
+    if !index.exists {
       if refusal == nil && limit > 0 { shared.sources.release(address, listener: listener) }
       refuse(raw, peer, listener, record.isHTTP, refusal ?? "this node has reached its limit of connections")
       return
@@ -81,7 +81,7 @@ extension Worker {
     guard client.pointee.isOpen && client.pointee.stream.descriptor == raw else { return }
     if client.pointee.phase == .waiting && client.pointee.stream.output.isEmpty {
       // The answer is the next thing to happen, and often the last.
-      unwatched.append(EventToken(.client, index: index, generation: client.pointee.generation))
+      unwatched.append(EventToken(index, client))
     } else {
       watch(index, client)
     }
@@ -97,7 +97,7 @@ extension Worker {
 
   /// Takes a PROXY header from the receive area, of which `count` bytes have arrived. False when reading cannot go on now.
   @inline(never)
-  mutating func takeProxyHeader(_ index: Int32, _ client: Client, _ count: Int) -> Bool {
+  mutating func takeProxyHeader(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
     switch ProxyHeader.parse(receiveStart, count: count) {
     case .incomplete:
       if client.pointee.stream.hasEnded {
@@ -124,7 +124,7 @@ extension Worker {
   }
 
   /// A client of a proxy is known: from here on it is one like others. False when reading cannot go on now.
-  private mutating func welcome(_ index: Int32, _ client: Client) -> Bool {
+  private mutating func welcome(_ index: ClientIndex, _ client: Client) -> Bool {
     let listener = client.pointee.listener
     let record = snapshot.listeners.baseAddress! + Int(listener)
     noteTrust(client)
@@ -153,7 +153,7 @@ extension Worker {
   }
 
   /// Closes a connection on which nobody would understand an answer.
-  private mutating func dropRefused(_ index: Int32, _ client: Client, _ ending: Ending) {
+  private mutating func dropRefused(_ index: ClientIndex, _ client: Client, _ ending: Ending) {
     let listener = client.pointee.listener
     counters.listeners[Int(listener)].refused.increase()
     noteRefusal(
@@ -187,9 +187,9 @@ extension Worker {
   }
 
   /// Registers the descriptor, once, for everything.
-  mutating func watch(_ index: Int32, _ client: Client) {
+  mutating func watch(_ index: ClientIndex, _ client: Client) {
     if client.pointee.stream.isRegistered { return }
-    let token = EventToken(.client, index: index, generation: client.pointee.generation)
+    let token = EventToken(index, client)
     do {
       try poller.add(
         client.pointee.stream.descriptor, .allEdges, token: token.rawValue)
@@ -206,8 +206,8 @@ extension Worker {
     lastLateWatch = tick
     swap(&unwatched, &unwatchedBefore)
     for token in unwatched {
-      let client = clients[token.index]
-      if token.isFor(client.pointee.generation) && client.pointee.isOpen { watch(token.index, client) }
+      let client = clients[token.client]
+      if token.isFor(client.pointee.generation) && client.pointee.isOpen { watch(token.client, client) }
     }
     unwatched.removeAll(keepingCapacity: true)
   }
@@ -215,7 +215,7 @@ extension Worker {
   // MARK: Events
 
   @inline(__always)  // once per event
-  mutating func clientIsReady(_ index: Int32, _ client: Client, _ readiness: Readiness) {
+  mutating func clientIsReady(_ index: ClientIndex, _ client: Client, _ readiness: Readiness) {
     if readiness.isOver {
       // Where we have ended our direction, a hang-up may be the regular end with bytes before it.
       if !client.pointee.stream.hasShutDown {
@@ -260,15 +260,15 @@ extension Worker {
     }
   }
 
-  mutating func goOnLater(_ index: Int32, _ client: Client) {
+  mutating func goOnLater(_ index: ClientIndex, _ client: Client) {
     if client.pointee.stream.isDeferred { return }
     client.pointee.stream.isDeferred = true
-    deferUntilAfterBatch(EventToken(.client, index: index, generation: client.pointee.generation))
+    deferUntilAfterBatch(EventToken(index, client))
   }
 
   /// Output that had to wait may go on.
   @inline(never)
-  private mutating func clientTakesMore(_ index: Int32, _ client: Client) {
+  private mutating func clientTakesMore(_ index: ClientIndex, _ client: Client) {
     let before = client.pointee.stream.output.count
     if !client.pointee.stream.flush(&buffers) {
       clientIsGone(index, client)
@@ -290,8 +290,8 @@ extension Worker {
       client.pointee.idleSince = tick
       readClient(index, client)
     case .body, .waiting:
-      let server = client.pointee.server
-      if server < 0 { return }
+      let server = client.pointee.upstream
+      if !server.exists { return }
       let heldSince = client.pointee.exchange.heldSince
       if heldSince != 0 && tick >= heldSince &+ Self.second { client.pointee.exchange.wasHeldUp = true }
       client.pointee.exchange.heldSince = 0
@@ -306,12 +306,12 @@ extension Worker {
 
   /// The connection was reset, or both directions are over.
   @inline(never)
-  mutating func clientIsGone(_ index: Int32, _ client: Client) { closeClient(index, client, abortively: true) }
+  mutating func clientIsGone(_ index: ClientIndex, _ client: Client) { closeClient(index, client, abortively: true) }
 
   /// The client has ended its direction while its request is with a server. It may still read the answer, or have gone for
   /// good: the kernel cannot tell before we write. So the server gets a moment longer, not its full time.
   @inline(never)
-  private mutating func clientHasEnded(_ client: Client, _ index: Int32) {
+  private mutating func clientHasEnded(_ client: Client, _ index: ClientIndex) {
     if client.pointee.exchange.headIsSent { return }
     if client.pointee.waitingPlace != .nowhere {
       // Servers are scarce: nobody is kept in the queue who has probably gone.

@@ -32,8 +32,8 @@ extension Worker {
   /// A draining server's clients that are kept by their connection are let go gently: not in the middle of signing in.
   @inline(__always)
   func serverWantsClose(_ upstream: Upstream, _ head: ResponseHead) -> Bool {
-    let server = snapshot.servers.baseAddress! + Int(upstream.pointee.server)
-    let pool = Int(server.pointee.pool)
+    let server = snapshot.servers.at(upstream.pointee.server)
+    let pool = server.pointee.pool
     let isKept = upstream.pointee.isPinned ? head.status != 401 : snapshot.pools[pool].hashesSource
     // A server that has been removed keeps nobody: the next request goes elsewhere.
     if !isKept || server.pointee.place < 0 { return false }
@@ -59,7 +59,7 @@ extension Worker {
   }
 
   /// After the last answer: once it is sent, and at once where the client has said that it sends no more.
-  mutating func finishClosing(_ index: Int32, _ client: Client) {
+  mutating func finishClosing(_ index: ClientIndex, _ client: Client) {
     if !client.pointee.stream.output.isEmpty {
       client.pointee.phase = .closing
       timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
@@ -78,9 +78,9 @@ extension Worker {
     if mayCome { beginLinger(index, client) } else { closeClient(index, client, abortively: false) }
   }
 
-  mutating func beginLinger(_ index: Int32, _ client: Client) {
+  mutating func beginLinger(_ index: ClientIndex, _ client: Client) {
     buffers.give(&client.pointee.stream.input)
-    if client.pointee.pinned >= 0 { dropPinned(client) }
+    if client.pointee.pinned.exists { dropPinned(client) }
     client.pointee.isHurried = stopDeadline != nil || client.pointee.isLeaving
     if client.pointee.isLeaving { stopWaitingForLeaving(client) }
     client.pointee.phase = .lingering
@@ -98,7 +98,7 @@ extension Worker {
 
   /// A stop has begun: who lingers already gets no more time than others will.
   mutating func hurryLingering() {
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.phase == .lingering {
+    for index in clients.indices where clients[index].pointee.phase == .lingering {
       clients[index].pointee.isHurried = true
       timers.set(index, min(timers.deadline(index), tick &+ Self.shortLingering))
     }
@@ -106,7 +106,7 @@ extension Worker {
 
   /// Drops the bytes that have come. While the last answer still waits for the client (`closing`), that alone has a deadline.
   @inline(never)
-  mutating func linger(_ index: Int32, _ client: Client) {
+  mutating func linger(_ index: ClientIndex, _ client: Client) {
     var turn = 0
     while client.pointee.stream.mayRead {
       turn &+= Self.bodyShare
@@ -138,17 +138,17 @@ extension Worker {
   /// destroy whole answers that a client which sends requests ahead has not read yet. Such a client learns it from the answer's
   /// framing; one that ends by close has none.
   @inline(never)
-  mutating func cutOff(_ index: Int32, _ client: Client) {
-    let server = client.pointee.server
+  mutating func cutOff(_ index: ClientIndex, _ client: Client) {
+    let server = client.pointee.upstream
     let endsByClose =
-      client.pointee.exchange.headIsSent && server >= 0 && upstreams[server].pointee.outgoing == .untilClose
+      client.pointee.exchange.headIsSent && server.exists && upstreams[server].pointee.outgoing == .untilClose
     if !client.pointee.sendsAhead || endsByClose {
       closeClient(index, client, abortively: true)
       return
     }
     if client.pointee.exchange.notes.isUnderWay { noteClosing(client) }
     leaveQueue(client)
-    if server >= 0 { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
+    if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
     dropRequest(client)
     closeFile(client)
     buffers.give(&client.pointee.stream.output)
@@ -174,7 +174,7 @@ extension Worker {
   mutating func lingerRefused(_ raw: Int32, _ listener: Int32) -> Bool {
     if refusedCount >= Self.largestRefusedCount { return false }
     let index = clients.take()
-    if index < 0 { return false }
+    if !index.exists { return false }
     refusedCount += 1
     let client = clients[index]
     client.pointee.isOpen = true
@@ -189,12 +189,12 @@ extension Worker {
   // MARK: Closed
 
   /// Gives back all that a client's connection holds; its server connection, if any, is closed.
-  mutating func closeClient(_ index: Int32, _ client: Client, abortively: Bool) {
+  mutating func closeClient(_ index: ClientIndex, _ client: Client, abortively: Bool) {
     if client.pointee.exchange.notes.isUnderWay || client.pointee.headHasBegun { noteClosing(client) }
     leaveQueue(client)
-    if client.pointee.pinned >= 0 { dropPinned(client) }
-    let server = client.pointee.server
-    if server >= 0 { releaseServer(server, upstreams[server], reuse: false, abortively: abortively) }
+    if client.pointee.pinned.exists { dropPinned(client) }
+    let server = client.pointee.upstream
+    if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: abortively) }
     dropRequest(client)
     closeFile(client)
     client.pointee.stream.close(&buffers, abortively: abortively)
@@ -215,7 +215,7 @@ extension Worker {
   @inline(never)
   mutating func giveUpIdle() {
     var left = 32
-    for index in 0..<Int32(clients.highWater) where left > 0 {
+    for index in clients.indices where left > 0 {
       let client = clients[index]
       guard client.pointee.isOpen, client.pointee.phase == .head, client.pointee.hasServed,
         client.pointee.stream.input.isEmpty, client.pointee.stream.output.isEmpty, tick &- client.pointee.idleSince > 16

@@ -24,7 +24,7 @@ extension Worker {
   // MARK: TCP mode
 
   /// A client of a TCP listener: the server may speak first, so it is connected at once.
-  mutating func openTunnel(_ index: Int32, _ client: Client) {
+  mutating func openTunnel(_ index: ClientIndex, _ client: Client) {
     let listener = Int(client.pointee.listener)
     counters.listeners[listener].requests.increase()
     client.pointee.phase = .tunnel
@@ -32,25 +32,27 @@ extension Worker {
     watch(index, client)
     if !client.pointee.isOpen { return }
     client.pointee.exchange.pool = poolOfSource(client)
-    if client.pointee.exchange.pool < 0 {
+    if !client.pointee.exchange.pool.exists {
       counters.listeners[listener].refused.increase()
       client.pointee.exchange.notes.ending = .refused
       closeClient(index, client, abortively: true)
       return
     }
-    addRetryCredit(Int(client.pointee.exchange.pool))
+    addRetryCredit(client.pointee.exchange.pool)
     connectTunnel(index, client)
   }
 
-  /// `failed`: the pool of a server that has failed this client; -1: none has.
-  private mutating func connectTunnel(_ index: Int32, _ client: Client, failed pool: Int = -1, isFree: Bool = true) {
+  /// `failed`: the pool of a server that has failed this client; `nobody`: none has.
+  private mutating func connectTunnel(
+    _ index: ClientIndex, _ client: Client, failed pool: PoolSlot = .nobody, isFree: Bool = true
+  ) {
     let (server, cause) = chooseWithStandIns(client)
-    let isQueued = server < 0 && cause.isFull && enqueue(index, client, forCookieServer: false)
-    if pool >= 0 && (server >= 0 || isQueued) {
+    let isQueued = !server.exists && cause.isFull && enqueue(index, client, forCookieServer: false)
+    if pool.exists && (server.exists || isQueued) {
       if !isFree { _ = payForRetry(pool) }
       noteRetry(client, pool: pool)
     }
-    if server >= 0 {
+    if server.exists {
       openTunnel(index, client, to: server)
     } else if !isQueued {
       if cause.isFull { noteQueueFull(client) }
@@ -59,38 +61,38 @@ extension Worker {
   }
 
   @inline(never)
-  mutating func refuseTunnel(_ index: Int32, _ client: Client) {
+  mutating func refuseTunnel(_ index: ClientIndex, _ client: Client) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .noServer }
     closeClient(index, client, abortively: true)
   }
 
-  mutating func openTunnel(_ index: Int32, _ client: Client, to server: Int32) {
+  mutating func openTunnel(_ index: ClientIndex, _ client: Client, to server: ServerSlot) {
     let found = connect(index, client, to: server, reuse: .none)
-    if found == Self.isFull {
+    if found == .full {
       if !enqueue(index, client, forCookieServer: false) { queueIsFull(index, client) }
       return
     }
-    if found < 0 {
+    guard case .upstream = found else {
       tunnelConnectFailed(
-        index, client, server, found == Self.isRefused ? .refused : .connect, isOurFault: found == Self.isExhausted)
+        index, client, server, found == .refused ? .refused : .connect, isOurFault: found == .exhausted)
       return
     }
-    counters.servers[Int(server)].requests.increase()
-    timers.set(index, tick &+ snapshot.pools[Int(snapshot.servers[Int(server)].pool)].connect)
+    counters.servers[server].requests.increase()
+    timers.set(index, tick &+ snapshot.pools[snapshot.servers[server].pool].connect)
   }
 
   /// Nothing has been sent yet, so another server may have the client, where the pool's retry says so.
   @inline(never)
   mutating func tunnelConnectFailed(
-    _ index: Int32, _ client: Client, _ server: Int32, _ failure: ServerFailure, isOurFault: Bool = false
+    _ index: ClientIndex, _ client: Client, _ server: ServerSlot, _ failure: ServerFailure, isOurFault: Bool = false
   ) {
-    let upstream = client.pointee.server
-    if upstream >= 0 { releaseServer(upstream, upstreams[upstream], reuse: false) }
+    let upstream = client.pointee.upstream
+    if upstream.exists { releaseServer(upstream, upstreams[upstream], reuse: false) }
     if !isOurFault { noteFailure(of: server, failure) }
-    let pool = Int(snapshot.servers[Int(server)].pool)
+    let pool = snapshot.servers[server].pool
     client.pointee.exchange.connectFailureCount &+= 1
-    let isNoted = client.pointee.exchange.tried.insert(Int(server))
+    let isNoted = client.pointee.exchange.tried.insert(server.offset)
     if isNoted && snapshot.pools[pool].terms.retryCauses.contains(.connect)
       && Int(client.pointee.exchange.connectFailureCount) <= snapshot.pools[pool].retryAttempts
       && (failure == .refused || retryCredit[pool] >= 100)
@@ -103,15 +105,15 @@ extension Worker {
     }
   }
 
-  mutating func tunnelIsConnected(_ index: Int32, _ client: Client) { relay(index, client) }
+  mutating func tunnelIsConnected(_ index: ClientIndex, _ client: Client) { relay(index, client) }
 
   // MARK: Passing on
 
   /// Passes on what is there, both ways.
   @inline(never)
-  mutating func relay(_ index: Int32, _ client: Client) {
-    let server = client.pointee.server
-    if server < 0 || upstreams[server].pointee.phase != .tunnel { return }
+  mutating func relay(_ index: ClientIndex, _ client: Client) {
+    let server = client.pointee.upstream
+    if !server.exists || upstreams[server].pointee.phase != .tunnel { return }
     let upstream = upstreams[server]
     var upCount = 0
     var downCount = 0
@@ -134,7 +136,7 @@ extension Worker {
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].tunnel)
     if (up == .interrupted || down == .interrupted) && !client.pointee.stream.isDeferred {
       client.pointee.stream.isDeferred = true
-      deferUntilAfterBatch(EventToken(.client, index: index, generation: client.pointee.generation))
+      deferUntilAfterBatch(EventToken(index, client))
     }
   }
 

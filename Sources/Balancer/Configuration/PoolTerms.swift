@@ -35,8 +35,8 @@ struct PoolTerms {
   var hashName = Text.empty
   var queueSize: Int32 = 0
   var queueTimeout: Tick = 1
-  /// Slot of the pool that stands in when no server is up; -1: none.
-  var standIn: Int32 = -1
+  /// Slot of the pool that stands in when no server is up; `nobody`: none.
+  var standIn = PoolSlot.nobody
   /// What clients get while no server is up.
   var sorry = SorrySite.none
   var retryCauses = RetryCauses()
@@ -57,7 +57,7 @@ struct PoolTerms {
     slowStart = pool.slowStart
     queueSize = Int32(clamping: pool.queue.size)
     queueTimeout = Snapshot.ticks(pool.queue.timeout)
-    self.standIn = Int32(standIn)
+    self.standIn = PoolSlot(standIn)
     sorry = SorrySite(pool, memory)
     isWatched = pool.passive != nil
     if case .hash(let subject) = pool.balance {

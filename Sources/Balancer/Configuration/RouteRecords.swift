@@ -48,8 +48,8 @@ struct RouteRecord {
   /// Only exact paths match: with "/" at its end a path is another route's.
   var isExact: Bool
   var action: RouteAction
-  /// -1 where no server gets the request.
-  var pool: Int32
+  /// `nobody` where no server gets the request.
+  var pool: PoolSlot
   var request: EditsRecord
   var response: EditsRecord
   var rewrite: PrefixRewrite?
@@ -60,7 +60,7 @@ struct RouteRecord {
 struct RouteBuilder {
   let memory: RecordMemory
   /// Slots of the pools.
-  let pools: [String: Int32]
+  let pools: [String: PoolSlot]
 
   /// `slots`: one per route.
   func records(
@@ -78,7 +78,7 @@ struct RouteBuilder {
       name: memory.text(route.name), identity: route.identity, slot: Int32(slot),
       match: RouteMatch(
         conditions: try conditions(route.match, route.name), exceptions: try conditions(route.exception, route.name)),
-      isExact: !route.match.paths.isEmpty, action: .pool, pool: -1, request: edits(route.requestFields),
+      isExact: !route.match.paths.isEmpty, action: .pool, pool: .nobody, request: edits(route.requestFields),
       response: edits(route.responseFields),
       rewrite: route.rewrite.map { PrefixRewrite(from: memory.text($0.from), to: memory.text($0.to)) })
     if let limit = route.rateLimit {

@@ -18,8 +18,8 @@ struct ListenerRecord {
   var isHTTP = false
   /// Removed from the configuration: its connections end with their next answer.
   var isRetired = false
-  /// Slot of the pool for what no route takes; -1: 404.
-  var pool: Int32 = 0
+  /// Slot of the pool for what no route takes; `nobody`: 404.
+  var pool = PoolSlot(0)
   var routes = UnsafeBufferPointer<RouteRecord>(start: nil, count: 0)
   var requestOptions = RequestOptions()
   var headLimits = HeadLimits()
@@ -48,7 +48,7 @@ struct PoolRecord {
   var plan: PoolPlan
   var stickyGrace: TimeSpan
   /// The servers' slots by their places in the plan.
-  var servers: UnsafeBufferPointer<Int32>
+  var servers: UnsafeBufferPointer<ServerSlot>
   var hashesSource: Bool
   var cookieName: CookieName?
   /// Ticks.
@@ -71,7 +71,7 @@ struct PoolRecord {
 struct ServerRecord {
   var address = SocketAddress()
   /// Slot of the pool.
-  var pool: Int32 = -1
+  var pool = PoolSlot.nobody
   /// In the pool's plan; -1 for a server that the pool has no more.
   var place: Int32 = -1
   /// Removed from the configuration, alone or with its pool: it finishes what it has.

@@ -91,7 +91,7 @@ struct SnapshotMaker {
           cookieKeys: configuration.cookieKeys, servedByHeaders: headers,
           standIn: try standIn(for: pool, configuration, poolList)))
     }
-    let pairs = zip(configuration.pools, poolList).map { ($0.name, Int32($1)) }
+    let pairs = zip(configuration.pools, poolList).map { ($0.name, PoolSlot($1)) }
     let pools = Dictionary(pairs, uniquingKeysWith: { first, _ in first })
     var restOfRoutes = routeList[...]
     for (index, listener) in configuration.listeners.enumerated() {
@@ -151,7 +151,7 @@ struct SnapshotMaker {
         (record, part) = (own.record, own)
       }
       // In a pool that has been removed as a whole it keeps its place: half a request may still want it.
-      if case .configured = poolSlots.holders[Int(record.pool)] { record.place = -1 }
+      if case .configured = poolSlots.holders[record.pool.offset] { record.place = -1 }
       servers[slot] = Entry(record: record, part: part)
     }
   }
@@ -171,7 +171,7 @@ struct SnapshotMaker {
       snapshot.logDetail = access.format == .hap ? .requestLine : .fields
     }
     var parts: [AnyObject] = [nobody] + listeners.compactMap { $0?.part } + pools.compactMap { $0 }
-    for case let entry? in servers where pools[Int(entry.record.pool)] !== entry.part { parts.append(entry.part) }
+    for case let entry? in servers where pools[entry.record.pool.offset] !== entry.part { parts.append(entry.part) }
     return SnapshotOwner(snapshot, memory: memory, parts: parts)
   }
 
@@ -186,11 +186,11 @@ struct SnapshotMaker {
   }
 
   /// Slot of the pool of the server in `slot`; nil if nobody has it.
-  func pool(ofServer slot: Int) -> Int? { servers[slot].map { Int($0.record.pool) } }
+  func pool(ofServer slot: Int) -> Int? { servers[slot].map { $0.record.pool.offset } }
 
   /// Slots of all servers of each pool, removed ones that are still used included.
   var serversByPool: [Int: [Int]] {
-    Dictionary(grouping: servers.indices.filter { servers[$0] != nil }) { Int(servers[$0]?.record.pool ?? -1) }
+    Dictionary(grouping: servers.indices.filter { servers[$0] != nil }) { servers[$0]?.record.pool.offset ?? -1 }
   }
 
   var hasRetired: Bool { listenerSlots.retiredCount + poolSlots.retiredCount + serverSlots.retiredCount > 0 }
@@ -211,7 +211,7 @@ struct SnapshotMaker {
     }
     free.servers = candidates.servers.intersection(retired.servers).subtracting(used.servers).filter { slot in
       // The plan of a removed pool leads to its servers.
-      guard let pool = servers[slot].map({ Int($0.record.pool) }) else { return true }
+      guard let pool = servers[slot].map({ $0.record.pool.offset }) else { return true }
       return !retired.pools.contains(pool) || free.pools.contains(pool)
     }
     for slot in free.listeners {

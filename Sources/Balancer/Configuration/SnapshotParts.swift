@@ -48,7 +48,7 @@ final class PoolPart {
           isBackup: $0.isBackup)
       }, algorithm: pool.balance.algorithm, usesHash: hashes, cookieKeys: cookieName == nil ? [] : keys)
     record = PoolRecord(
-      plan: plan, stickyGrace: pool.stickyGrace, servers: memory.keep(source.serverSlots.map { Int32($0) }),
+      plan: plan, stickyGrace: pool.stickyGrace, servers: memory.keep(source.serverSlots.map { ServerSlot($0) }),
       hashesSource: hashes, cookieName: cookieName, connect: Snapshot.ticks(pool.timeouts.connect),
       response: Snapshot.ticks(pool.timeouts.response), idle: Snapshot.ticks(pool.timeouts.idle),
       keepalive: Snapshot.seconds(pool.keepalive),
@@ -78,7 +78,7 @@ final class PoolPart {
         AffinityCookie.line(name: name, tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite))
     }
     return ServerRecord(
-      address: SocketAddress(server.endpoint), pool: Int32(source.slot), place: Int32(place), setCookie: setCookie,
+      address: SocketAddress(server.endpoint), pool: PoolSlot(source.slot), place: Int32(place), setCookie: setCookie,
       host: memory.text(source.pool.authority(of: server, port: server.endpoint.port)),
       ownHost: server.host.map { memory.text($0) } ?? .empty,
       limit: Int32(clamping: max(0, server.maximumConnections ?? 0)), proxyHeader: server.proxyHeader,
@@ -113,7 +113,7 @@ final class RetiredServer {
 struct ListenerSource: Equatable {
   let listener: ListenerConfiguration
   /// Slots of the pools that it and its routes name.
-  let pools: [String: Int32]
+  let pools: [String: PoolSlot]
   /// Place of its header in `PoolSource.servedByHeaders`; -1 without.
   let servedBy: Int
   /// Slots of its routes, in their order.
@@ -137,7 +137,7 @@ final class ListenerPart {
     case .none: break
     }
     let limits = listener.limits
-    guard let pool = listener.pool.isEmpty ? -1 : source.pools[listener.pool] else {
+    guard let pool = listener.pool.isEmpty ? .nobody : source.pools[listener.pool] else {
       throw BalancerFault("listener \(listener.name) names the pool \(listener.pool), which does not exist")
     }
     var servedByNames: [Text] = []

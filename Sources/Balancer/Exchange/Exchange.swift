@@ -42,8 +42,8 @@ struct Exchange {
   var bodyByteCount: Int64 = 0
   var chunkedBody = ChunkedBody()
   // Servers and pools by their slots: places in a pool change with the configuration.
-  /// Where it goes; -1: nowhere, it is answered here.
-  var pool: Int32 = -1
+  /// Where it goes; `nobody`: nowhere, it is answered here.
+  var pool = PoolSlot.nobody
   /// Of its listener's; -1: none.
   var route: Int32 = -1
   /// What the pool's hash is taken of, where that is a header, a cookie or the URI.
@@ -54,8 +54,7 @@ struct Exchange {
   var originalHost = Buffer()
   /// Servers that failed this request.
   var tried = TriedServers()
-  /// The server of the client's affinity cookie; -1 without a cookie, -2 for a foreign one.
-  var cookieServer: Int32 = -1
+  /// The server of the client's affinity cookie; `nobody` without a cookie, `unknown` for a foreign one.
+  var cookieServer = ServerSlot.nobody
   var notes = ExchangeNotes()
 }
-

@@ -14,7 +14,7 @@ extension Worker {
   /// Whether the rest of a request goes on to its server although the answer is whole: neither of them has said, or shown,
   /// that the connection ends with it.
   @inline(never)
-  mutating func requestGoesOn(_ upstream: Upstream, _ place: Int32, _ client: Client, isClean: Bool) -> Bool {
+  mutating func requestGoesOn(_ upstream: Upstream, _ place: ClientIndex, _ client: Client, isClean: Bool) -> Bool {
     if upstream.pointee.phase == .answered || !wantsRest(upstream, client) || !isClean { return false }
     if upstream.pointee.outgoing == .untilClose || upstream.pointee.stream.peerClosed || !isDrained(upstream) {
       return false
@@ -25,7 +25,7 @@ extension Worker {
   }
 
   /// The answer is whole: the client's time for its body runs, or the one to take what waits of the answer.
-  mutating func restOfRequestIsDue(_ place: Int32, _ client: Client) {
+  mutating func restOfRequestIsDue(_ place: ClientIndex, _ client: Client) {
     if client.pointee.stream.output.isEmpty {
       if client.pointee.phase == .body { awaitBody(place, client) } else { awaitAnswer(place, client) }
     } else {
@@ -37,13 +37,13 @@ extension Worker {
   /// Ends the exchange if its answer and now its request as well are whole, and sent.
   @inline(__always)  // once per read of a body
   mutating func finishIfAnswered(_ client: Client) {
-    if client.pointee.phase != .waiting || client.pointee.server < 0 { return }
-    let server = client.pointee.server
+    if client.pointee.phase != .waiting || !client.pointee.upstream.exists { return }
+    let server = client.pointee.upstream
     if upstreams[server].pointee.phase == .answered { finishAnswered(server, upstreams[server]) }
   }
 
   @inline(never)
-  private mutating func finishAnswered(_ index: Int32, _ upstream: Upstream) {
+  private mutating func finishAnswered(_ index: UpstreamIndex, _ upstream: Upstream) {
     if serverOutputWaits(upstream) { return }
     let place = upstream.pointee.client
     finishExchange(index, upstream, place, clients[place], isClean: true)
@@ -51,14 +51,14 @@ extension Worker {
 
   /// A server that has answered is heard of before it has the whole request: it ends, or sends what nobody asked for.
   @inline(never)
-  mutating func answeredServerSpoke(_ index: Int32, _ upstream: Upstream) {
+  mutating func answeredServerSpoke(_ index: UpstreamIndex, _ upstream: Upstream) {
     if !upstream.pointee.stream.peerClosed && isDrained(upstream) { return }
     endAnswered(index, upstream, .complete)
   }
 
   /// The request's rest goes nowhere. The client has its answer, or gets what waits of it, and its connection ends if a part
   /// of the body is still to come.
-  mutating func endAnswered(_ index: Int32, _ upstream: Upstream, _ ending: Ending) {
+  mutating func endAnswered(_ index: UpstreamIndex, _ upstream: Upstream, _ ending: Ending) {
     let place = upstream.pointee.client
     finishExchange(index, upstream, place, clients[place], isClean: false, ending)
   }
@@ -66,15 +66,17 @@ extension Worker {
   /// The body cannot go on, by the client's doing. False if the answer is not whole either: then only a reset tells.
   @inline(never)
   mutating func endedAnswered(_ client: Client, _ ending: Ending) -> Bool {
-    let server = client.pointee.server
-    guard client.pointee.phase == .body, server >= 0, upstreams[server].pointee.phase == .answered else { return false }
+    let server = client.pointee.upstream
+    guard client.pointee.phase == .body, server.exists, upstreams[server].pointee.phase == .answered else {
+      return false
+    }
     endAnswered(server, upstreams[server], ending)
     return true
   }
 
   /// The rest of a request whose answer is whole does not get on.
   @inline(never)
-  mutating func answeredIsLate(_ index: Int32, _ client: Client, _ server: Int32, _ upstream: Upstream) {
+  mutating func answeredIsLate(_ index: ClientIndex, _ client: Client, _ server: UpstreamIndex, _ upstream: Upstream) {
     if !serverOutputWaits(upstream) {
       counters.listeners[Int(client.pointee.listener)].refused.increase()
       endAnswered(server, upstream, .bodyLate)
@@ -88,7 +90,7 @@ extension Worker {
 
   /// The server does not take the body: it may have answered already, so its answer is read before anything is decided.
   @inline(never)
-  mutating func serverRefusesBody(_ index: Int32, _ client: Client, _ server: Int32) -> Bool {
+  mutating func serverRefusesBody(_ index: ClientIndex, _ client: Client, _ server: UpstreamIndex) -> Bool {
     let generation = client.pointee.generation
     client.pointee.exchange.bodyIsDropped = true
     upstreams[server].pointee.stream.mayRead = true

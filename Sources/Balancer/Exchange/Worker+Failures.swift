@@ -54,12 +54,12 @@ extension Worker {
 
   /// Each request earns a share of a retry.
   @inline(__always)
-  mutating func addRetryCredit(_ pool: Int) {
+  mutating func addRetryCredit(_ pool: PoolSlot) {
     let sum = retryCredit[pool] &+ snapshot.pools[pool].retryBudgetPercent
     retryCredit[pool] = min(sum, Self.largestRetryCredit)
   }
 
-  mutating func payForRetry(_ pool: Int) -> Bool {
+  mutating func payForRetry(_ pool: PoolSlot) -> Bool {
     if retryCredit[pool] < 100 { return false }
     retryCredit[pool] -= 100
     return true
@@ -67,7 +67,7 @@ extension Worker {
 
   /// The exchange on `upstream` cannot go on there.
   @inline(never)
-  mutating func serverFailed(_ index: Int32, _ upstream: Upstream, _ failure: ServerFailure) {
+  mutating func serverFailed(_ index: UpstreamIndex, _ upstream: Upstream, _ failure: ServerFailure) {
     let place = upstream.pointee.client
     let client = clients[place]
     let server = upstream.pointee.server
@@ -100,9 +100,9 @@ extension Worker {
   }
 
   @inline(never)
-  mutating func connectFailedAtOnce(_ place: Int32, _ client: Client, _ server: Int32, _ result: Int32) {
-    let isOurFault = result == Self.isExhausted
-    let failure = result == Self.isRefused ? ServerFailure.refused : .connect
+  mutating func connectFailedAtOnce(_ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ result: Connected) {
+    let isOurFault = result == .exhausted
+    let failure = result == .refused ? ServerFailure.refused : .connect
     if !isOurFault { noteFailure(of: server, failure) }
     connectFailed(place, client, server, failure, isOurFault: isOurFault)
   }
@@ -110,9 +110,9 @@ extension Worker {
   /// Nothing was sent: any method may go elsewhere. `isOurFault`: this node could not open a connection to that server, for
   /// which another one may have a port left.
   private mutating func connectFailed(
-    _ place: Int32, _ client: Client, _ server: Int32, _ failure: ServerFailure, isOurFault: Bool = false
+    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ failure: ServerFailure, isOurFault: Bool = false
   ) {
-    let pool = Int(snapshot.servers[Int(server)].pool)
+    let pool = snapshot.servers[server].pool
     client.pointee.exchange.connectFailureCount &+= 1
     if snapshot.pools[pool].terms.retryCauses.contains(.connect),
       Int(client.pointee.exchange.connectFailureCount) <= snapshot.pools[pool].retryAttempts,
@@ -130,8 +130,8 @@ extension Worker {
     }
   }
 
-  private mutating func lostConnection(_ place: Int32, _ client: Client, _ server: Int32, wasReused: Bool) {
-    let pool = Int(snapshot.servers[Int(server)].pool)
+  private mutating func lostConnection(_ place: ClientIndex, _ client: Client, _ server: ServerSlot, wasReused: Bool) {
+    let pool = snapshot.servers[server].pool
     if mayRepeat(client, pool, wasReused ? .reusedConnection : .lostConnection) {
       // A kept connection that was closed as we used it says little against the server, so its own clients stay; but it may
       // be the first sign of its death, so the others do not, and if the new connection fails as well it is a failure like
@@ -152,9 +152,9 @@ extension Worker {
 
   /// Whether the request may be sent once more after a server may have seen it: all of it is held, its method allows it,
   /// and it has not been repeated too often.
-  private func mayRepeat(_ client: Client, _ pool: Int, _ cause: RetryCauses) -> Bool {
+  private func mayRepeat(_ client: Client, _ pool: PoolSlot, _ cause: RetryCauses) -> Bool {
     let exchange = client.pointee.exchange
-    let record = snapshot.pools.baseAddress! + pool
+    let record = snapshot.pools.at(pool)
     return record.pointee.terms.retryCauses.contains(cause) && record.pointee.terms.mayRepeat(exchange.method)
       && !exchange.isPastHolding && !exchange.request.isEmpty && client.pointee.phase != .body
       && Int(exchange.replayCount) < record.pointee.retryAttempts
@@ -164,13 +164,13 @@ extension Worker {
   /// pool repeats its method.
   @inline(__always)  // once per request
   func isRepeatable(_ client: Client) -> Bool {
-    let pool = snapshot.pools.baseAddress! + Int(client.pointee.exchange.pool)
+    let pool = snapshot.pools.at(client.pointee.exchange.pool)
     return pool.pointee.terms.repeatsOverNew(client.pointee.exchange.method) && client.pointee.phase != .body
       && !client.pointee.exchange.isPastHolding
   }
 
-  private mutating func timedOut(_ place: Int32, _ client: Client, _ server: Int32) {
-    let pool = Int(snapshot.servers[Int(server)].pool)
+  private mutating func timedOut(_ place: ClientIndex, _ client: Client, _ server: ServerSlot) {
+    let pool = snapshot.servers[server].pool
     if !client.pointee.exchange.answerHasBegun && mayRepeat(client, pool, .timeout) {
       client.pointee.exchange.replayCount &+= 1
       if tryElsewhere(place, client, server, pool) { return }
@@ -181,9 +181,11 @@ extension Worker {
   /// The server has answered with a status that another server may be asked after. True: another has been asked, and the
   /// answer is forgotten.
   @inline(never)
-  mutating func repeatedAfterStatus(_ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client) -> Bool {
+  mutating func repeatedAfterStatus(
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
+  ) -> Bool {
     let server = upstream.pointee.server
-    let pool = Int(snapshot.servers[Int(server)].pool)
+    let pool = snapshot.servers[server].pool
     guard mayRepeat(client, pool, .status), client.pointee.exchange.interimCount == 0,
       Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count
     else { return false }
@@ -194,12 +196,12 @@ extension Worker {
   /// Gives up the exchange on `upstream` for one with another server of the pool that is well. False, with nothing changed,
   /// if there is none.
   private mutating func moved(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client, _ pool: Int
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ pool: PoolSlot
   ) -> Bool {
     let tried = client.pointee.exchange.tried
-    if retryCredit[pool] < 100 || !client.pointee.exchange.tried.insert(Int(upstream.pointee.server)) { return false }
+    if retryCredit[pool] < 100 || !client.pointee.exchange.tried.insert(upstream.pointee.server.offset) { return false }
     let (next, cause) = chooseServer(client)
-    if next < 0 || availability(next).isLastResort {
+    if !next.exists || availability(next).isLastResort {
       client.pointee.exchange.tried = tried
       return false
     }
@@ -212,21 +214,21 @@ extension Worker {
     return true
   }
 
-  private func availability(_ server: Int32) -> ServerAvailability {
-    let record = snapshot.servers.baseAddress! + Int(server)
-    return tables[Int(record.pointee.pool)].availability(Int(record.pointee.place))
+  private func availability(_ server: ServerSlot) -> ServerAvailability {
+    let record = snapshot.servers.at(server)
+    return tables[record.pointee.pool].availability(Int(record.pointee.place))
   }
 
   /// The host of `server` has gone without a word: requests that wait for it and may be sent again go to others. What finds
   /// no room or no credit now gets another chance with the next check that meets silence.
   @inline(never)
-  mutating func moveWaiting(awayFrom server: Int32) {
-    let pool = Int(snapshot.servers[Int(server)].pool)
+  mutating func moveWaiting(awayFrom server: ServerSlot) {
+    let pool = snapshot.servers[server].pool
     let causes = snapshot.pools[pool].terms.retryCauses
     var count = 0
-    for index in 0..<Int32(truncatingIfNeeded: upstreams.highWater) where retryCredit[pool] >= 100 {
+    for index in upstreams.indices where retryCredit[pool] >= 100 {
       let upstream = upstreams[index]
-      guard upstream.pointee.server == server, upstream.pointee.phase == .head, upstream.pointee.client >= 0 else {
+      guard upstream.pointee.server == server, upstream.pointee.phase == .head, upstream.pointee.client.exists else {
         continue
       }
       let place = upstream.pointee.client
@@ -250,38 +252,38 @@ extension Worker {
 
   /// A server has failed a request or a connection. `isClients`: it is counted, and not held against the server.
   @inline(never)
-  mutating func noteFailure(of server: Int32, _ failure: ServerFailure, isClients: Bool = false) {
-    counters.servers[Int(server)].failures.increase()
+  mutating func noteFailure(of server: ServerSlot, _ failure: ServerFailure, isClients: Bool = false) {
+    counters.servers[server].failures.increase()
     if !isClients { tellFailure(of: server, failure) }
   }
 
   /// The main thread hears of failures, once until it has looked.
   @inline(never)
-  mutating func tellFailure(of server: Int32, _ failure: ServerFailure) {
-    if !snapshot.pools[Int(snapshot.servers[Int(server)].pool)].terms.isWatched { return }
-    let load = shared.serverLoads + Int(server)
+  mutating func tellFailure(of server: ServerSlot, _ failure: ServerFailure) {
+    if !snapshot.pools[snapshot.servers[server].pool].terms.isWatched { return }
+    let load = shared.serverLoads + server.offset
     load.pointee.lastFailure.store(UInt32(failure.rawValue), ordering: .relaxed)
     load.pointee.failures.wrappingAdd(1, ordering: .relaxed)
     if !shared.hasNewFailures.pointee.exchange(true, ordering: .acquiringAndReleasing) { reports.wakeUp.signal() }
   }
 
   /// Whether affinity ties the client to this server.
-  private func belongs(_ client: Client, to server: Int32, _ pool: Int) -> Bool {
+  private func belongs(_ client: Client, to server: ServerSlot, _ pool: PoolSlot) -> Bool {
     snapshot.pools[pool].hashesSource || client.pointee.exchange.cookieServer == server
   }
 
   /// Another server, without those that failed this request; the sorry site if none is up any more. False, with nothing
   /// sent, if there is none. What is sent for the second time goes over a new connection, because there is no third.
   private mutating func tryElsewhere(
-    _ place: Int32, _ client: Client, _ server: Int32, _ pool: Int, isFree: Bool = false
+    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ pool: PoolSlot, isFree: Bool = false
   ) -> Bool {
-    let isNoted = client.pointee.exchange.tried.insert(Int(server))
+    let isNoted = client.pointee.exchange.tried.insert(server.offset)
     if !isNoted || client.pointee.exchange.request.isEmpty { return false }
     let own = client.pointee.exchange
     let (next, cause) = chooseWithStandIns(client)
     if cause.isNoneUp && sorryForHeld(place, client) { return true }
     let isPaid = isFree || retryCredit[pool] >= 100
-    if next < 0 {
+    if !next.exists {
       // They have no room: it waits for one of them.
       guard cause.isFull, isPaid, enqueue(place, client, forCookieServer: cause == .cookieFull) else {
         leaveStandIn(client, for: own)
@@ -297,7 +299,7 @@ extension Worker {
       return false
     }
     if !isFree { _ = payForRetry(pool) }
-    sendAgain(place, client, to: next, cause, Int(client.pointee.exchange.pool))
+    sendAgain(place, client, to: next, cause, client.pointee.exchange.pool)
     return true
   }
 
@@ -308,8 +310,9 @@ extension Worker {
     client.pointee.exchange.hashKey = own.hashKey
   }
 
-  private mutating func sendAgain(_ place: Int32, _ client: Client, to server: Int32, _ cause: ChoiceCause, _ pool: Int)
-  {
+  private mutating func sendAgain(
+    _ place: ClientIndex, _ client: Client, to server: ServerSlot, _ cause: ChoiceCause, _ pool: PoolSlot
+  ) {
     noteRetry(client, pool: pool)
     client.pointee.exchange.setsCookie = snapshot.pools[pool].cookieName != nil && !cause.isCookie
     client.pointee.exchange.bodyIsDropped = false
@@ -317,7 +320,7 @@ extension Worker {
   }
 
   /// Sends a request that could not go on before. What has come of its body meanwhile is read on: no event will tell.
-  mutating func sendAndReadOn(_ place: Int32, _ client: Client, to server: Int32) {
+  mutating func sendAndReadOn(_ place: ClientIndex, _ client: Client, to server: ServerSlot) {
     let generation = client.pointee.generation
     let isFirst = client.pointee.exchange.replayCount == 0 && !client.pointee.exchange.hasStayed
     _ = sendExchange(place, client, to: server, mayReuse: isFirst)
@@ -327,8 +330,8 @@ extension Worker {
   // MARK: Answers of our own
 
   @inline(never)
-  mutating func noServer(_ place: Int32, _ client: Client, _ cause: ChoiceCause) {
-    let pool = snapshot.pools[Int(client.pointee.exchange.pool)]
+  mutating func noServer(_ place: ClientIndex, _ client: Client, _ cause: ChoiceCause) {
+    let pool = snapshot.pools[client.pointee.exchange.pool]
     let reason =
       switch cause {
       case .allFull: pool.allFull
@@ -340,7 +343,7 @@ extension Worker {
   }
 
   mutating func answer(
-    _ place: Int32, _ client: Client, status: Int, _ reason: StaticString, retryAfterSeconds: Int = 0
+    _ place: ClientIndex, _ client: Client, status: Int, _ reason: StaticString, retryAfterSeconds: Int = 0
   ) {
     let text = Text(start: reason.utf8Start, count: reason.utf8CodeUnitCount)
     answer(place, client, status: status, text, retryAfterSeconds: retryAfterSeconds)
@@ -348,10 +351,10 @@ extension Worker {
 
   /// Answers the client's request; no server has one for it any more.
   @inline(never)
-  mutating func answer(_ place: Int32, _ client: Client, status: Int, _ reason: Text, retryAfterSeconds: Int) {
+  mutating func answer(_ place: ClientIndex, _ client: Client, status: Int, _ reason: Text, retryAfterSeconds: Int) {
     leaveQueue(client)
-    let server = client.pointee.server
-    if server >= 0 { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
+    let server = client.pointee.upstream
+    if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
     let closes = !client.pointee.keepsAlive || client.pointee.phase == .body || mustClose(client)
     let written = LocalResponse.write(
       status: status, reason: reason, date: date.text(), requestID: requestID(of: client), givenID: givenID(of: client),
@@ -362,7 +365,7 @@ extension Worker {
   }
 
   /// Sends an answer from the scratch memory and goes on to the next request, or to closing.
-  mutating func finishAnswer(_ place: Int32, _ client: Client, _ count: Int, closes: Bool) {
+  mutating func finishAnswer(_ place: ClientIndex, _ client: Client, _ count: Int, closes: Bool) {
     dropRequest(client)
     let ending = noteOwnAnswer(client, count)
     if !client.pointee.stream.write(scratch, count, &buffers) {

@@ -29,7 +29,7 @@ extension Worker {
 
   /// Answers a request for a file.
   mutating func serveFile(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int, _ folder: FileRoot, _ path: TargetPath,
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ folder: FileRoot, _ path: TargetPath,
     _ rewrite: PrefixRewrite?
   ) {
     takeWholeBody(client, head, count)
@@ -74,7 +74,7 @@ extension Worker {
     }
   }
 
-  private mutating func answerFile(_ index: Int32, _ client: Client, status: Int, _ reason: StaticString) {
+  private mutating func answerFile(_ index: ClientIndex, _ client: Client, status: Int, _ reason: StaticString) {
     client.pointee.exchange.notes.ending = .answeredHere
     answer(index, client, status: status, reason)
   }
@@ -113,7 +113,7 @@ extension Worker {
   }
 
   private mutating func redirectToFolder(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ path: TargetPath
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ path: TargetPath
   ) {
     let start: StaticString = "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
     precondition(Int(head.byteCount) * 3 + 16 < Self.targetByteCount)
@@ -129,7 +129,7 @@ extension Worker {
   /// `raw` is a file of that version, which is owned here; `lines` go into the head, `ending` is its end if all goes well. The
   /// request's body has been taken.
   mutating func serve(
-    _ index: Int32, _ client: Client, _ raw: Int32, _ version: FileVersion, _ answer: FileAnswer,
+    _ index: ClientIndex, _ client: Client, _ raw: Int32, _ version: FileVersion, _ answer: FileAnswer,
     _ type: StaticString, lines: Text, ending: Ending
   ) {
     var range: Range<Int64> = 0..<0
@@ -179,7 +179,7 @@ extension Worker {
   }
 
   /// Sends as far as the client takes it and the disk has it.
-  mutating func sendFile(_ index: Int32, _ client: Client) {
+  mutating func sendFile(_ index: ClientIndex, _ client: Client) {
     // Its head waits; what comes next is called for when that has gone.
     if !client.pointee.stream.output.isEmpty { return }
     var turn = 0
@@ -221,7 +221,7 @@ extension Worker {
 
   /// Whether the next part has to come from the disk first: then it is on its way, and looked for again soon. A file whose
   /// disk was given up once is not looked for again: each of its parts is waited for.
-  private mutating func isOnDisk(_ index: Int32, _ client: Client, _ offset: Int64, _ part: Int64) -> Bool {
+  private mutating func isOnDisk(_ index: ClientIndex, _ client: Client, _ offset: Int64, _ part: Int64) -> Bool {
     if client.pointee.file.lookCount >= Self.largestLookCount { return false }
     let raw = client.pointee.file.descriptor
     guard ServedFile.isOnDisk(raw, at: offset) || ServedFile.isOnDisk(raw, at: offset + part - 1) else {
@@ -236,13 +236,13 @@ extension Worker {
   }
 
   /// The deadline was the disk's; it is the client's again.
-  private mutating func resumeIdleTime(_ index: Int32, _ client: Client) {
+  private mutating func resumeIdleTime(_ index: ClientIndex, _ client: Client) {
     if !client.pointee.file.waitsForDisk { return }
     client.pointee.file.waitsForDisk = false
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
   }
 
-  mutating func fileIsLate(_ index: Int32, _ client: Client) {
+  mutating func fileIsLate(_ index: ClientIndex, _ client: Client) {
     if client.pointee.file.waitsForDisk {
       sendFile(index, client)
     } else if !clientTakes(index, client) {
@@ -251,7 +251,7 @@ extension Worker {
     }
   }
 
-  private mutating func finishFile(_ index: Int32, _ client: Client) {
+  private mutating func finishFile(_ index: ClientIndex, _ client: Client) {
     let ending = client.pointee.file.ending
     closeFile(client)
     noteEnd(client, ending)

@@ -37,7 +37,7 @@ extension Worker {
   /// `served_by_header`: ours, and not what the server, or one behind it, says there.
   @inline(never)
   func nameServer(
-    _ server: Int, _ client: Client, _ head: inout ResponseHead, _ additions: inout ResponseAdditions
+    _ server: ServerSlot, _ client: Client, _ head: inout ResponseHead, _ additions: inout ResponseAdditions
   ) {
     hideName(client, &head)
     let place = Int(snapshot.listeners[Int(client.pointee.listener)].servedBy)

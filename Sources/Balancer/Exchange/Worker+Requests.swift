@@ -13,7 +13,7 @@ extension Worker {
   var receiveStart: UnsafeMutablePointer<UInt8> { receiveArea + Self.headroom }
 
   /// Reads and takes as far as it goes: heads between requests, bodies while a server takes them.
-  mutating func readClient(_ index: Int32, _ client: Client) {
+  mutating func readClient(_ index: ClientIndex, _ client: Client) {
     let generation = client.pointee.generation
     var turn = 0
     while client.pointee.generation == generation {
@@ -76,7 +76,7 @@ extension Worker {
 
   /// The client's end came where a head or a body was due.
   @inline(never)
-  mutating func clientEndedWhileReading(_ index: Int32, _ client: Client) {
+  mutating func clientEndedWhileReading(_ index: ClientIndex, _ client: Client) {
     if endedAnswered(client, .bodyCutOff) { return }
     // In the middle of a body the server must not take it for whole: its connection is reset.
     if client.pointee.phase == .body { cutOff(index, client) } else { closeClient(index, client, abortively: false) }
@@ -85,7 +85,7 @@ extension Worker {
   // MARK: Heads
 
   /// Takes a head from the receive area, of which `count` bytes have arrived. False when reading cannot go on now.
-  private mutating func takeHead(_ index: Int32, _ client: Client, _ count: Int) -> Bool {
+  private mutating func takeHead(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     var options = listener.pointee.requestOptions
     if client.pointee.isTrusted { options.insert(.trustedSource) }
@@ -126,7 +126,7 @@ extension Worker {
 
   @inline(__always)  // once per request; apart from takeHead for its length
   private mutating func startExchange(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ options: RequestOptions, _ count: Int
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ options: RequestOptions, _ count: Int
   ) -> Bool {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     counters.listeners[Int(client.pointee.listener)].requests.increase()
@@ -152,10 +152,10 @@ extension Worker {
     client.pointee.exchange.pool = listener.pointee.pool
     if listener.pointee.routes.count > 0 && answeredByRoute(index, client, head, count) { return true }
     var (server, cause) = choosePoolAndServer(client, head)
-    while server < 0, cause.isNoneUp, standIn(client) { (server, cause) = choosePoolAndServer(client, head) }
-    let pool = snapshot.pools.baseAddress! + Int(client.pointee.exchange.pool)
-    let waits = server < 0 && cause.isFull && pool.pointee.terms.queueSize > 0
-    if server < 0 && !waits {
+    while !server.exists, cause.isNoneUp, standIn(client) { (server, cause) = choosePoolAndServer(client, head) }
+    let pool = snapshot.pools.at(client.pointee.exchange.pool)
+    let waits = !server.exists && cause.isFull && pool.pointee.terms.queueSize > 0
+    if !server.exists && !waits {
       // The rest of what came belongs to this request or to the next one.
       holdRest(client, head, count)
       if !cause.isNoneUp || !sorry(index, client, head, of: receiveStart, route(of: client)?.pointee.rewrite) {
@@ -171,7 +171,7 @@ extension Worker {
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }
     if head.host.isEmpty {
-      additions.defaultHost = snapshot.servers[Int(waits ? pool.pointee.servers[0] : server)].host
+      additions.defaultHost = snapshot.servers[waits ? pool.pointee.servers[0] : server].host
     }
     // Head and a small body in one buffer, sent at once, kept for a second try.
     let bound = head.writtenByteBound(additions)
@@ -207,7 +207,7 @@ extension Worker {
 
   /// OPTIONS or TRACE that may go no further.
   @inline(never)
-  private mutating func answerHere(_ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
+  private mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
     holdRest(client, head, count)
     if head.method != .options {
       answer(index, client, status: 501, "TRACE is not answered here")
@@ -220,20 +220,20 @@ extension Worker {
   }
 
   @inline(__always)
-  private mutating func prepareForwarding(_ index: Int32, _ client: Client) {
+  private mutating func prepareForwarding(_ index: ClientIndex, _ client: Client) {
     if client.pointee.hasForwardingText { return }
     client.pointee.hasForwardingText = true
     client.pointee.forwardingText = ForwardingText(
       address: client.pointee.address, isSecure: client.pointee.isSecure,
-      storage: forwardingTexts + Int(index) * ForwardingText.byteCapacity)
+      storage: forwardingTexts + index.offset * ForwardingText.byteCapacity)
   }
 
   // MARK: Bodies
 
   /// Whether more of the body can be passed on: what went before has been taken by the kernel.
   private func serverTakesBody(_ client: Client) -> Bool {
-    let server = client.pointee.server
-    if server < 0 { return false }
+    let server = client.pointee.upstream
+    if !server.exists { return false }
     let upstream = upstreams[server]
     return upstream.pointee.phase != .connecting && !serverOutputWaits(upstream)
   }
@@ -243,20 +243,22 @@ extension Worker {
   func serverOutputWaits(_ upstream: Upstream) -> Bool {
     if !upstream.pointee.stream.output.isEmpty { return true }
     let client = upstream.pointee.client
-    if client < 0 { return false }
+    if !client.exists { return false }
     let exchange = clients[client]
     return Int(exchange.pointee.exchange.requestSentCount) < exchange.pointee.exchange.request.count
   }
 
   /// Takes `count` bytes of a body at `bytes`; what belongs to the next request is kept. False when reading cannot go on
   /// now.
-  mutating func takeBody(_ index: Int32, _ client: Client, _ bytes: UnsafeMutablePointer<UInt8>, _ count: Int) -> Bool {
+  mutating func takeBody(_ index: ClientIndex, _ client: Client, _ bytes: UnsafeMutablePointer<UInt8>, _ count: Int)
+    -> Bool
+  {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     if client.pointee.exchange.awaitsContinue {
       client.pointee.exchange.awaitsContinue = false
       // It did not wait to be told.
-      let server = client.pointee.server
-      if server >= 0 && upstreams[server].pointee.phase != .connecting { awaitBody(index, client) }
+      let server = client.pointee.upstream
+      if server.exists && upstreams[server].pointee.phase != .connecting { awaitBody(index, client) }
     }
     if client.pointee.exchange.bodyFraming.isCounted {
       let here = Int(min(Int64(count), client.pointee.exchange.bodyByteCount))
@@ -302,7 +304,7 @@ extension Worker {
 
   /// Body bytes go beside the head if that has not been sent and there is room, else to the server.
   private mutating func passBody(
-    _ index: Int32, _ client: Client, _ bytes: UnsafePointer<UInt8>, _ count: Int
+    _ index: ClientIndex, _ client: Client, _ bytes: UnsafePointer<UInt8>, _ count: Int
   ) -> Bool {
     if count == 0 || client.pointee.exchange.bodyIsDropped {
       // What is dropped here is in no buffer: the request must not be sent again as if it were whole.
@@ -310,14 +312,14 @@ extension Worker {
       if client.pointee.phase == .waiting { awaitAnswer(index, client) }
       return true
     }
-    let server = client.pointee.server
+    let server = client.pointee.upstream
     let isHolding = !client.pointee.exchange.isPastHolding && !client.pointee.exchange.answerHasBegun
     if isHolding && client.pointee.exchange.request.count &+ count <= Self.heldByteCount {
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
-      return server < 0 ? true : sendRequest(index, client, upstreams[server])
+      return !server.exists ? true : sendRequest(index, client, upstreams[server])
     }
     client.pointee.exchange.isPastHolding = true
-    if server < 0 {
+    if !server.exists {
       // The head is about to be sent: keep this little behind it.
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
       return true
@@ -339,7 +341,7 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func badBody(_ index: Int32, _ client: Client, status: Int, _ reason: StaticString) {
+  private mutating func badBody(_ index: ClientIndex, _ client: Client, status: Int, _ reason: StaticString) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     let ending = status == 413 ? Ending.tooLarge : .malformed
     if endedAnswered(client, ending) { return }
@@ -355,26 +357,26 @@ extension Worker {
   // MARK: Sending
 
   /// Gives the prepared request to `server`. False when reading from the client cannot go on now.
-  mutating func sendExchange(_ index: Int32, _ client: Client, to server: Int32, mayReuse: Bool) -> Bool {
+  mutating func sendExchange(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool) -> Bool {
     // A request that cannot be sent again as a whole is not risked on a connection that the server has closed, or is about to.
     let reuse: Reuse = !mayReuse ? .none : isRepeatable(client) ? .any : .fresh
     if snapshot.hasOwnHosts { writeHost(client, of: server) }
     let found = connect(index, client, to: server, reuse: reuse)
-    if found == Self.isFull {
+    if found == .full {
       let isForCookie = client.pointee.exchange.cookieServer == server
       if !enqueue(index, client, forCookieServer: isForCookie) { queueIsFull(index, client) }
       return client.pointee.phase == .head
     }
-    if found < 0 {
+    guard case .upstream(let opened) = found else {
       connectFailedAtOnce(index, client, server, found)
       return client.pointee.phase == .head
     }
     client.pointee.exchange.requestSentCount = 0
-    counters.servers[Int(server)].requests.increase()
-    let upstream = upstreams[found]
+    counters.servers[server].requests.increase()
+    let upstream = upstreams[opened]
     upstream.pointee.stream.undelivered = 0
     if upstream.pointee.phase == .connecting {
-      timers.set(index, tick &+ snapshot.pools[Int(snapshot.servers[Int(server)].pool)].connect)
+      timers.set(index, tick &+ snapshot.pools[snapshot.servers[server].pool].connect)
       return false
     }
     // On an open connection no deadline was set yet: the client's time for its body begins.
@@ -392,7 +394,7 @@ extension Worker {
 
   /// Sends what is left of the held request. False when reading from the client cannot go on now.
   @inline(__always)
-  mutating func sendRequest(_ index: Int32, _ client: Client, _ upstream: Upstream) -> Bool {
+  mutating func sendRequest(_ index: ClientIndex, _ client: Client, _ upstream: Upstream) -> Bool {
     if upstream.pointee.phase == .connecting { return true }
     let sent = Int(client.pointee.exchange.requestSentCount)
     let request = client.pointee.exchange.request
@@ -400,7 +402,7 @@ extension Worker {
     if count == 0 { return true }
     let taken = StreamSocket.send(upstream.pointee.stream.descriptor, request.bytes + sent, count)
     if upstream.pointee.stream.isBroken(taken) {
-      return serverRefusesBody(index, client, client.pointee.server)
+      return serverRefusesBody(index, client, client.pointee.upstream)
     }
     if taken > 0 { client.pointee.exchange.requestSentCount &+= Int32(truncatingIfNeeded: taken) }
     if taken < count || sent > 0 { upstream.pointee.stream.noteUndelivered() }
@@ -413,7 +415,7 @@ extension Worker {
 
   /// The server's socket can be written again, or has just been connected.
   @inline(never)
-  mutating func serverTakesMore(_ index: Int32, _ upstream: Upstream) {
+  mutating func serverTakesMore(_ index: UpstreamIndex, _ upstream: Upstream) {
     let place = upstream.pointee.client
     let client = clients[place]
     let generation = upstream.pointee.generation

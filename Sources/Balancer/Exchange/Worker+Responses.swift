@@ -10,7 +10,7 @@ extension Worker {
   private static let maximumInterimCount: UInt8 = 32
 
   /// Reads and passes on as far as it goes, and as the client takes it.
-  mutating func readServer(_ index: Int32, _ upstream: Upstream) {
+  mutating func readServer(_ index: UpstreamIndex, _ upstream: Upstream) {
     if upstream.pointee.phase == .answered {
       answeredServerSpoke(index, upstream)
       return
@@ -71,17 +71,17 @@ extension Worker {
     }
   }
 
-  private mutating func goOnLater(_ index: Int32, _ upstream: Upstream) {
+  private mutating func goOnLater(_ index: UpstreamIndex, _ upstream: Upstream) {
     if upstream.pointee.stream.isDeferred { return }
     upstream.pointee.stream.isDeferred = true
-    deferUntilAfterBatch(EventToken(.server, index: index, generation: upstream.pointee.generation))
+    deferUntilAfterBatch(EventToken(index, upstream))
   }
 
   // MARK: Heads
 
   @inline(__always)  // once per answer
   private mutating func takeAnswerHead(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client, _ count: Int
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ count: Int
   ) {
     var head = ResponseHead()
     let isHead = client.pointee.exchange.method.isHead
@@ -101,7 +101,7 @@ extension Worker {
       return
     }
     if head.status >= 502 && head.status <= 504 { tellFailure(of: upstream.pointee.server, .unavailable) }
-    let terms = snapshot.pools.baseAddress! + Int(client.pointee.exchange.pool)
+    let terms = snapshot.pools.at(client.pointee.exchange.pool)
     if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
       return
     }
@@ -132,7 +132,7 @@ extension Worker {
     additions.framing = upstream.pointee.outgoing
     additions.connection = client.pointee.keepsAlive ? (isOld ? .keepAlive : .implied) : .close
     additions.via = snapshot.via
-    let server = Int(upstream.pointee.server)
+    let server = upstream.pointee.server
     if client.pointee.exchange.setsCookie { additions.cookie = snapshot.servers[server].setCookie }
     if snapshot.listeners[Int(client.pointee.listener)].servedBy >= 0 { nameServer(server, client, &head, &additions) }
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
@@ -159,7 +159,8 @@ extension Worker {
   /// 1xx: passed on to clients of HTTP/1.1; 101 makes a tunnel if the client asked for one.
   @inline(never)
   private mutating func takeInterim(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client, _ head: ResponseHead, _ count: Int
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: ResponseHead,
+    _ count: Int
   ) {
     let size = Int(head.byteCount)
     var head = head
@@ -171,7 +172,7 @@ extension Worker {
       }
       additions.connection = .upgrade
       additions.via = snapshot.via
-      let server = Int(upstream.pointee.server)
+      let server = upstream.pointee.server
       if client.pointee.exchange.setsCookie { additions.cookie = snapshot.servers[server].setCookie }
       if snapshot.listeners[Int(client.pointee.listener)].servedBy >= 0 {
         nameServer(server, client, &head, &additions)
@@ -220,7 +221,8 @@ extension Worker {
   /// if that is not 0. What lies before `bytes`, `headroom` at least, may be overwritten.
   @inline(__always)  // once per read of an answer
   private mutating func passAnswerBody(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client, _ bytes: UnsafeMutablePointer<UInt8>,
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client,
+    _ bytes: UnsafeMutablePointer<UInt8>,
     _ count: Int, headByteCount: Int
   ) {
     var isDone = false
@@ -279,7 +281,7 @@ extension Worker {
   /// False: nothing was moved, and a read tells why.
   @inline(never)
   private mutating func spliceAnswerBody(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
   ) -> Bool {
     let limit = Int(min(Int64(room(for: upstream.pointee.stream)), upstream.pointee.bodyRemaining))
     switch splice(&upstream.pointee.stream, &client.pointee.stream, limit: limit) {
@@ -343,7 +345,7 @@ extension Worker {
 
   /// Whoever is slow now has the time-out.
   @inline(never)
-  private mutating func bodyGoesOn(_ place: Int32, _ client: Client, outputWaits: Bool) {
+  private mutating func bodyGoesOn(_ place: ClientIndex, _ client: Client, outputWaits: Bool) {
     if outputWaits {
       watch(place, client)
       if !client.pointee.isOpen { return }
@@ -354,7 +356,9 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func badAnswerBody(_ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client) {
+  private mutating func badAnswerBody(
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
+  ) {
     noteFailure(of: upstream.pointee.server, .malformed)
     client.pointee.exchange.notes.ending = .serverBadBody
     cutOff(place, client)
@@ -362,7 +366,7 @@ extension Worker {
 
   /// The server has closed where more was due.
   @inline(never)
-  private mutating func serverEnded(_ index: Int32, _ upstream: Upstream) {
+  private mutating func serverEnded(_ index: UpstreamIndex, _ upstream: Upstream) {
     let place = upstream.pointee.client
     let client = clients[place]
     guard upstream.pointee.phase == .body, upstream.pointee.bodyFraming.isUntilClose else {
@@ -387,7 +391,8 @@ extension Worker {
   /// next request or is closed.
   @inline(__always)  // once per request
   mutating func finishExchange(
-    _ index: Int32, _ upstream: Upstream, _ place: Int32, _ client: Client, isClean: Bool, _ ending: Ending = .complete
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, isClean: Bool,
+    _ ending: Ending = .complete
   ) {
     let requestIsWhole =
       client.pointee.phase == .waiting && !client.pointee.exchange.bodyIsDropped && !serverOutputWaits(upstream)
@@ -415,7 +420,7 @@ extension Worker {
   }
 
   @inline(__always)
-  private mutating func nextRequest(_ place: Int32, _ client: Client) {
+  private mutating func nextRequest(_ place: ClientIndex, _ client: Client) {
     awaitNextRequest(place, client)
     guard client.pointee.isOpen, client.pointee.stream.hasNext else { return }
     client.pointee.sendsAhead = true
@@ -423,7 +428,7 @@ extension Worker {
   }
 
   @inline(__always)
-  mutating func awaitNextRequest(_ place: Int32, _ client: Client) {
+  mutating func awaitNextRequest(_ place: ClientIndex, _ client: Client) {
     client.pointee.phase = .head
     client.pointee.idleSince = tick
     timers.set(place, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)

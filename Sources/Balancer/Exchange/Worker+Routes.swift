@@ -9,7 +9,7 @@ extension Worker {
   /// Finds the route of a request. True: it has been answered, and reading may go on. False: it goes to the pool that is
   /// noted in the exchange.
   @inline(never)
-  mutating func answeredByRoute(_ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
+  mutating func answeredByRoute(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea) else {
       refuse(index, client, head, count, status: 400, "the path has no clear meaning")
       return true
@@ -44,14 +44,14 @@ extension Worker {
         return true
       }
     }
-    if client.pointee.exchange.pool >= 0 { return false }
+    if client.pointee.exchange.pool.exists { return false }
     refuse(index, client, head, count, status: 404, "no route of this listener takes this request")
     return true
   }
 
   /// Whether the source, or the value of a field, has sent too much; answered then.
   private mutating func isOverRate(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
   ) -> Bool {
     let wait: Int64
     if rate.field.isEmpty {
@@ -73,8 +73,8 @@ extension Worker {
     return true
   }
 
-  /// The pool of a TCP client; -1: none takes it.
-  mutating func poolOfSource(_ client: Client) -> Int32 {
+  /// The pool of a TCP client; `nobody`: none takes it.
+  mutating func poolOfSource(_ client: Client) -> PoolSlot {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     for route in listener.pointee.routes where route.match.holds(source: client.pointee.address) { return route.pool }
     return listener.pointee.pool
@@ -116,7 +116,7 @@ extension Worker {
   // MARK: Answers
 
   private mutating func refuse(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int, status: Int, _ reason: StaticString
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, status: Int, _ reason: StaticString
   ) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     client.pointee.exchange.notes.ending = .refused
@@ -125,7 +125,7 @@ extension Worker {
   }
 
   private mutating func redirect(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, _ target: RedirectTarget,
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, _ target: RedirectTarget,
     _ path: TargetPath, _ host: TargetHost
   ) {
     // With its line end.
@@ -146,7 +146,7 @@ extension Worker {
   }
 
   mutating func respond(
-    _ index: Int32, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, fields: Text, body: Text
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, fields: Text, body: Text
   ) {
     takeWholeBody(client, head, count)
     sendPrepared(index, client, start, fields: fields, body: body)
@@ -154,7 +154,8 @@ extension Worker {
 
   /// Answers with a head that is ready up to what every answer has, and a body. `lines`: more fields; nil: the route's.
   mutating func sendPrepared(
-    _ index: Int32, _ client: Client, _ start: Text, fields: Text = .empty, lines: Text? = nil, body: Text = .empty
+    _ index: ClientIndex, _ client: Client, _ start: Text, fields: Text = .empty, lines: Text? = nil,
+    body: Text = .empty
   ) {
     let closes = !client.pointee.keepsAlive || client.pointee.phase == .body || mustClose(client)
     let written = LocalResponse.write(

@@ -45,9 +45,10 @@ extension Worker {
   /// what came behind it has been taken. False, and nothing is sent, if the pool has none or it is not there.
   @inline(never)
   mutating func sorry(
-    _ index: Int32, _ client: Client, _ head: RequestHead?, of bytes: UnsafePointer<UInt8>, _ rewrite: PrefixRewrite?
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead?, of bytes: UnsafePointer<UInt8>,
+    _ rewrite: PrefixRewrite?
   ) -> Bool {
-    switch snapshot.pools[Int(client.pointee.exchange.pool)].terms.sorry {
+    switch snapshot.pools[client.pointee.exchange.pool].terms.sorry {
     case .none: return false
     case .respond(let start, let body):
       client.pointee.exchange.notes.ending = .sorrySite
@@ -69,15 +70,15 @@ extension Worker {
 
   /// As `sorry`, for a request that is held: it has waited, or a server has failed it.
   @inline(never)
-  mutating func sorryForHeld(_ index: Int32, _ client: Client) -> Bool {
-    let pool = snapshot.pools.baseAddress! + Int(client.pointee.exchange.pool)
+  mutating func sorryForHeld(_ index: ClientIndex, _ client: Client) -> Bool {
+    let pool = snapshot.pools.at(client.pointee.exchange.pool)
     if pool.pointee.terms.sorry.isNone || client.pointee.exchange.request.isEmpty { return false }
     return sorry(index, client, parseHeld(client), of: scratch, nil)
   }
 
   /// The file that the path names; false where it names none, or the page itself.
   private mutating func sorryFile(
-    _ index: Int32, _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ folder: FileRoot,
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ folder: FileRoot,
     _ rewrite: PrefixRewrite?, _ lines: Text
   ) -> Bool {
     guard let path = TargetPath.read(head, of: bytes, area: pathArea), path.text.last != 47,
@@ -89,7 +90,7 @@ extension Worker {
     return true
   }
 
-  private mutating func sorryPage(_ index: Int32, _ client: Client, _ folder: FileRoot, _ lines: Text) -> Bool {
+  private mutating func sorryPage(_ index: ClientIndex, _ client: Client, _ folder: FileRoot, _ lines: Text) -> Bool {
     guard let (raw, version) = openSorry(folder, folder.index) else { return false }
     let type = MediaTypes.type(of: folder.index)
     serve(index, client, raw, version, .unavailable, type, lines: lines, ending: .sorrySite)

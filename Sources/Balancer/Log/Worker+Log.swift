@@ -15,8 +15,8 @@ struct ExchangeNotes {
   var retryCount: UInt8 = 0
   /// Of the final answer; 0: none.
   var status: UInt16 = 0
-  /// Slot of the server that it was sent to last; -1: none.
-  var server: Int32 = -1
+  /// Slot of the server that it was sent to last; `nobody`: none.
+  var server = ServerSlot.nobody
   // Of the monotonic clock, in nanoseconds.
   /// The request's head was whole, or the connection of a tunnel was there.
   var began: Int64 = 0
@@ -195,7 +195,7 @@ extension Worker {
     }
     let server = client.pointee.exchange.notes.server
     counters.listenerTraffic[Int(client.pointee.listener)].add(up: up, down: down)
-    if server >= 0 { counters.serverTraffic[Int(server)].add(up: up, down: down) }
+    if server.exists { counters.serverTraffic[server.offset].add(up: up, down: down) }
   }
 
   /// The client waits for a server no longer, or in another queue.
@@ -211,13 +211,13 @@ extension Worker {
   }
 
   func noteQueueFull(_ client: Client) {
-    counters.pools[Int(client.pointee.exchange.pool)].queueFull.increase()
+    counters.pools[client.pointee.exchange.pool].queueFull.increase()
     client.pointee.exchange.notes.ending = .queueFull
   }
 
   /// A connection to a server begins, or an idle one is taken.
   @inline(__always)  // once per request
-  func noteConnecting(_ client: Client, to server: Int32, isReused: Bool) {
+  func noteConnecting(_ client: Client, to server: ServerSlot, isReused: Bool) {
     client.pointee.exchange.notes.server = server
     client.pointee.exchange.notes.connect = isReused ? 0 : notReached
     if !isReused { client.pointee.exchange.notes.connectBegan = now.nanoseconds }
@@ -229,7 +229,7 @@ extension Worker {
   }
 
   /// A server failed this request, and it goes to one again.
-  func noteRetry(_ client: Client, pool: Int) {
+  func noteRetry(_ client: Client, pool: PoolSlot) {
     client.pointee.exchange.notes.retryCount &+= client.pointee.exchange.notes.retryCount < 255 ? 1 : 0
     client.pointee.exchange.notes.ending = .none
     counters.pools[pool].retries.increase()
@@ -259,8 +259,8 @@ extension Worker {
       hasFirstByte: firstByteAt != 0, totalMicroseconds: total)
     if ending != .complete { lines.add(1, TrafficLines.endings + Int(ending.rawValue)) }
     let server = client.pointee.exchange.notes.server
-    if server >= 0 {
-      counters.serverTraffic[Int(server)].count(
+    if server.exists {
+      counters.serverTraffic[server.offset].count(
         status: client.pointee.exchange.notes.isServerStatus ? status : 0, bytesIn: bytesIn, bytesOut: bytesOut,
         firstByteMicroseconds: firstByte, hasFirstByte: client.pointee.exchange.notes.isServerStatus,
         totalMicroseconds: total)
@@ -298,15 +298,17 @@ extension Worker {
   private func endingOfClose(_ client: Client) -> Ending {
     if client.pointee.waitingPlace != .nowhere { return .leftQueue }
     let hasAnswer = client.pointee.exchange.headIsSent
-    if client.pointee.server >= 0 && upstreams[client.pointee.server].pointee.phase == .answered { return .bodyCutOff }
+    if client.pointee.upstream.exists && upstreams[client.pointee.upstream].pointee.phase == .answered {
+      return .bodyCutOff
+    }
     switch client.pointee.phase {
     case .tunnel:
-      let server = client.pointee.server
-      return server >= 0 && upstreams[server].pointee.phase == .connecting ? .leftConnecting : .tunnelEnded
+      let server = client.pointee.upstream
+      return server.exists && upstreams[server].pointee.phase == .connecting ? .leftConnecting : .tunnelEnded
     case .body: return hasAnswer ? .leftAnswer : .bodyCutOff
     case .waiting:
-      let server = client.pointee.server
-      if server >= 0 && upstreams[server].pointee.phase == .connecting { return .leftConnecting }
+      let server = client.pointee.upstream
+      if server.exists && upstreams[server].pointee.phase == .connecting { return .leftConnecting }
       return hasAnswer ? .leftAnswer : .leftWaiting
     case .proxyHeader, .head, .file, .closing, .lingering: return .leftAnswer
     }
@@ -352,11 +354,12 @@ extension Worker {
     record.address = client.pointee.address
     record.port = client.pointee.port
     record.listener = client.pointee.listener
-    record.pool = client.pointee.exchange.pool
-    record.server = notes.server
+    let pool = client.pointee.exchange.pool
+    record.pool = pool.raw
+    record.server = notes.server.raw
     record.began = notes.began &- Int64(notes.head) &* 1_000
     record.head = notes.head
-    let wasServed = notes.server >= 0
+    let wasServed = notes.server.exists
     if wasServed || notes.queue > 0 { record.queue = notes.queue }
     if wasServed { record.connect = notes.connect }
     if notes.firstByteAt != 0 { record.firstByte = Self.microseconds(notes.firstByteAt &- notes.began) }
@@ -366,7 +369,7 @@ extension Worker {
     record.bytesOut = notes.bytesOut
     record.headOut = notes.headOut
     record.requestID = notes.requestID
-    if record.pool >= 0 && snapshot.pools[Int(record.pool)].cookieName != nil { noteAffinity(client, &record) }
+    if pool.exists && snapshot.pools[pool].cookieName != nil { noteAffinity(client, &record) }
     let counts = UnsafeRawPointer(notes.text.bytes).loadUnaligned(as: CapturedCounts.self)
     record.idCount = UInt8(clamping: counts.id)
     record.lineCount = counts.line
@@ -375,8 +378,8 @@ extension Worker {
     record.agentCount = counts.agent
     push(
       &record, listenerName: listener.pointee.name, route(of: client)?.pointee.name ?? .empty,
-      record.pool >= 0 ? snapshot.pools[Int(record.pool)].name : .empty,
-      wasServed ? snapshot.servers[Int(record.server)].name : .empty,
+      pool.exists ? snapshot.pools[pool].name : .empty,
+      wasServed ? snapshot.servers[notes.server].name : .empty,
       Text(
         start: notes.text.bytes + CapturedCounts.byteCount, count: notes.text.count - CapturedCounts.byteCount))
     buffers.give(&client.pointee.exchange.notes.text)
@@ -386,9 +389,9 @@ extension Worker {
     let cookie = client.pointee.exchange.cookieServer
     record.setsCookie = client.pointee.exchange.setsCookie && record.server >= 0
     switch cookie {
-    case -1: record.affinity = .none
-    case ..<0: record.affinity = .unknown
-    default: record.affinity = cookie == record.server ? .kept : .moved
+    case .nobody: record.affinity = .none
+    case .unknown: record.affinity = .unknown
+    default: record.affinity = cookie.raw == record.server ? .kept : .moved
     }
   }
 

@@ -188,7 +188,7 @@ struct Housekeeper: ~Copyable {
 
   private mutating func handle(_ command: BalancerCommand, _ now: Instant) {
     switch command {
-    case .start, .reconfigure, .accessLog: report(.failed("already started"))
+    case .start, .reconfigure, .accessLog, .tls: report(.failed("already started"))
     case .figures(let token):
       report(.figures(FiguresAssembly(plane: plane, registry: registry).figures(now: now), token: token))
     case .orders(let orders):

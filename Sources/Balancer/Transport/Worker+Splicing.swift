@@ -57,8 +57,8 @@ extension Worker {
   }
 
   @inline(never)
-  mutating func spliceBody(_ index: Int32, _ client: Client) -> BodyStep {
-    let server = client.pointee.server
+  mutating func spliceBody(_ index: ClientIndex, _ client: Client) -> BodyStep {
+    let server = client.pointee.upstream
     let limit = Int(min(Int64(room(for: client.pointee.stream)), client.pointee.exchange.bodyByteCount &- 1))
     switch splice(&client.pointee.stream, &upstreams[server].pointee.stream, limit: limit) {
     case .bytes(let count):
@@ -75,7 +75,7 @@ extension Worker {
     }
   }
 
-  private mutating func noteSpliced(_ index: Int32, _ client: Client, _ count: Int) {
+  private mutating func noteSpliced(_ index: ClientIndex, _ client: Client, _ count: Int) {
     let listener = Int(client.pointee.listener)
     client.pointee.exchange.bodyByteCount &-= Int64(count)
     client.pointee.exchange.notes.bytesIn &+= Int64(count)

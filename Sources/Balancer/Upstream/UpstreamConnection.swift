@@ -20,10 +20,10 @@ enum UpstreamPhase: UInt8 {
 struct UpstreamConnection: SlabItem {
   var generation: UInt32 = 0
   var nextFree: Int32 = -1
-  /// In the client slab; -1 while it is in the pool of idle ones.
-  var client: Int32 = -1
+  /// In the client slab; `nobody` while it is in the pool of idle ones.
+  var client = ClientIndex.nobody
   /// Slot of the server.
-  var server: Int32 = -1
+  var server = ServerSlot.nobody
   var phase = UpstreamPhase.connecting
   var isOpen = false
   /// A client has signed in on it, or begun to: nobody else gets it.
@@ -37,8 +37,8 @@ struct UpstreamConnection: SlabItem {
   var bodyFraming = BodyFraming.none
   var outgoing = OutgoingFraming.asReceived
   var idleSince: Tick = 0
-  var previousIdle: Int32 = -1
-  var nextIdle: Int32 = -1
+  var previousIdle = UpstreamIndex.nobody
+  var nextIdle = UpstreamIndex.nobody
   var bodyRemaining: Int64 = 0
   var chunkedBody = ChunkedBody()
   var stream = Transport()

@@ -14,16 +14,16 @@ extension Worker {
   /// Added to the load of a server that clients wait for: more than any limit.
   private static let reservedLoad: Int32 = 1 << 24
 
-  /// A server for the client's request or connection, by its slot; -1 and the reason if there is none.
+  /// A server for the client's request or connection, by its slot; `nobody` and the reason if there is none.
   /// `isWaiting`: it is the client's turn; others who wait do not matter.
-  mutating func chooseServer(_ client: Client, isWaiting: Bool = false) -> (server: Int32, cause: ChoiceCause) {
-    let slot = Int(client.pointee.exchange.pool)
-    if client.pointee.pinned >= 0, let own = pinnedServer(client, in: slot) { return own }
-    let pool = snapshot.pools.baseAddress! + slot
+  mutating func chooseServer(_ client: Client, isWaiting: Bool = false) -> (server: ServerSlot, cause: ChoiceCause) {
+    let slot = client.pointee.exchange.pool
+    if client.pointee.pinned.exists, let own = pinnedServer(client, in: slot) { return own }
+    let pool = snapshot.pools.at(slot)
     var tried = client.pointee.exchange.tried
-    if tried.count > 0 { tried = tried.renumbered { place(of: Int32(truncatingIfNeeded: $0), in: slot) } }
+    if tried.count > 0 { tried = tried.renumbered { place(of: ServerSlot($0), in: slot) } }
     // A client that is kept by its source stays with a draining server as long as its connection lives and there is room.
-    if pool.pointee.hashesSource, client.pointee.lastServer >= 0 {
+    if pool.pointee.hashesSource, client.pointee.lastServer.exists {
       let last = place(of: client.pointee.lastServer, in: slot)
       if last >= 0, tables[slot].availability(last).isDraining, !tried.contains(last),
         hasRoom(client.pointee.lastServer)
@@ -34,7 +34,7 @@ extension Worker {
     let key = pool.pointee.hashesSource ? Rendezvous.key(of: client.pointee.address) : client.pointee.exchange.hashKey
     let loads = shared.serverLoads
     let slots = pool.pointee.servers.baseAddress
-    var cookiePlace = Int(client.pointee.exchange.cookieServer)
+    var cookiePlace = client.pointee.exchange.cookieServer.offset
     // A server that has been removed meanwhile is as good as unknown.
     if cookiePlace >= 0 {
       cookiePlace = place(of: client.pointee.exchange.cookieServer, in: slot)
@@ -43,27 +43,27 @@ extension Worker {
     let choice = tables[slot].choose(
       cookieServer: cookiePlace, clientKey: key, hashesSource: pool.pointee.hashesSource, tried: tried, now: now,
       load: { place in
-        let load = loads + Int(slots![place])
+        let load = loads + slots![place].offset
         let count = load.pointee.connections.load(ordering: .relaxed)
         // Those who wait for this server and no other come first.
         return isWaiting || load.pointee.waiting.load(ordering: .relaxed) == 0 ? count : count &+ Self.reservedLoad
       })
-    if !isWaiting && choice.server >= 0 && !choice.cause.isCookie && othersWait(slot) { return (-1, .allFull) }
-    return (choice.server < 0 ? -1 : pool.pointee.servers[Int(choice.server)], choice.cause)
+    if !isWaiting && choice.server >= 0 && !choice.cause.isCookie && othersWait(slot) { return (.nobody, .allFull) }
+    return (choice.server < 0 ? .nobody : pool.pointee.servers[Int(choice.server)], choice.cause)
   }
 
   /// Whether the server has not reached `max_connections`.
   @inline(__always)
-  func hasRoom(_ server: Int32) -> Bool {
-    let limit = snapshot.servers[Int(server)].limit
-    return limit == 0 || shared.serverLoads[Int(server)].connections.load(ordering: .relaxed) < limit
+  func hasRoom(_ server: ServerSlot) -> Bool {
+    let limit = snapshot.servers[server].limit
+    return limit == 0 || shared.serverLoads[server].connections.load(ordering: .relaxed) < limit
   }
 
   /// The place of the server in slot `server` in the plan of `pool`; -1 if it is not there any more.
   @inline(__always)
-  func place(of server: Int32, in pool: Int) -> Int {
-    let record = snapshot.servers.baseAddress! + Int(server)
-    return Int(record.pointee.pool) == pool ? Int(record.pointee.place) : -1
+  func place(of server: ServerSlot, in pool: PoolSlot) -> Int {
+    let record = snapshot.servers.at(server)
+    return record.pointee.pool == pool ? Int(record.pointee.place) : -1
   }
 
   // MARK: Pools that stand in
@@ -71,17 +71,17 @@ extension Worker {
   /// The client goes to the pool that stands in for its own; false if there is none.
   @inline(never)
   mutating func standIn(_ client: Client) -> Bool {
-    let next = snapshot.pools[Int(client.pointee.exchange.pool)].terms.standIn
-    if next < 0 { return false }
+    let next = snapshot.pools[client.pointee.exchange.pool].terms.standIn
+    if !next.exists { return false }
     client.pointee.exchange.pool = next
-    client.pointee.exchange.cookieServer = -1
+    client.pointee.exchange.cookieServer = .nobody
     return true
   }
 
   /// As `chooseServer`, in pools that stand in where no server is up. The settings let no chain of them be a ring.
-  mutating func chooseWithStandIns(_ client: Client) -> (server: Int32, cause: ChoiceCause) {
+  mutating func chooseWithStandIns(_ client: Client) -> (server: ServerSlot, cause: ChoiceCause) {
     var (server, cause) = chooseServer(client)
-    while server < 0, cause.isNoneUp, standIn(client) {
+    while !server.exists, cause.isNoneUp, standIn(client) {
       readHeld(client)
       (server, cause) = chooseServer(client)
     }
@@ -91,8 +91,8 @@ extension Worker {
   /// What the request that is held brings along for the pool that stands in.
   @inline(never)
   mutating func readHeld(_ client: Client) {
-    let slot = Int(client.pointee.exchange.pool)
-    let pool = snapshot.pools.baseAddress! + slot
+    let slot = client.pointee.exchange.pool
+    let pool = snapshot.pools.at(slot)
     guard pool.pointee.cookieName != nil || pool.pointee.terms.hash.isOfRequest, let head = parseHeld(client) else {
       return
     }
@@ -121,9 +121,9 @@ extension Worker {
   @inline(__always)  // once per request
   mutating func choosePoolAndServer(
     _ client: Client, _ head: RequestHead
-  ) -> (server: Int32, cause: ChoiceCause) {
-    let slot = Int(client.pointee.exchange.pool)
-    let pool = snapshot.pools.baseAddress! + slot
+  ) -> (server: ServerSlot, cause: ChoiceCause) {
+    let slot = client.pointee.exchange.pool
+    let pool = snapshot.pools.at(slot)
     addRetryCredit(slot)
     readAlong(client, head, of: receiveStart, pool, slot)
     return chooseServer(client)
@@ -132,7 +132,7 @@ extension Worker {
   @inline(__always)  // once per request
   private mutating func readAlong(
     _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ pool: UnsafePointer<PoolRecord>,
-    _ slot: Int
+    _ slot: PoolSlot
   ) {
     if let name = pool.pointee.cookieName { findCookieServer(client, head, of: bytes, name, slot) }
     if pool.pointee.terms.hash.isOfRequest {
@@ -142,7 +142,7 @@ extension Worker {
 
   @inline(never)
   private mutating func findCookieServer(
-    _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ name: CookieName, _ pool: Int
+    _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ name: CookieName, _ pool: PoolSlot
   ) {
     var occurrence = 0
     while occurrence < RequestHead.maximumTagCount,
@@ -153,17 +153,17 @@ extension Worker {
         client.pointee.exchange.cookieServer = snapshot.pools[pool].servers[server]
         return
       }
-      client.pointee.exchange.cookieServer = -2
+      client.pointee.exchange.cookieServer = .unknown
       occurrence += 1
     }
   }
 
   /// Puts the server's own Host into the request, or the client's back where another server's stands.
   @inline(never)
-  mutating func writeHost(_ client: Client, of server: Int32) {
+  mutating func writeHost(_ client: Client, of server: ServerSlot) {
     let range = client.pointee.exchange.host
     if range.isEmpty { return }
-    let own = snapshot.servers[Int(server)].ownHost
+    let own = snapshot.servers[server].ownHost
     if own.isEmpty && client.pointee.exchange.originalHost.isEmpty { return }
     if client.pointee.exchange.originalHost.isEmpty {
       buffers.append(
@@ -199,7 +199,7 @@ extension Worker {
   @inline(never)
   mutating func advanceRamps() {
     nextRamp = TimerWheel.never
-    for pool in 0..<snapshot.pools.count where tables[pool].isRamping {
+    for pool in snapshot.pools.slots where tables[pool].isRamping {
       tables[pool].advance(now: now)
       if tables[pool].isRamping { rampSoon() }
     }

@@ -10,30 +10,30 @@ extension Worker {
   /// The exchange on a pinned connection is over. `isReusable`: another request may follow on it.
   @inline(never)
   mutating func releasePinned(
-    _ index: Int32, _ upstream: Upstream, _ client: Client, isReusable: Bool, abortively: Bool
+    _ index: UpstreamIndex, _ upstream: Upstream, _ client: Client, isReusable: Bool, abortively: Bool
   ) {
     let server = upstream.pointee.server
-    guard isReusable, client.pointee.keepsAlive, !snapshot.servers[Int(server)].isRetired else {
+    guard isReusable, client.pointee.keepsAlive, !snapshot.servers[server].isRetired else {
       releaseServer(index, upstream, reuse: false, abortively: abortively)
       return
     }
     dropPinned(client)
-    client.pointee.server = -1
+    client.pointee.upstream = .nobody
     client.pointee.pinned = index
     upstream.pointee.phase = .pinned
     upstream.pointee.isReused = true
-    timers.set(serverTimer(index), tick &+ snapshot.pools[Int(snapshot.servers[Int(server)].pool)].idle)
+    timers.set(serverTimer(index), tick &+ snapshot.pools[snapshot.servers[server].pool].idle)
     giveBack(server)
   }
 
   /// The server of the client's pinned connection, if it is of the pool in slot `pool` and still takes this client. One that is
   /// drained does: its next answer ends the client's connection.
   @inline(never)
-  mutating func pinnedServer(_ client: Client, in pool: Int) -> (server: Int32, cause: ChoiceCause)? {
+  mutating func pinnedServer(_ client: Client, in pool: PoolSlot) -> (server: ServerSlot, cause: ChoiceCause)? {
     let server = upstreams[client.pointee.pinned].pointee.server
-    if Int(snapshot.servers[Int(server)].pool) != pool { return nil }
+    if snapshot.servers[server].pool != pool { return nil }
     let ownPlace = place(of: server, in: pool)
-    if ownPlace >= 0 && !snapshot.servers[Int(server)].isRetired {
+    if ownPlace >= 0 && !snapshot.servers[server].isRetired {
       switch tables[pool].availability(ownPlace) {
       case .up, .unchecked, .draining:
         return (server, client.pointee.exchange.cookieServer == server ? .cookie : .algorithm)
@@ -44,18 +44,18 @@ extension Worker {
     return nil
   }
 
-  /// The client's pinned connection for a request to `server`; -1 if that leads elsewhere, or the connection is of no more use.
+  /// The client's pinned connection for a request to `server`; `nobody` if that leads elsewhere, or the connection is of no more use.
   /// `mayReuse`: false asks for a new one.
   @inline(never)
-  mutating func takePinned(_ client: Client, for server: Int32, mayReuse: Bool) -> Int32 {
+  mutating func takePinned(_ client: Client, for server: ServerSlot, mayReuse: Bool) -> UpstreamIndex {
     let index = client.pointee.pinned
     let upstream = upstreams[index]
-    if upstream.pointee.server != server { return -1 }
+    if upstream.pointee.server != server { return .nobody }
     if !mayReuse || StreamSocket.hasInput(upstream.pointee.stream.descriptor) {
       dropPinned(client)
-      return -1
+      return .nobody
     }
-    client.pointee.pinned = -1
+    client.pointee.pinned = .nobody
     upstream.pointee.phase = .head
     timers.cancel(serverTimer(index))
     return index
@@ -63,17 +63,17 @@ extension Worker {
 
   mutating func dropPinned(_ client: Client) {
     let index = client.pointee.pinned
-    if index < 0 { return }
-    client.pointee.pinned = -1
+    if !index.exists { return }
+    client.pointee.pinned = .nobody
     closeServer(index, upstreams[index], abortively: false)
   }
 
   /// No request goes to a removed server any more, and its slot, and that of its pool, may be another's once nothing uses it.
   mutating func dropRetiredPinned() {
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.pinned >= 0 {
+    for index in clients.indices where clients[index].pointee.pinned.exists {
       let client = clients[index]
       let server = upstreams[client.pointee.pinned].pointee.server
-      if snapshot.servers[Int(server)].isRetired { dropPinned(client) }
+      if snapshot.servers[server].isRetired { dropPinned(client) }
     }
   }
 

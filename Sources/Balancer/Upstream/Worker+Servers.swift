@@ -15,12 +15,16 @@ extension Worker {
 
   // MARK: Opening
 
-  /// Result of `connect`: the server has reached its limit in the meantime.
-  static var isFull: Int32 { -2 }
-  /// Result of `connect`: this node has no port, descriptor, memory or place left. The server is not to blame.
-  static var isExhausted: Int32 { -3 }
-  /// Of `connect`: nobody listens there.
-  static var isRefused: Int32 { -4 }
+  enum Connected: Equatable {
+    case upstream(UpstreamIndex)
+    /// The server has reached its limit in the meantime.
+    case full
+    /// This node has no port, descriptor, memory or place left. The server is not to blame.
+    case exhausted
+    /// Nobody listens there.
+    case refused
+    case failed
+  }
 
   /// Which idle connections a request may go over.
   enum Reuse {
@@ -30,68 +34,67 @@ extension Worker {
     case any
   }
 
-  /// A connection to `server` for the client: an idle one, or a new one that is about to be. -1 with nothing changed
-  /// when none can be opened, `isFull` when the server has no room, `isExhausted` when this node has none.
-  mutating func connect(_ index: Int32, _ client: Client, to server: Int32, reuse: Reuse) -> Int32 {
-    let load = shared.serverLoads[Int(server)].connections.wrappingAdd(1, ordering: .relaxed).newValue
-    let limit = snapshot.servers[Int(server)].limit
-    var found = client.pointee.pinned < 0 ? -1 : takePinned(client, for: server, mayReuse: reuse != .none)
+  /// A connection to `server` for the client: an idle one, or a new one that is about to be. A failure changes nothing.
+  mutating func connect(_ index: ClientIndex, _ client: Client, to server: ServerSlot, reuse: Reuse) -> Connected {
+    let load = shared.serverLoads[server].connections.wrappingAdd(1, ordering: .relaxed).newValue
+    let limit = snapshot.servers[server].limit
+    var found = client.pointee.pinned.exists ? takePinned(client, for: server, mayReuse: reuse != .none) : .nobody
     // A pinned connection is there already: its client waits for no other's.
-    if limit > 0 && load > limit && found < 0 {
+    if limit > 0 && load > limit && !found.exists {
       giveBack(server)
-      return Self.isFull
+      return .full
     }
-    if found < 0 && reuse != .none {
+    if !found.exists && reuse != .none {
       if reuse == .any || hasFreshIdle(server) {
-        found = idleHeads[Int(server)]
-        if found >= 0 { unlinkIdle(found, upstreams[found]) }
+        found = idleHeads[server]
+        if found.exists { unlinkIdle(found, upstreams[found]) }
       }
-      if found < 0 && limit > 0 { found = takeShared(server, reuse) }
+      if !found.exists && limit > 0 { found = takeShared(server, reuse) }
     }
-    if found < 0 {
+    if !found.exists {
       if limit > 0 { makeRoom(server, limit) }
-      found = openServer(server)
-      if found == Self.isExhausted {
+      var opened = openServer(server)
+      if opened == .exhausted {
         closeAllIdleServers()
-        found = openServer(server)
+        opened = openServer(server)
       }
-      if found < 0 {
+      guard case .upstream(let new) = opened else {
         giveBack(server)
-        return found
+        return opened
       }
+      found = new
     }
     let upstream = upstreams[found]
     upstream.pointee.client = index
     if client.pointee.exchange.signsIn { upstream.pointee.isPinned = true }
-    client.pointee.server = found
+    client.pointee.upstream = found
     client.pointee.lastServer = server
     noteConnecting(client, to: server, isReused: upstream.pointee.phase != .connecting)
-    return found
+    return .upstream(found)
   }
 
   /// Has idle connections closed in favour of one that is about to be opened: the server may have no more slots than `limit`, and
   /// an idle connection takes one. Those of other workers go in a moment: until then the new one waits in the server's queue.
   /// From then on they are shared.
   @inline(never)
-  private mutating func makeRoom(_ server: Int32, _ limit: Int32) {
-    var excess = shared.serverLoads[Int(server)].open.load(ordering: .relaxed) &+ 1 &- limit
+  private mutating func makeRoom(_ server: ServerSlot, _ limit: Int32) {
+    var excess = shared.serverLoads[server].open.load(ordering: .relaxed) &+ 1 &- limit
     if excess <= 0 { return }
     excess &-= shared.idle.close(server, atMost: excess)
     if excess > 0 { excess &-= closeIdle(server, atMost: excess) }
     for (place, peer) in peers.enumerated() where place != index && excess > 0 {
-      let idle = Int32(truncatingIfNeeded: peer.counters.servers[Int(server)].idle.current)
+      let idle = Int32(truncatingIfNeeded: peer.counters.servers[server].idle.current)
       if idle == 0 { continue }
       peer.mailbox.post(.closeIdle(server: server, count: min(idle, excess)))
       excess &-= idle
     }
   }
 
-  /// An idle connection that some worker has left for all; -1: there is none.
-  private mutating func takeShared(_ server: Int32, _ reuse: Reuse) -> Int32 {
+  /// An idle connection that some worker has left for all; `nobody`: there is none.
+  private mutating func takeShared(_ server: ServerSlot, _ reuse: Reuse) -> UpstreamIndex {
     let raw = shared.idle.take(server, notBefore: reuse == .fresh ? now - .seconds(1) : Instant(nanoseconds: 0))
-    if raw < 0 { return -1 }
-    let found = adopt(raw, server)
-    if found < 0 { return -1 }
+    if raw < 0 { return .nobody }
+    guard case .upstream(let found) = adopt(raw, server) else { return .nobody }
     upstreams[found].pointee.phase = .head
     upstreams[found].pointee.isReused = true
     return found
@@ -99,58 +102,57 @@ extension Worker {
 
   /// Leaves an idle connection to whichever worker needs it next.
   @inline(never)
-  private mutating func share(_ index: Int32, _ upstream: Upstream) {
+  private mutating func share(_ index: UpstreamIndex, _ upstream: Upstream) {
     let server = upstream.pointee.server
     let raw = upstream.pointee.stream.descriptor
     poller.remove(raw)
     upstream.pointee.stream.descriptor = -1
     closeServer(index, upstream, abortively: false)
-    let ticks = snapshot.pools[Int(snapshot.servers[Int(server)].pool)].idle
+    let ticks = snapshot.pools[snapshot.servers[server].pool].idle
     let span = TimeSpan(nanoseconds: Int64(clamping: ticks) * TimerWheel.tickNanoseconds)
     shared.idle.put(raw, to: server, now: now, until: now + span)
   }
 
-  /// The connection's index, or a result of `connect`.
-  private mutating func openServer(_ server: Int32) -> Int32 {
-    let raw = StreamSocket.connect(to: snapshot.servers[Int(server)].address)
+  private mutating func openServer(_ server: ServerSlot) -> Connected {
+    let raw = StreamSocket.connect(to: snapshot.servers[server].address)
     if raw < 0 {
       return StreamSocket.isRefused(raw)
-        ? Self.isRefused : StreamSocket.isExhausted(raw) ? Self.isExhausted : -1
+        ? .refused : StreamSocket.isExhausted(raw) ? .exhausted : .failed
     }
-    let seconds = snapshot.pools[Int(snapshot.servers[Int(server)].pool)].keepalive
+    let seconds = snapshot.pools[snapshot.servers[server].pool].keepalive
     if seconds > 0 { StreamSocket.keepAlive(raw, after: seconds) }
-    shared.serverLoads[Int(server)].open.wrappingAdd(1, ordering: .relaxed)
+    shared.serverLoads[server].open.wrappingAdd(1, ordering: .relaxed)
     return adopt(raw, server)
   }
 
   /// A place for a connection that is counted already; closes it where there is none.
-  private mutating func adopt(_ raw: Int32, _ server: Int32) -> Int32 {
+  private mutating func adopt(_ raw: Int32, _ server: ServerSlot) -> Connected {
     let index = upstreams.take()
-    if index < 0 {
+    if !index.exists {
       StreamSocket.close(raw)
-      shared.serverLoads[Int(server)].open.wrappingSubtract(1, ordering: .relaxed)
-      return Self.isExhausted
+      shared.serverLoads[server].open.wrappingSubtract(1, ordering: .relaxed)
+      return .exhausted
     }
     let upstream = upstreams[index]
     upstream.pointee.isOpen = true
     upstream.pointee.server = server
     upstream.pointee.phase = .connecting
     upstream.pointee.stream.descriptor = raw
-    let token = EventToken(.server, index: index, generation: upstream.pointee.generation)
+    let token = EventToken(index, upstream)
     do {
       try poller.add(raw, .allEdges, token: token.rawValue)
       upstream.pointee.stream.isRegistered = true
-      return index
+      return .upstream(index)
     } catch {
       closeServer(index, upstream, abortively: false)
-      return Self.isExhausted
+      return .exhausted
     }
   }
 
   // MARK: Events
 
   @inline(__always)  // once per event
-  mutating func serverIsReady(_ index: Int32, _ upstream: Upstream, _ readiness: Readiness) {
+  mutating func serverIsReady(_ index: UpstreamIndex, _ upstream: Upstream, _ readiness: Readiness) {
     let isOver = readiness.isOver
     if isOver || readiness.hasPeerClosed { upstream.pointee.stream.peerClosed = true }
     if readiness.isUrgent { upstream.pointee.stream.hasUrgentData = true }
@@ -182,7 +184,7 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func connectHasEnded(_ index: Int32, _ upstream: Upstream, _ readiness: Readiness) {
+  private mutating func connectHasEnded(_ index: UpstreamIndex, _ upstream: Upstream, _ readiness: Readiness) {
     let code = StreamSocket.pendingError(upstream.pointee.stream.descriptor)
     if code != 0 || readiness.hasError {
       serverFailed(index, upstream, StreamSocket.isRefused(code) ? .refused : .connect)
@@ -190,7 +192,7 @@ extension Worker {
     }
     guard readiness.isWritable else { return }
     let client = upstream.pointee.client
-    if let version = snapshot.servers[Int(upstream.pointee.server)].proxyHeader,
+    if let version = snapshot.servers[upstream.pointee.server].proxyHeader,
       !sendProxyHeader(version, clients[client], upstream)
     {
       serverFailed(index, upstream, .connect)
@@ -232,11 +234,11 @@ extension Worker {
 
   /// The exchange is over, or given up: the connection waits for the next one or is closed.
   @inline(__always)  // once per answer
-  mutating func releaseServer(_ index: Int32, _ upstream: Upstream, reuse: Bool, abortively: Bool = false) {
+  mutating func releaseServer(_ index: UpstreamIndex, _ upstream: Upstream, reuse: Bool, abortively: Bool = false) {
     let client = upstream.pointee.client
     let server = upstream.pointee.server
-    clients[client].pointee.server = -1
-    upstream.pointee.client = -1
+    clients[client].pointee.upstream = .nobody
+    upstream.pointee.client = .nobody
     // Before it is given back: who gets its place then finds the connection, or does not count it.
     if reuse {
       keep(index, upstream)
@@ -248,8 +250,8 @@ extension Worker {
 
   /// Of a server with a limit: at the limit its idle connections are every worker's, above it they are closed.
   @inline(__always)
-  private mutating func keep(_ index: Int32, _ upstream: Upstream) {
-    let server = Int(upstream.pointee.server)
+  private mutating func keep(_ index: UpstreamIndex, _ upstream: Upstream) {
+    let server = upstream.pointee.server
     let limit = snapshot.servers[server].limit
     if limit > 0 {
       let open = shared.serverLoads[server].open.load(ordering: .relaxed)
@@ -261,14 +263,14 @@ extension Worker {
 
   /// One request or connection fewer on `server`. Whoever waits for it must not be missed: see `enqueue`.
   @inline(__always)  // once per request
-  mutating func giveBack(_ server: Int32) {
-    shared.serverLoads[Int(server)].connections.wrappingSubtract(1, ordering: .sequentiallyConsistent)
+  mutating func giveBack(_ server: ServerSlot) {
+    shared.serverLoads[server].connections.wrappingSubtract(1, ordering: .sequentiallyConsistent)
     serverCameFree(server)
   }
 
-  mutating func closeServer(_ index: Int32, _ upstream: Upstream, abortively: Bool) {
+  mutating func closeServer(_ index: UpstreamIndex, _ upstream: Upstream, abortively: Bool) {
     if upstream.pointee.stream.descriptor >= 0 {
-      shared.serverLoads[Int(upstream.pointee.server)].open.wrappingSubtract(1, ordering: .relaxed)
+      shared.serverLoads[upstream.pointee.server].open.wrappingSubtract(1, ordering: .relaxed)
     }
     upstream.pointee.stream.close(&buffers, abortively: abortively)
     timers.cancel(serverTimer(index))
@@ -276,31 +278,31 @@ extension Worker {
   }
 
   @inline(__always)
-  private mutating func pushIdle(_ index: Int32, _ upstream: Upstream) {
-    let server = Int(upstream.pointee.server)
+  private mutating func pushIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
+    let server = upstream.pointee.server
     let head = idleHeads[server]
     counters.servers[server].idle.increase()
     upstream.pointee.phase = .idle
     upstream.pointee.isReused = true
     upstream.pointee.idleSince = tick
-    upstream.pointee.previousIdle = -1
+    upstream.pointee.previousIdle = .nobody
     upstream.pointee.nextIdle = head
-    if head >= 0 { upstreams[head].pointee.previousIdle = index }
+    if head.exists { upstreams[head].pointee.previousIdle = index }
     idleHeads[server] = index
-    timers.set(serverTimer(index), tick &+ snapshot.pools[Int(snapshot.servers[server].pool)].idle)
+    timers.set(serverTimer(index), tick &+ snapshot.pools[snapshot.servers[server].pool].idle)
   }
 
   @inline(__always)
-  private mutating func unlinkIdle(_ index: Int32, _ upstream: Upstream) {
+  private mutating func unlinkIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
     let previous = upstream.pointee.previousIdle
     let next = upstream.pointee.nextIdle
-    if previous >= 0 {
+    if previous.exists {
       upstreams[previous].pointee.nextIdle = next
     } else {
-      idleHeads[Int(upstream.pointee.server)] = next
+      idleHeads[upstream.pointee.server] = next
     }
-    if next >= 0 { upstreams[next].pointee.previousIdle = previous }
-    counters.servers[Int(upstream.pointee.server)].idle.decrease()
+    if next.exists { upstreams[next].pointee.previousIdle = previous }
+    counters.servers[upstream.pointee.server].idle.decrease()
     upstream.pointee.phase = .head
     timers.cancel(serverTimer(index))
   }
@@ -308,9 +310,9 @@ extension Worker {
   /// Whether the connection that would be used next is `Reuse.fresh`. Those that have something to be read are closed on the
   /// way, and so is a stale one: a new one takes its place.
   @inline(never)
-  private mutating func hasFreshIdle(_ server: Int32) -> Bool {
-    while idleHeads[Int(server)] >= 0 {
-      let index = idleHeads[Int(server)]
+  private mutating func hasFreshIdle(_ server: ServerSlot) -> Bool {
+    while idleHeads[server].exists {
+      let index = idleHeads[server]
       let isStale = tick &- upstreams[index].pointee.idleSince >= Self.second
       if !isStale && !StreamSocket.hasInput(upstreams[index].pointee.stream.descriptor) { return true }
       dropIdle(index, upstreams[index])
@@ -319,17 +321,17 @@ extension Worker {
     return false
   }
 
-  mutating func dropIdle(_ index: Int32, _ upstream: Upstream) {
+  mutating func dropIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
     unlinkIdle(index, upstream)
     closeServer(index, upstream, abortively: false)
   }
 
   /// Of this worker. Returns how many there were.
   @discardableResult
-  mutating func closeIdle(_ server: Int32, atMost limit: Int32) -> Int32 {
+  mutating func closeIdle(_ server: ServerSlot, atMost limit: Int32) -> Int32 {
     var count: Int32 = 0
-    while count < limit && idleHeads[Int(server)] >= 0 {
-      let index = idleHeads[Int(server)]
+    while count < limit && idleHeads[server].exists {
+      let index = idleHeads[server]
       dropIdle(index, upstreams[index])
       count &+= 1
     }
@@ -337,31 +339,31 @@ extension Worker {
   }
 
   /// Of this worker, and those that are every worker's.
-  mutating func closeIdleServers(_ server: Int32) {
+  mutating func closeIdleServers(_ server: ServerSlot) {
     closeIdle(server, atMost: .max)
     shared.idle.close(server, atMost: .max)
   }
 
   @inline(never)
   mutating func closeAllIdleServers() {
-    for server in 0..<snapshot.servers.count { closeIdleServers(Int32(server)) }
+    for server in snapshot.servers.slots { closeIdleServers(server) }
   }
 
   /// What the checks or an operator say of a server. Connections that are busy go on; waiting ones keep no stale server.
-  mutating func setAvailability(_ server: Int, _ availability: ServerAvailability, _ since: Instant) {
+  mutating func setAvailability(_ server: ServerSlot, _ availability: ServerAvailability, _ since: Instant) {
     let record = snapshot.servers[server]
     if record.place < 0 { return }
-    let pool = Int(record.pool)
+    let pool = record.pool
     tables[pool].setAvailability(Int(record.place), availability, now: since)
     if tables[pool].isRamping { rampSoon() }
     if waitingCount > 0 { queueIsDue(pool) }
     // Those to an ejected server may be stale; while it is the last resort it gets new ones.
-    if availability != .up { closeIdleServers(Int32(server)) }
+    if availability != .up { closeIdleServers(server) }
   }
 
   /// Timers are numbered: clients first, then connections to servers.
   @inline(__always)
-  func serverTimer(_ index: Int32) -> Int32 { Int32(truncatingIfNeeded: clients.capacity) &+ index }
+  func serverTimer(_ index: UpstreamIndex) -> Int32 { Int32(truncatingIfNeeded: clients.capacity) &+ index.raw }
 
   /// Whether nothing came behind the answer. A read that was filled to its end leaves that open.
   @inline(__always)
@@ -375,9 +377,9 @@ extension Worker {
   /// Connections to servers that take no new clients are not kept for later.
   @inline(__always)
   func isPooled(_ upstream: Upstream) -> Bool {
-    let server = snapshot.servers.baseAddress! + Int(upstream.pointee.server)
+    let server = snapshot.servers.at(upstream.pointee.server)
     if server.pointee.isRetired || server.pointee.proxyHeader != nil { return false }
-    return tables[Int(server.pointee.pool)].availability(Int(server.pointee.place)).keepsConnections
+    return tables[server.pointee.pool].availability(Int(server.pointee.place)).keepsConnections
   }
 
   /// The request had content that its method gives no meaning to (RFC 9110, section 9.3), or that stood behind the offer of another

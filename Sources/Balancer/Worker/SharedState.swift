@@ -217,9 +217,9 @@ enum WorkerCommand: Sendable {
   case stop(deadline: Instant)
   case swap(WorkerSwap)
   /// A server of the pool in this slot has room, and this worker's client has waited longest.
-  case serve(pool: Int32)
+  case serve(pool: PoolSlot)
   /// Another worker needs their room: close that many idle connections to the server in this slot, if there are.
-  case closeIdle(server: Int32, count: Int32)
+  case closeIdle(server: ServerSlot, count: Int32)
   /// Say which retired slots are still used.
   case findUse(token: UInt64)
 }

@@ -3,7 +3,6 @@
 
 /// What a slab holds.
 protocol SlabItem {
-  init()
   /// Increased when the place is freed.
   var generation: UInt32 { get set }
   /// Link of the free list while the place is free.
@@ -19,7 +18,10 @@ struct Slab<Item: SlabItem> {
   private(set) var usedCount = 0
   private var freeHead: Int32 = -1
 
-  init(capacity: Int) {
+  private let blank: Item
+
+  init(capacity: Int, blank: Item) {
+    self.blank = blank
     precondition(capacity > 0 && capacity < Int(Int32.max))
     self.capacity = capacity
     base = .allocate(capacity: capacity)
@@ -30,36 +32,39 @@ struct Slab<Item: SlabItem> {
     base.deallocate()
   }
 
-  /// An index that is free no longer, or -1 when all are taken. The item is as `init()` made it, but for its generation.
-  mutating func take() -> Int32 {
+  /// All places that were ever taken.
+  var indices: Range<Handle<Item>> { Handle.first(highWater) }
+
+  /// A free place, or `nobody` when all are taken. The item equals `blank`, but for its generation.
+  mutating func take() -> Handle<Item> {
     if freeHead >= 0 {
       let index = freeHead
       freeHead = base[Int(index)].nextFree
       usedCount &+= 1
-      return index
+      return Handle(index)
     }
-    if highWater == capacity { return -1 }
-    (base + highWater).initialize(to: Item())
+    if highWater == capacity { return .nobody }
+    (base + highWater).initialize(to: blank)
     highWater &+= 1
     usedCount &+= 1
-    return Int32(truncatingIfNeeded: highWater &- 1)
+    return Handle(highWater &- 1)
   }
 
-  mutating func give(_ index: Int32) {
-    let place = base + Int(index)
+  mutating func give(_ index: Handle<Item>) {
+    let place = self[index]
     let generation = place.pointee.generation &+ 1
-    place.pointee = Item()
+    place.pointee = blank
     place.pointee.generation = generation
     place.pointee.nextFree = freeHead
-    freeHead = index
+    freeHead = index.raw
     usedCount &-= 1
   }
 
-  subscript(index: Int32) -> UnsafeMutablePointer<Item> {
+  subscript(index: Handle<Item>) -> UnsafeMutablePointer<Item> {
     // On every event; the index comes from our own links and tokens, and stays below highWater.
     @inline(__always) get {
-      assert(index >= 0 && Int(index) < highWater)
-      return base + Int(index)
+      assert(index.exists && index.offset < highWater)
+      return base + index.offset
     }
   }
 }

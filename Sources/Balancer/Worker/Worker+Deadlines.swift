@@ -16,7 +16,7 @@ extension Worker {
   /// Notes that the client has moved `count` bytes; puts its deadline off by `span` when they are enough, or when nothing
   /// is left to move.
   @inline(__always)  // once per read of a body
-  mutating func noteProgress(_ index: Int32, _ client: Client, _ count: Int, isLast: Bool, span: Tick) {
+  mutating func noteProgress(_ index: ClientIndex, _ client: Client, _ count: Int, isLast: Bool, span: Tick) {
     let progress = client.pointee.exchange.progress &+ Int32(truncatingIfNeeded: min(count, Int(Self.leastProgress)))
     if progress < Self.leastProgress && !isLast {
       client.pointee.exchange.progress = progress
@@ -29,9 +29,9 @@ extension Worker {
   /// The whole request has been read, or its answer flows already: from here the server's time runs, unless we still have
   /// to send.
   @inline(__always)
-  mutating func awaitAnswer(_ index: Int32, _ client: Client) {
+  mutating func awaitAnswer(_ index: ClientIndex, _ client: Client) {
     if client.pointee.phase != .waiting && !client.pointee.exchange.headIsSent { return }
-    let time = snapshot.pools[Int(client.pointee.exchange.pool)].response
+    let time = snapshot.pools[client.pointee.exchange.pool].response
     // Who has ended its direction may have gone: another server gets no more time for it than the one before.
     let hasEnded =
       client.pointee.stream.peerClosed && client.pointee.phase == .waiting
@@ -40,13 +40,13 @@ extension Worker {
   }
 
   /// The body is read: the client's time runs, or the server's to say that the body is wanted.
-  mutating func awaitBody(_ index: Int32, _ client: Client) {
+  mutating func awaitBody(_ index: ClientIndex, _ client: Client) {
     timers.set(index, tick &+ bodySpan(client))
   }
 
   /// Whether a server that closes now may do so because its client kept it waiting, for a second or more: for its body, or
   /// until it took what there was of the answer. Who fails by himself is hardly that late.
-  func keptWaiting(_ index: Int32, _ client: Client, _ upstream: Upstream) -> Bool {
+  func keptWaiting(_ index: ClientIndex, _ client: Client, _ upstream: Upstream) -> Bool {
     let exchange = client.pointee.exchange
     if exchange.wasHeldUp || exchange.heldSince != 0 && tick >= exchange.heldSince &+ Self.second { return true }
     if client.pointee.phase != .body || serverOutputWaits(upstream) { return false }
@@ -56,7 +56,7 @@ extension Worker {
 
   private func bodySpan(_ client: Client) -> Tick {
     client.pointee.exchange.awaitsContinue
-      ? snapshot.pools[Int(client.pointee.exchange.pool)].response
+      ? snapshot.pools[client.pointee.exchange.pool].response
       : snapshot.listeners[Int(client.pointee.listener)].clientBody
   }
 
@@ -65,9 +65,9 @@ extension Worker {
       let timer = timers.nextExpired(tick)
       if timer < 0 { return }
       if Int(timer) < clients.capacity {
-        clientIsLate(timer, clients[timer])
+        clientIsLate(ClientIndex(timer), clients[ClientIndex(timer)])
       } else {
-        let index = timer - Int32(clients.capacity)
+        let index = UpstreamIndex(Int(timer) - clients.capacity)
         switch upstreams[index].pointee.phase {
         case .idle: dropIdle(index, upstreams[index])
         case .pinned: pinnedIsOver(upstreams[index])
@@ -78,7 +78,7 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func clientIsLate(_ index: Int32, _ client: Client) {
+  private mutating func clientIsLate(_ index: ClientIndex, _ client: Client) {
     guard client.pointee.isOpen else { return }
     if client.pointee.waitingPlace != .nowhere {
       waitedTooLong(index, client)
@@ -101,8 +101,8 @@ extension Worker {
       }
     case .body, .waiting: exchangeIsLate(index, client)
     case .tunnel:
-      let server = client.pointee.server
-      if server >= 0 && upstreams[server].pointee.phase == .connecting {
+      let server = client.pointee.upstream
+      if server.exists && upstreams[server].pointee.phase == .connecting {
         client.pointee.exchange.notes.ending = .connectLate
         tunnelConnectFailed(index, client, upstreams[server].pointee.server, .connect)
       } else {
@@ -115,9 +115,9 @@ extension Worker {
     }
   }
 
-  private mutating func exchangeIsLate(_ index: Int32, _ client: Client) {
-    let server = client.pointee.server
-    precondition(server >= 0, "a request is with a server until it is answered")
+  private mutating func exchangeIsLate(_ index: ClientIndex, _ client: Client) {
+    let server = client.pointee.upstream
+    precondition(server.exists, "a request is with a server until it is answered")
     let upstream = upstreams[server]
     if upstream.pointee.phase == .connecting {
       client.pointee.exchange.notes.ending = .connectLate
@@ -164,7 +164,7 @@ extension Worker {
   }
 
   /// Whether a client that is late takes what it gets all the same, and has more time.
-  mutating func clientTakes(_ index: Int32, _ client: Client) -> Bool {
+  mutating func clientTakes(_ index: ClientIndex, _ client: Client) -> Bool {
     if client.pointee.stream.takeDelivered() < Self.leastProgress { return false }
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
     return true
@@ -187,7 +187,7 @@ extension Worker {
   private mutating func closeIdleForStop() {
     if now < nextIdleLook { return }
     nextIdleLook = now + Self.idleLookInterval
-    for index in 0..<Int32(clients.highWater) {
+    for index in clients.indices {
       let client = clients[index]
       guard client.pointee.isOpen, isBetweenRequests(client), isLeftAlone(client, for: stopPatience) else { continue }
       closeClient(index, client, abortively: false)
@@ -210,7 +210,7 @@ extension Worker {
   /// What is not finished ends with a reset, never as if it were whole.
   @inline(never)
   private mutating func abortClients() {
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       let isWhole =
         client.pointee.phase == .lingering

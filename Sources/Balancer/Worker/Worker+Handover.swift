@@ -51,7 +51,7 @@ extension Worker {
     handover.patience = handover.jobs.isEmpty ? patience : min(patience, handover.patience)
     for address in addresses where !handover.addresses.contains(address) { handover.addresses.append(address) }
     acceptWithData()
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       if client.pointee.isLeaving { continue }
       noteLeaving(client)
@@ -115,7 +115,7 @@ extension Worker {
   }
 
   private mutating func closeIdleLeaving() {
-    for index in 0..<Int32(clients.highWater) {
+    for index in clients.indices {
       let client = clients[index]
       guard client.pointee.isOpen, client.pointee.isLeaving, client.pointee.phase == .head,
         client.pointee.stream.output.isEmpty, !client.pointee.headHasBegun, isLeftAlone(client, for: handover.patience)
@@ -180,7 +180,7 @@ extension Worker {
     let unanswered = handover.jobs.filter { job in job.addresses.allSatisfy { addresses.contains($0) } }
     handover.jobs.removeAll { job in job.addresses.allSatisfy { addresses.contains($0) } }
     for job in unanswered { reports.post(.quietened(token: job.token), from: index) }
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       guard client.pointee.isLeaving else { continue }
       stopWaitingForLeaving(client)

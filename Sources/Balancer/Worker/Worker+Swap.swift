@@ -42,13 +42,13 @@ extension Worker {
     let old = snapshot
     growAreas(swap.snapshot)
     growSlots(from: old, to: swap.snapshot)
-    for pool in 0..<swap.snapshot.pools.count { renewTable(pool, old, swap) }
+    for pool in swap.snapshot.pools.slots { renewTable(pool, old, swap) }
     snapshot = swap.snapshot
     renumberRoutes(from: old)
     forgetServers(of: old)
     moveFromRetiredServers()
-    for server in 0..<old.servers.count where snapshot.servers[server].isRetired && !old.servers[server].isRetired {
-      closeIdleServers(Int32(server))
+    for server in old.servers.slots where snapshot.servers[server].isRetired && !old.servers[server].isRetired {
+      closeIdleServers(server)
     }
     dropRetiredPinned()
     // Connections of removed listeners are not closed where they wait: a request may be on its way. Their next answer is
@@ -67,7 +67,7 @@ extension Worker {
 
   private mutating func growSlots(from old: Snapshot, to next: Snapshot) {
     if next.servers.count > old.servers.count {
-      idleHeads = Self.grown(idleHeads, from: old.servers.count, to: next.servers.count, filling: -1)
+      idleHeads = Self.grown(idleHeads, from: old.servers.count, to: next.servers.count, filling: .nobody)
       serverLists = Self.grown(serverLists, from: old.servers.count, to: next.servers.count, filling: WaitingList())
     }
     if next.pools.count > old.pools.count {
@@ -93,28 +93,30 @@ extension Worker {
 
   /// A pool whose plan has changed, or which was removed and is back, gets a new table, with what the old one knew of the
   /// servers that are in both.
-  private mutating func renewTable(_ pool: Int, _ old: Snapshot, _ swap: WorkerSwap) {
+  private mutating func renewTable(_ pool: PoolSlot, _ old: Snapshot, _ swap: WorkerSwap) {
     let record = swap.snapshot.pools[pool]
-    let before = pool < old.pools.count ? tables[pool] : nil
+    let before = pool.offset < old.pools.count ? tables[pool] : nil
     if let before, before.plan.isSame(as: record.plan) {
       let isBack = record.servers.contains { slot in
-        Int(slot) < old.servers.count && old.servers[Int(slot)].isRetired
-          && !swap.snapshot.servers[Int(slot)].isRetired
+        slot.offset < old.servers.count && old.servers[slot].isRetired
+          && !swap.snapshot.servers[slot].isRetired
       }
       if !isBack { return }
     }
     var table = ServerTable(
       plan: record.plan, stickyGrace: record.stickyGrace, slowStart: record.terms.slowStart, worker: index)
     table.adopt(before, now: now) { place in
-      let slot = Int(record.servers[place])
+      let slot = record.servers[place]
       // What was removed is new when it comes back, and its slot may be another's now.
-      guard slot < old.servers.count, old.servers[slot].pool == pool, !old.servers[slot].isRetired else { return -1 }
+      guard slot.offset < old.servers.count, old.servers[slot].pool == pool, !old.servers[slot].isRetired else {
+        return -1
+      }
       return Int(old.servers[slot].place)
     } newcomer: { place in
-      swap.availabilities[Int(record.servers[place])]
+      swap.availabilities[record.servers[place].offset]
     }
     before?.deallocate()
-    (tables + pool).initialize(to: table)
+    (tables + pool.offset).initialize(to: table)
     if table.isRamping { rampSoon() }
   }
 
@@ -126,7 +128,7 @@ extension Worker {
         && old.listeners[$0].routes.baseAddress != snapshot.listeners[$0].routes.baseAddress
     }
     if changed.isEmpty { return }
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       let route = Int(client.pointee.exchange.route)
       let listener = Int(client.pointee.listener)
@@ -140,20 +142,20 @@ extension Worker {
   /// Clients remember servers by their slots. Those of servers that are gone, or were in the configuration before, may be
   /// another's.
   private mutating func forgetServers(of old: Snapshot) {
-    let gone = (0..<snapshot.servers.count).filter {
-      snapshot.servers[$0].isRetired || $0 < old.servers.count && old.servers[$0].isRetired
+    let gone = snapshot.servers.slots.filter {
+      snapshot.servers[$0].isRetired || $0.offset < old.servers.count && old.servers[$0].isRetired
     }
     if gone.isEmpty { return }
-    let slots = Set(gone.map(Int32.init))
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    let slots = Set(gone)
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
-      if slots.contains(client.pointee.lastServer) { client.pointee.lastServer = -1 }
+      if slots.contains(client.pointee.lastServer) { client.pointee.lastServer = .nobody }
       if slots.contains(client.pointee.exchange.cookieServer) && client.pointee.waitingPlace != .server {
-        client.pointee.exchange.cookieServer = -2
+        client.pointee.exchange.cookieServer = .unknown
       }
       if client.pointee.exchange.tried.count > 0 {
         client.pointee.exchange.tried = client.pointee.exchange.tried.renumbered {
-          slots.contains(Int32(truncatingIfNeeded: $0)) ? -1 : $0
+          slots.contains(ServerSlot($0)) ? -1 : $0
         }
       }
     }
@@ -216,18 +218,18 @@ extension Worker {
   /// Retired slots that connections lead to. Looks at every connection: not often.
   func retiredInUse() -> SlotUse {
     var use = SlotUse()
-    for index in 0..<Int32(clients.highWater) where clients[index].pointee.isOpen {
+    for index in clients.indices where clients[index].pointee.isOpen {
       let client = clients[index]
       let listener = Int(client.pointee.listener)
       if snapshot.listeners[listener].isRetired { use.listeners.insert(listener) }
       switch client.pointee.phase {
-      case .body, .waiting, .tunnel: use.pools.insert(Int(client.pointee.exchange.pool))
+      case .body, .waiting, .tunnel: use.pools.insert(client.pointee.exchange.pool.offset)
       case .head, .file, .closing, .lingering, .proxyHeader: break
       }
     }
-    for index in 0..<Int32(upstreams.highWater) where upstreams[index].pointee.isOpen {
-      let server = Int(upstreams[index].pointee.server)
-      if snapshot.servers[server].isRetired { use.servers.insert(server) }
+    for index in upstreams.indices where upstreams[index].pointee.isOpen {
+      let server = upstreams[index].pointee.server
+      if snapshot.servers[server].isRetired { use.servers.insert(server.offset) }
     }
     return use
   }

@@ -80,8 +80,8 @@ struct Worker: ~Copyable {
   var tables: UnsafeMutablePointer<ServerTable>
   /// Retries that are left, in hundredths, per pool.
   var retryCredit: UnsafeMutablePointer<Int32>
-  /// Idle connections per server, most recently used first; -1 ends.
-  var idleHeads: UnsafeMutablePointer<Int32>
+  /// Idle connections per server, most recently used first; `nobody` ends.
+  var idleHeads: UnsafeMutablePointer<UpstreamIndex>
   /// Clients that wait for any server of a pool, and for one server only.
   var poolLists: UnsafeMutablePointer<WaitingList>
   var serverLists: UnsafeMutablePointer<WaitingList>
@@ -120,7 +120,7 @@ struct Worker: ~Copyable {
   /// Clients of this worker that wait for a server, all pools.
   var waitingCount = 0
   /// Pools whose queues are looked at after the batch.
-  var dueQueues: [Int32] = []
+  var dueQueues: [PoolSlot] = []
   var nextQueueLook: Tick = 0
   /// When slow starts go on; `never` while there are none.
   var nextRamp = TimerWheel.never
@@ -128,7 +128,7 @@ struct Worker: ~Copyable {
   /// Clients that linger though they were refused.
   var refusedCount = 0
   /// Where clients connected to as a proxy before us has said, by their places.
-  var proxiedTo: [Int32: Endpoint] = [:]
+  var proxiedTo: [ClientIndex: Endpoint] = [:]
   /// Set once `stop` has come.
   var stopDeadline: Instant?
   /// See `patience`.
@@ -148,8 +148,8 @@ struct Worker: ~Copyable {
     now = start
     random = SeededRandom(seed: UInt64(bitPattern: Clock.unixNanoseconds) ^ UInt64(seed.index) << 56)
 
-    clients = Slab(capacity: seed.clientCapacity)
-    upstreams = Slab(capacity: seed.clientCapacity * 2)
+    clients = Slab(capacity: seed.clientCapacity, blank: ClientConnection())
+    upstreams = Slab(capacity: seed.clientCapacity * 2, blank: UpstreamConnection())
     timers = TimerWheel(capacity: seed.clientCapacity * 3)
     forwardingTexts = .allocate(capacity: seed.clientCapacity * ForwardingText.byteCapacity)
     pathArea = .allocate(capacity: Self.pathByteCount)
@@ -241,11 +241,11 @@ struct Worker: ~Copyable {
   private mutating func dispatch(_ token: EventToken, _ readiness: Readiness) {
     switch token.kind {
     case .client:
-      let client = clients[token.index]
-      if token.isFor(client.pointee.generation) { clientIsReady(token.index, client, readiness) }
+      let client = clients[token.client]
+      if token.isFor(client.pointee.generation) { clientIsReady(token.client, client, readiness) }
     case .server:
-      let server = upstreams[token.index]
-      if token.isFor(server.pointee.generation) { serverIsReady(token.index, server, readiness) }
+      let server = upstreams[token.upstream]
+      if token.isFor(server.pointee.generation) { serverIsReady(token.upstream, server, readiness) }
     case .listener: acceptClients(Int(token.index))
     case .wakeUp: obey()
     }
@@ -261,10 +261,10 @@ struct Worker: ~Copyable {
       position &+= 1
       let token = EventToken(rawValue: event.token)
       if token.kind != .server { continue }
-      let server = upstreams[token.index]
+      let server = upstreams[token.upstream]
       let isIdle = server.pointee.phase == .idle || server.pointee.phase == .pinned
       if isIdle && token.isFor(server.pointee.generation) {
-        serverIsReady(token.index, server, event.readiness)
+        serverIsReady(token.upstream, server, event.readiness)
       }
     }
   }
@@ -279,15 +279,15 @@ struct Worker: ~Copyable {
     for token in tokens {
       switch token.kind {
       case .client:
-        let client = clients[token.index]
+        let client = clients[token.client]
         guard token.isFor(client.pointee.generation) else { continue }
         client.pointee.stream.isDeferred = false
-        clientIsReady(token.index, client, .read)
+        clientIsReady(token.client, client, .read)
       case .server:
-        let server = upstreams[token.index]
+        let server = upstreams[token.upstream]
         guard token.isFor(server.pointee.generation) else { continue }
         server.pointee.stream.isDeferred = false
-        serverIsReady(token.index, server, .read)
+        serverIsReady(token.upstream, server, .read)
       case .listener: acceptClients(Int(token.index))
       case .wakeUp: break
       }
@@ -298,8 +298,8 @@ struct Worker: ~Copyable {
     for command in mailbox.takeAll() {
       switch command {
       case .availability(let server, let availability, let isGone, let since):
-        setAvailability(server, availability, since)
-        if isGone { moveWaiting(awayFrom: Int32(server)) }
+        setAvailability(ServerSlot(server), availability, since)
+        if isGone { moveWaiting(awayFrom: ServerSlot(server)) }
       case .quieten(let token, let addresses, let deadline, let gentleUntil):
         beginHandover(token, addresses, deadline: deadline, gentleUntil: gentleUntil)
       case .filtered(let addresses): noteFilter(addresses)
@@ -309,7 +309,7 @@ struct Worker: ~Copyable {
         do throws(SystemError) { try takeOver(swap) } catch {
           reports.post(.failed("cannot listen: \(error)"), from: index)
         }
-      case .serve(let pool): queueIsDue(Int(pool))
+      case .serve(let pool): queueIsDue(pool)
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
       case .findUse(let token): reports.post(.inUse(retiredInUse(), token: token), from: index)
       }
