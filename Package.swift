@@ -143,7 +143,7 @@ let package = Package(
     tests("ControlTests", ["Control", "Primitives"]),
     tests(
       "ElectorTests", ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),
-    tests("BalancerTests", ["Balancer", "Balancing", "Health", "Control", "Primitives", "Kernel"]),
+    tests("BalancerTests", ["Balancer", "Balancing", "Health", "HTTP1", "Control", "Primitives", "Kernel"]),
     tests(
       "AgentTests",
       [

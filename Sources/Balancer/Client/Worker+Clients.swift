@@ -308,19 +308,16 @@ extension Worker {
   @inline(never)
   mutating func clientIsGone(_ index: ClientIndex, _ client: Client) { closeClient(index, client, abortively: true) }
 
-  /// The client has ended its direction while its request is with a server. It may still read the answer, or have gone for
-  /// good: the kernel cannot tell before we write. So the server gets a moment longer, not its full time.
+  /// The client has ended its direction while its request is with a server.
   @inline(never)
   private mutating func clientHasEnded(_ client: Client, _ index: ClientIndex) {
-    if client.pointee.exchange.headIsSent { return }
-    if client.pointee.waitingPlace != .nowhere {
-      // Servers are scarce: nobody is kept in the queue who has probably gone.
+    switch standing(client).clientEnded() {
+    case .goOn: break
+    case .leaveQueue:
       client.pointee.keepsAlive = false
       client.pointee.exchange.notes.ending = .leftQueue
       answer(index, client, status: 503, "the client ended its direction while it waited for a server")
-      return
+    case .shortenDeadline: timers.set(index, min(timers.deadline(index), tick &+ Self.patienceAfterClientEnded))
     }
-    let deadline = tick &+ Self.patienceAfterClientEnded
-    if deadline < timers.deadline(index) { timers.set(index, deadline) }
   }
 }

@@ -134,15 +134,11 @@ extension Worker {
     }
   }
 
-  /// An exchange ends in the middle: its answer, if one has begun, will not be whole. A reset says so best, but it would also
-  /// destroy whole answers that a client which sends requests ahead has not read yet. Such a client learns it from the answer's
-  /// framing; one that ends by close has none.
+  /// An exchange ends in the middle: its answer, if one has begun, will not be whole.
   @inline(never)
   mutating func cutOff(_ index: ClientIndex, _ client: Client) {
     let server = client.pointee.upstream
-    let endsByClose =
-      client.pointee.exchange.headIsSent && server.exists && upstreams[server].pointee.outgoing == .untilClose
-    if !client.pointee.sendsAhead || endsByClose {
+    if standing(client).answerBrokeOff() == .reset {
       closeClient(index, client, abortively: true)
       return
     }

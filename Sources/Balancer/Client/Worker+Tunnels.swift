@@ -91,14 +91,11 @@ extension Worker {
     if upstream.exists { releaseServer(upstream, upstreams[upstream], reuse: false) }
     if !isOurFault { noteFailure(of: server, failure) }
     let pool = snapshot.servers[server].pool
-    client.pointee.exchange.connectFailureCount &+= 1
-    let isNoted = client.pointee.exchange.tried.insert(server.offset)
-    if isNoted && snapshot.pools[pool].terms.retryCauses.contains(.connect)
-      && Int(client.pointee.exchange.connectFailureCount) <= snapshot.pools[pool].retryAttempts
-      && (failure == .refused || retryCredit[pool] >= 100)
+    if case .otherServer(let isFree) = decideRetry(.connectFailed(isRefused: failure == .refused), client, pool),
+      client.pointee.exchange.tried.insert(server.offset), isFree || retryCredit[pool] >= 100
     {
       client.pointee.exchange.notes.ending = .none
-      connectTunnel(index, client, failed: pool, isFree: failure == .refused)
+      connectTunnel(index, client, failed: pool, isFree: isFree)
     } else {
       if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .connectFailed }
       closeClient(index, client, abortively: true)

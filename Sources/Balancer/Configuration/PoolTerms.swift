@@ -18,16 +18,6 @@ enum HashKind: UInt8 {
   }
 }
 
-struct RetryCauses: OptionSet {
-  let rawValue: UInt8
-  static var connect: Self { Self(rawValue: 1) }
-  static var reusedConnection: Self { Self(rawValue: 2) }
-  static var lostConnection: Self { Self(rawValue: 4) }
-  static var timeout: Self { Self(rawValue: 8) }
-  /// Some status is a cause.
-  static var status: Self { Self(rawValue: 16) }
-}
-
 struct PoolTerms {
   var slowStart = TimeSpan.zero
   var hash = HashKind.none

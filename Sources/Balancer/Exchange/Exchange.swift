@@ -33,10 +33,7 @@ struct Exchange {
   /// Bytes that the client sent of its body or took of its answer since its deadline was last put off.
   var progress: Int32 = 0
   var interimCount: UInt8 = 0
-  var replayCount: UInt8 = 0
-  /// It was sent once more to the same server, after a kept connection had been closed.
-  var hasStayed = false
-  var connectFailureCount: UInt8 = 0
+  var retries = RetryState()
   var bodyFraming = BodyFraming.none
   /// Of a counted body: bytes still to come. Of a chunked one: content bytes so far.
   var bodyByteCount: Int64 = 0

@@ -5,23 +5,23 @@ internal import Kernel
 internal import Primitives
 
 extension Worker {
-  /// Of an answer that begins before its request's body is whole: whether the server reads on behind it, as far as its head
-  /// tells.
-  func wantsRest(_ upstream: Upstream, _ client: Client) -> Bool {
-    upstream.pointee.keepsAlive && !client.pointee.exchange.bodyIsDropped
-  }
-
-  /// Whether the rest of a request goes on to its server although the answer is whole: neither of them has said, or shown,
-  /// that the connection ends with it.
-  @inline(never)
-  mutating func requestGoesOn(_ upstream: Upstream, _ place: ClientIndex, _ client: Client, isClean: Bool) -> Bool {
-    if upstream.pointee.phase == .answered || !wantsRest(upstream, client) || !isClean { return false }
-    if upstream.pointee.outgoing == .untilClose || upstream.pointee.stream.peerClosed || !isDrained(upstream) {
-      return false
-    }
-    upstream.pointee.phase = .answered
-    restOfRequestIsDue(place, client)
-    return true
+  @inline(__always)  // once per request; facts that the caller does not use are never loaded
+  func standing(_ client: Client) -> ExchangeStanding {
+    var standing = ExchangeStanding()
+    standing.bodyIsDue = client.pointee.phase == .body
+    standing.bodyIsDropped = client.pointee.exchange.bodyIsDropped
+    standing.mayBeMisread = mayBeMisread(client)
+    standing.isQueued = client.pointee.waitingPlace != .nowhere
+    standing.sendsAhead = client.pointee.sendsAhead
+    standing.headIsSent = client.pointee.exchange.headIsSent
+    guard client.pointee.upstream.exists else { return standing }
+    let upstream = upstreams[client.pointee.upstream]
+    standing.requestWaits = serverOutputWaits(upstream)
+    standing.endsByClose = upstream.pointee.outgoing.isUntilClose
+    standing.serverKeepsAlive = upstream.pointee.keepsAlive
+    standing.isEarly = upstream.pointee.isEarly
+    standing.awaitsRest = upstream.pointee.phase == .answered
+    return standing
   }
 
   /// The answer is whole: the client's time for its body runs, or the one to take what waits of the answer.

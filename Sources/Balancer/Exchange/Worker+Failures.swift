@@ -1,17 +1,4 @@
-// When a server fails: another try where that is safe, an answer in plain words where it is not.
-//
-//   connect failed, nothing sent                → another server, any method
-//   reused connection closed, no answer begun   → safe or idempotent methods: another server or, for clients that belong
-//                                                 to this one, first a new connection to it
-//   new connection closed, no answer begun      → another server, safe or idempotent methods
-//   time-out                                    → 504; safe or idempotent methods: another server where that is configured
-//   an answer of 502, 503 or 504                → the same, else the answer is passed on
-//   its host has gone without a word            → safe methods (where time-outs are repeated: as those): another server, else
-//                                                 it goes on waiting
-//   any byte of the final answer sent           → the client's connection ends: `cutOff`
-//
-// As often as the pool's retry allows, within its budget, and only while the whole request is still held. A connection that
-// is refused costs nothing of the budget: no server has worked for it, so trying another multiplies nothing.
+// A server has failed: the worker carries out the decision of `RetryState`, or answers in plain words.
 
 internal import Balancing
 internal import HTTP1
@@ -112,14 +99,7 @@ extension Worker {
   private mutating func connectFailed(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ failure: ServerFailure, isOurFault: Bool = false
   ) {
-    let pool = snapshot.servers[server].pool
-    client.pointee.exchange.connectFailureCount &+= 1
-    if snapshot.pools[pool].terms.retryCauses.contains(.connect),
-      Int(client.pointee.exchange.connectFailureCount) <= snapshot.pools[pool].retryAttempts,
-      tryElsewhere(place, client, server, pool, isFree: failure == .refused)
-    {
-      return
-    }
+    if retried(place, client, server, after: .connectFailed(isRefused: failure == .refused)) { return }
     if isOurFault {
       client.pointee.exchange.notes.ending = .exhausted
       answer(
@@ -131,33 +111,40 @@ extension Worker {
   }
 
   private mutating func lostConnection(_ place: ClientIndex, _ client: Client, _ server: ServerSlot, wasReused: Bool) {
-    let pool = snapshot.servers[server].pool
-    if mayRepeat(client, pool, wasReused ? .reusedConnection : .lostConnection) {
-      // A kept connection that was closed as we used it says little against the server, so its own clients stay; but it may
-      // be the first sign of its death, so the others do not, and if the new connection fails as well it is a failure like
-      // any other.
-      let stays = wasReused && !client.pointee.exchange.hasStayed && belongs(client, to: server, pool)
-      if stays { client.pointee.exchange.hasStayed = true } else { client.pointee.exchange.replayCount &+= 1 }
-      if !stays && tryElsewhere(place, client, server, pool) { return }
-      if wasReused && payForRetry(pool) {
-        noteRetry(client, pool: pool)
-        client.pointee.exchange.bodyIsDropped = false
-        _ = sendExchange(place, client, to: server, mayReuse: false)
-        return
-      }
-    }
+    let isOwn = belongs(client, to: server, snapshot.servers[server].pool)
+    if retried(place, client, server, after: .connectionLost(wasReused: wasReused, isOwnServer: isOwn)) { return }
     client.pointee.exchange.notes.ending = .serverClosed
     answer(place, client, status: 502, "the server closed its connection before it answered")
   }
 
-  /// Whether the request may be sent once more after a server may have seen it: all of it is held, its method allows it,
-  /// and it has not been repeated too often.
-  private func mayRepeat(_ client: Client, _ pool: PoolSlot, _ cause: RetryCauses) -> Bool {
+  func decideRetry(_ event: RetryState.Event, _ client: Client, _ pool: PoolSlot) -> RetryState.Action {
     let exchange = client.pointee.exchange
-    let record = snapshot.pools.at(pool)
-    return record.pointee.terms.retryCauses.contains(cause) && record.pointee.terms.mayRepeat(exchange.method)
-      && !exchange.isPastHolding && !exchange.request.isEmpty && client.pointee.phase != .body
-      && Int(exchange.replayCount) < record.pointee.retryAttempts
+    var facts = RetryState.Facts()
+    facts.causes = snapshot.pools[pool].terms.retryCauses
+    facts.attempts = snapshot.pools[pool].retryAttempts
+    facts.method = exchange.method
+    facts.isRepeatable = snapshot.pools[pool].terms.mayRepeat(exchange.method)
+    facts.isHeld = !exchange.isPastHolding && !exchange.request.isEmpty && client.pointee.phase != .body
+    facts.answerHasBegun = if case .badStatus = event { exchange.interimCount > 0 } else { exchange.answerHasBegun }
+    return client.pointee.exchange.retries.handle(event, facts)
+  }
+
+  /// False, with nothing sent, if the request gets no other try.
+  private mutating func retried(
+    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, after event: RetryState.Event
+  ) -> Bool {
+    let pool = snapshot.servers[server].pool
+    switch decideRetry(event, client, pool) {
+    case .giveUp, .move: return false
+    case .otherServer(let isFree): return tryElsewhere(place, client, server, pool, isFree: isFree)
+    case .otherServerOrSame: if tryElsewhere(place, client, server, pool) { return true }
+    case .sameServer: break
+    }
+    guard payForRetry(pool) else { return false }
+    noteRetry(client, pool: pool)
+    client.pointee.exchange.bodyIsDropped = false
+    _ = sendExchange(place, client, to: server, mayReuse: false)
+    return true
   }
 
   /// Whether another connection may have the request should a kept one turn out to be closed: all of it is held by now, and the
@@ -170,11 +157,7 @@ extension Worker {
   }
 
   private mutating func timedOut(_ place: ClientIndex, _ client: Client, _ server: ServerSlot) {
-    let pool = snapshot.servers[server].pool
-    if !client.pointee.exchange.answerHasBegun && mayRepeat(client, pool, .timeout) {
-      client.pointee.exchange.replayCount &+= 1
-      if tryElsewhere(place, client, server, pool) { return }
-    }
+    if retried(place, client, server, after: .timedOut) { return }
     answer(place, client, status: 504, "the server did not answer in time")
   }
 
@@ -186,7 +169,7 @@ extension Worker {
   ) -> Bool {
     let server = upstream.pointee.server
     let pool = snapshot.servers[server].pool
-    guard mayRepeat(client, pool, .status), client.pointee.exchange.interimCount == 0,
+    guard decideRetry(.badStatus, client, pool) == .move,
       Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count
     else { return false }
     // Only for another server that is well: without one, this answer is the answer.
@@ -206,7 +189,7 @@ extension Worker {
       return false
     }
     _ = payForRetry(pool)
-    client.pointee.exchange.replayCount &+= 1
+    client.pointee.exchange.retries.noteMove()
     client.pointee.exchange.answerHasBegun = false
     // Nothing more is read from its connection, so that carries nothing more.
     releaseServer(index, upstream, reuse: false, abortively: true)
@@ -224,7 +207,6 @@ extension Worker {
   @inline(never)
   mutating func moveWaiting(awayFrom server: ServerSlot) {
     let pool = snapshot.servers[server].pool
-    let causes = snapshot.pools[pool].terms.retryCauses
     var count = 0
     for index in upstreams.indices where retryCredit[pool] >= 100 {
       let upstream = upstreams[index]
@@ -233,12 +215,7 @@ extension Worker {
       }
       let place = upstream.pointee.client
       let client = clients[place]
-      // Should it live after all, only what is safe may be done twice.
-      let mayMove =
-        causes.contains(.timeout)
-        ? mayRepeat(client, pool, .timeout)
-        : client.pointee.exchange.method.isSafe && mayRepeat(client, pool, .lostConnection)
-      guard mayMove, !client.pointee.exchange.answerHasBegun, moved(index, upstream, place, client, pool) else {
+      guard decideRetry(.hostGone, client, pool) == .move, moved(index, upstream, place, client, pool) else {
         continue
       }
       noteFailure(of: server, .timedOut)
@@ -322,71 +299,7 @@ extension Worker {
   /// Sends a request that could not go on before. What has come of its body meanwhile is read on: no event will tell.
   mutating func sendAndReadOn(_ place: ClientIndex, _ client: Client, to server: ServerSlot) {
     let generation = client.pointee.generation
-    let isFirst = client.pointee.exchange.replayCount == 0 && !client.pointee.exchange.hasStayed
-    _ = sendExchange(place, client, to: server, mayReuse: isFirst)
+    _ = sendExchange(place, client, to: server, mayReuse: client.pointee.exchange.retries.mayReuse)
     if client.pointee.generation == generation && client.pointee.phase == .body { goOnLater(place, client) }
-  }
-
-  // MARK: Answers of our own
-
-  @inline(never)
-  mutating func noServer(_ place: ClientIndex, _ client: Client, _ cause: ChoiceCause) {
-    let pool = snapshot.pools[client.pointee.exchange.pool]
-    let reason =
-      switch cause {
-      case .allFull: pool.allFull
-      case .cookieFull: pool.cookieFull
-      case .noneLeft: pool.noneLeft
-      default: pool.noneUp
-      }
-    answer(place, client, status: 503, reason, retryAfterSeconds: 1)
-  }
-
-  mutating func answer(
-    _ place: ClientIndex, _ client: Client, status: Int, _ reason: StaticString, retryAfterSeconds: Int = 0
-  ) {
-    let text = Text(start: reason.utf8Start, count: reason.utf8CodeUnitCount)
-    answer(place, client, status: status, text, retryAfterSeconds: retryAfterSeconds)
-  }
-
-  /// Answers the client's request; no server has one for it any more.
-  @inline(never)
-  mutating func answer(_ place: ClientIndex, _ client: Client, status: Int, _ reason: Text, retryAfterSeconds: Int) {
-    leaveQueue(client)
-    let server = client.pointee.upstream
-    if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
-    let closes = !client.pointee.keepsAlive || client.pointee.phase == .body || mustClose(client)
-    let written = LocalResponse.write(
-      status: status, reason: reason, date: date.text(), requestID: requestID(of: client), givenID: givenID(of: client),
-      closes: closes, withoutBody: client.pointee.exchange.method.isHead,
-      oldVersion: client.pointee.exchange.isOldVersion, retryAfterSeconds: retryAfterSeconds, to: scratch,
-      capacity: scratchByteCount)
-    finishAnswer(place, client, written, closes: closes)
-  }
-
-  /// Sends an answer from the scratch memory and goes on to the next request, or to closing.
-  mutating func finishAnswer(_ place: ClientIndex, _ client: Client, _ count: Int, closes: Bool) {
-    dropRequest(client)
-    let ending = noteOwnAnswer(client, count)
-    if !client.pointee.stream.write(scratch, count, &buffers) {
-      clientIsGone(place, client)
-      return
-    }
-    noteEnd(client, ending)
-    if !closes {
-      awaitNextRequest(place, client)
-      // Not from here: we may have been called while a request was read, and many may wait behind it.
-      if client.pointee.stream.hasNext {
-        client.pointee.sendsAhead = true
-        goOnLater(place, client)
-      }
-      return
-    }
-    client.pointee.keepsAlive = false
-    if client.pointee.stream.output.isEmpty {
-      beginLinger(place, client)
-    } else {
-      finishClosing(place, client)
-    }
   }
 }

@@ -117,7 +117,7 @@ extension Worker {
       client.pointee.exchange.bodyIsDropped = true
     }
     if (mustClose(client) || serverWantsClose(upstream, head)) && !isSigningIn(client, head)
-      || client.pointee.phase == .body && !wantsRest(upstream, client)
+      || client.pointee.phase == .body && !standing(client).wantsRest
     {
       closeAfterAnswer(client)
     }
@@ -394,17 +394,17 @@ extension Worker {
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, isClean: Bool,
     _ ending: Ending = .complete
   ) {
-    let requestIsWhole =
-      client.pointee.phase == .waiting && !client.pointee.exchange.bodyIsDropped && !serverOutputWaits(upstream)
-    if !requestIsWhole {
-      if requestGoesOn(upstream, place, client, isClean: isClean) { return }
-      // What is still to come of its body must not be taken for another request.
-      if client.pointee.phase == .body { client.pointee.keepsAlive = false }
+    let isClean = isClean && !upstream.pointee.stream.peerClosed && isDrained(upstream)
+    var isReusable = false
+    switch standing(client).answerEnded(isClean: isClean) {
+    case .awaitRest:
+      upstream.pointee.phase = .answered
+      return restOfRequestIsDue(place, client)
+    case .reuseUpstream: isReusable = true
+    case .closeUpstream: break
+    case .closeBoth: client.pointee.keepsAlive = false
     }
     noteEnd(client, ending)
-    let isReusable =
-      upstream.pointee.keepsAlive && isClean && requestIsWhole && !upstream.pointee.isEarly && !mayBeMisread(client)
-      && !upstream.pointee.stream.peerClosed && isDrained(upstream)
     if upstream.pointee.isPinned {
       releasePinned(index, upstream, client, isReusable: isReusable, abortively: ending != .complete)
     } else {

@@ -11,6 +11,7 @@ extension BodyFraming {
 }
 
 extension OutgoingFraming {
+  var isUntilClose: Bool { if case .untilClose = self { true } else { false } }
   var isChunked: Bool { if case .chunked = self { true } else { false } }
 }
 

@@ -1,0 +1,67 @@
+// Answers that the balancer gives itself, in plain words.
+
+internal import Balancing
+internal import HTTP1
+
+extension Worker {
+  @inline(never)
+  mutating func noServer(_ place: ClientIndex, _ client: Client, _ cause: ChoiceCause) {
+    let pool = snapshot.pools[client.pointee.exchange.pool]
+    let reason =
+      switch cause {
+      case .allFull: pool.allFull
+      case .cookieFull: pool.cookieFull
+      case .noneLeft: pool.noneLeft
+      default: pool.noneUp
+      }
+    answer(place, client, status: 503, reason, retryAfterSeconds: 1)
+  }
+
+  mutating func answer(
+    _ place: ClientIndex, _ client: Client, status: Int, _ reason: StaticString, retryAfterSeconds: Int = 0
+  ) {
+    let text = Text(start: reason.utf8Start, count: reason.utf8CodeUnitCount)
+    answer(place, client, status: status, text, retryAfterSeconds: retryAfterSeconds)
+  }
+
+  /// Answers the client's request; no server has one for it any more.
+  @inline(never)
+  mutating func answer(_ place: ClientIndex, _ client: Client, status: Int, _ reason: Text, retryAfterSeconds: Int) {
+    leaveQueue(client)
+    let server = client.pointee.upstream
+    if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
+    let closes = !client.pointee.keepsAlive || client.pointee.phase == .body || mustClose(client)
+    let written = LocalResponse.write(
+      status: status, reason: reason, date: date.text(), requestID: requestID(of: client), givenID: givenID(of: client),
+      closes: closes, withoutBody: client.pointee.exchange.method.isHead,
+      oldVersion: client.pointee.exchange.isOldVersion, retryAfterSeconds: retryAfterSeconds, to: scratch,
+      capacity: scratchByteCount)
+    finishAnswer(place, client, written, closes: closes)
+  }
+
+  /// Sends an answer from the scratch memory and goes on to the next request, or to closing.
+  mutating func finishAnswer(_ place: ClientIndex, _ client: Client, _ count: Int, closes: Bool) {
+    dropRequest(client)
+    let ending = noteOwnAnswer(client, count)
+    if !client.pointee.stream.write(scratch, count, &buffers) {
+      clientIsGone(place, client)
+      return
+    }
+    noteEnd(client, ending)
+    if !closes {
+      awaitNextRequest(place, client)
+      // Not from here: we may have been called while a request was read, and many may wait behind it.
+      if client.pointee.stream.hasNext {
+        client.pointee.sendsAhead = true
+        goOnLater(place, client)
+      }
+      return
+    }
+    client.pointee.keepsAlive = false
+    if client.pointee.stream.output.isEmpty {
+      beginLinger(place, client)
+    } else {
+      finishClosing(place, client)
+    }
+  }
+}
