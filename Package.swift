@@ -86,12 +86,16 @@ let package = Package(
     room("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
     room("PostgreSQL", ["CPostgreSQL", "Kernel", "Primitives", "Services"]),
     room("Control", ["Primitives", "Quorum"]),
+    room("TLS", ["COpenSSL", "Primitives", "Control"]),
     room(
       "Elector",
       ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Kernel", "Cryptography", "Control"]),
     room(
       "Balancer",
-      ["Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control"]),
+      [
+        "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
+        "TLS",
+      ]),
     room(
       "Agent",
       [
@@ -134,6 +138,7 @@ let package = Package(
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
     tests("HTTP1Tests", ["HTTP1", "Primitives"]),
     tests("PatternsTests", ["Patterns"]),
+    tests("TLSTests", ["TLS", "Control"]),
     tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
     tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives"]),
     tests("SettingsTests", ["Settings", "Control", "Primitives"]),

@@ -246,6 +246,12 @@ struct MetricsText {
         sample("listener_endings_total", labels(listener) + [("cause", cause)], "\(count)")
       }
     }
+    family("listener_tls_handshakes_total", .counter, "Completed TLS handshakes, full or resumed.")
+    for listener in all {
+      for (kind, count) in (listener.handshakes ?? [:]).sorted(by: { $0.key < $1.key }) {
+        sample("listener_tls_handshakes_total", labels(listener) + [("kind", kind)], "\(count)")
+      }
+    }
     histogram("listener_first_byte_seconds", "From the request to the first byte of its answer.", all, labels) {
       $0.traffic.firstByte
     }

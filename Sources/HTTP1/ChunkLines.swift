@@ -127,10 +127,11 @@ struct Trailers {
     let name = ByteRange(field.nameStart, field.nameStart + field.nameCount)
     if name.count > 12 && matches(bytes + name.offset, "x-forwarded-") { return false }
     if name.count > 6 && matches(bytes + name.offset, "proxy-") { return false }
-    let names: [22 of StaticString] = [
+    let names: [24 of StaticString] = [
       "host", "content-length", "transfer-encoding", "connection", "keep-alive", "te", "trailer", "upgrade", "via",
       "forwarded", "cookie", "set-cookie", "authorization", "www-authenticate", "cache-control", "expect",
-      "max-forwards", "content-encoding", "content-type", "content-range", "range", "x-request-id",
+      "max-forwards", "content-encoding", "content-type", "content-range", "range", "x-request-id", "client-cert",
+      "client-cert-chain",
     ]
     for index in names.indices where equalsIgnoringCase(bytes, name, names[index]) { return false }
     return true

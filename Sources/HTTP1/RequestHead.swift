@@ -62,6 +62,8 @@ package struct RequestOptions: OptionSet, Sendable {
   /// The listener's style of forwarding: X-Forwarded-For, -Proto and -Host, or Forwarded, or both, or none.
   @inlinable package static var addsXForwarded: Self { Self(rawValue: 1 << 2) }
   @inlinable package static var addsForwarded: Self { Self(rawValue: 1 << 3) }
+  /// Client-Cert and Client-Cert-Chain are removed also where the source is trusted.
+  @inlinable package static var statesCertificates: Self { Self(rawValue: 1 << 4) }
 }
 
 package struct RequestHead: Sendable {

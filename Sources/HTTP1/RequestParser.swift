@@ -70,6 +70,8 @@ extension RequestHead {
         } else if matches(name, "keep-alive") {
           cuts.append(field.line)
         }
+      case 11 where matches(name, "client-cert"), 17 where matches(name, "client-cert-chain"):
+        if !options.contains(.trustedSource) || options.contains(.statesCertificates) { cuts.append(field.line) }
       case 12:
         if (method == .options || method == .trace) && matches(name, "max-forwards") {
           if let fault = takeMaxForwards(bytes, field, &cuts) { return .fault(fault) }

@@ -13,6 +13,8 @@ package struct RequestAdditions {
   package var target = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
   /// Whole lines with their CR LF, or empty.
   package var lines = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
+  /// The line of Client-Cert, or empty.
+  package var certificate = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
 
   package init(
     forwarding: ForwardingText? = nil, via: UnsafeBufferPointer<UInt8> = .init(start: nil, count: 0),
@@ -29,7 +31,8 @@ extension RequestHead {
   package func writtenByteBound(_ additions: RequestAdditions) -> Int {
     // Host and upgrade are at most copied thrice more; fixed texts are under 256 bytes.
     Int(byteCount) &+ host.count &* 2 &+ upgrade.count &+ additions.via.count &+ additions.defaultHost.count &* 3
-      &+ ForwardingText.byteCapacity &+ additions.target.count &+ additions.lines.count &+ 256
+      &+ ForwardingText.byteCapacity &+ additions.target.count &+ additions.lines.count &+ additions.certificate.count
+      &+ 256
   }
 
   /// Writes the head for the server to `destination`, which has room for `writtenByteBound`; returns the byte count.
@@ -62,6 +65,7 @@ extension RequestHead {
     if framing == .chunked { output.append("Transfer-Encoding: chunked\r\n") }
     if let forwarding = additions.forwarding { writeForwarding(bytes, forwarding, options, additions, to: &output) }
     output.append(additions.lines)
+    output.append(additions.certificate)
     output.append(additions.via)
     output.append(13)
     output.append(10)

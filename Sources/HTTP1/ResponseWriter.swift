@@ -34,6 +34,8 @@ package struct ResponseAdditions {
   package var date = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
   /// What a route adds.
   package var lines = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
+  /// Strict-Transport-Security.
+  package var security = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
 
   package init(framing: OutgoingFraming = .asReceived, connection: OutgoingConnection = .implied) {
     self.framing = framing
@@ -44,7 +46,7 @@ package struct ResponseAdditions {
 extension ResponseHead {
   package func writtenByteBound(_ additions: ResponseAdditions) -> Int {
     Int(byteCount) &+ upgrade.count &+ additions.via.count &+ additions.cookie.count &+ additions.servedBy.count
-      &+ additions.date.count &+ additions.lines.count &+ 192
+      &+ additions.date.count &+ additions.lines.count &+ additions.security.count &+ 192
   }
 
   /// Leaves out the fields of these names, which are in lower case, when the head is written. `bytes` and `scratch` are
@@ -97,6 +99,7 @@ extension ResponseHead {
     output.append(additions.cookie)
     output.append(additions.servedBy)
     output.append(additions.lines)
+    output.append(additions.security)
     if !flags.contains(.hasDate) { output.append(additions.date) }
     output.append(13)
     output.append(10)

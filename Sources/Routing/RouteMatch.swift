@@ -97,11 +97,15 @@ package struct RouteMatch: @unchecked Sendable {
     return verdict
   }
 
-  /// For TCP, where nothing but the source is known.
-  package func holds(source: IPAddress) -> Bool {
+  /// For TCP, where only the source and the name in a ClientHello are known. Conditions on the host apply to that name.
+  package func holds(source: IPAddress, name: [UInt8] = []) -> Bool {
     func all(_ conditions: UnsafeBufferPointer<RouteCondition>) -> Bool {
       for condition in conditions {
-        guard case .source(let prefixes) = condition, Self.contains(prefixes, source) else { return false }
+        switch condition {
+        case .source(let prefixes) where Self.contains(prefixes, source): continue
+        case .host(let rules) where rules.contains(where: { $0.holds(name, name.count) }): continue
+        default: return false
+        }
       }
       return true
     }

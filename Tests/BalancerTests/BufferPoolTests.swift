@@ -72,21 +72,21 @@ struct SlabTests {
   }
 
   @Test func `places are handed out until none is left and reused when given back`() {
-    var slab = Slab<Item>(capacity: 3)
+    var slab = Slab(capacity: 3, blank: Item())
     defer { slab.deallocate() }
-    #expect((0..<4).map { _ in slab.take() } == [0, 1, 2, -1])
-    slab[1].pointee.value = 9
-    slab.give(1)
+    #expect((0..<4).map { _ in slab.take().raw } == [0, 1, 2, -1])
+    slab[Handle(1)].pointee.value = 9
+    slab.give(Handle(1))
     #expect(slab.usedCount == 2)
-    #expect(slab.take() == 1 && slab[1].pointee.value == 7)
+    #expect(slab.take() == Handle(1) && slab[Handle(1)].pointee.value == 7)
   }
 
   @Test func `a token of a former holder is recognised`() {
-    var slab = Slab<Item>(capacity: 1)
+    var slab = Slab(capacity: 1, blank: Item())
     defer { slab.deallocate() }
     let index = slab.take()
-    let token = EventToken(.server, index: index, generation: slab[index].pointee.generation)
-    #expect(token.kind == .server && token.index == index && token.isFor(slab[index].pointee.generation))
+    let token = EventToken(.server, index: index.raw, generation: slab[index].pointee.generation)
+    #expect(token.kind == .server && token.index == index.raw && token.isFor(slab[index].pointee.generation))
     slab.give(index)
     _ = slab.take()
     #expect(!token.isFor(slab[index].pointee.generation))

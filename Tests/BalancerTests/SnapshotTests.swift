@@ -80,7 +80,7 @@ struct SnapshotTests {
     let before = first.snapshot.servers[0]
     #expect(servers[0].name.baseAddress != before.name.baseAddress)
     #expect(servers[0].servedBy[0].baseAddress != before.servedBy[0].baseAddress)
-    #expect(Array(second.snapshot.pools[0].servers) == [1, 2])
+    #expect(second.snapshot.pools[0].servers.map(\.raw) == [1, 2])
     #expect(!first.snapshot.pools[0].plan.isSame(as: second.snapshot.pools[0].plan))
 
     #expect(maker.release(maker.retired, except: SlotUse(servers: [0])).servers.isEmpty)
@@ -103,8 +103,8 @@ struct SnapshotTests {
     _ = try maker.make(configuration(pools: ["app": ["a"], "old": ["x"]]))
     let owner = try maker.make(configuration(pools: ["app": ["a"]]))
     let record = owner.snapshot.servers[1]
-    #expect(record.isRetired && record.place == 0 && record.pool == 1)
-    #expect(Array(owner.snapshot.pools[1].servers) == [1])
+    #expect(record.isRetired && record.place == 0 && record.pool.raw == 1)
+    #expect(owner.snapshot.pools[1].servers.map(\.raw) == [1])
     let kept = maker.release(maker.retired, except: SlotUse(pools: [1]))
     #expect(kept.pools.isEmpty && kept.servers.isEmpty)
     let freed = maker.release(maker.retired, except: SlotUse())

@@ -6,6 +6,10 @@ internal import Primitives
 enum ClientPhase: UInt8 {
   /// The header of the proxy before us is awaited: who the client is, is not known yet.
   case proxyHeader
+  /// The ClientHello is incomplete.
+  case hello
+  /// The handshake runs, or waits for its turn while the stream has no session.
+  case handshake
   /// Between requests, or a request's head is incomplete.
   case head
   /// A request's body is being read.
@@ -61,7 +65,9 @@ struct ClientConnection: SlabItem {
   /// It is leaving, and was connected before that began.
   var wasThereBefore = false
   var isTrusted = false
-  /// It speaks TLS to the proxy that told us of it.
+  /// Its port speaks TLS.
+  var endsTLS = false
+  /// It speaks TLS to us, or to the proxy that told us of it.
   var isSecure = false
   /// A part of a head has come, and its deadline runs.
   var headHasBegun = false
@@ -91,7 +97,13 @@ struct ClientConnection: SlabItem {
   var address = IPAddress.anyV4
   var port: UInt16 = 0
   var stream = Transport()
-  var exchange = Exchange()
+  /// Bytes that the client sent of its body or took of its answer since its deadline was last put off.
+  var progress: Int32 = 0
+  /// Between two exchanges this is `Worker.noExchange`.
+  var current: UnsafeMutablePointer<Exchange>
 
-  init() {}
+  var exchange: Exchange {
+    unsafeAddress { UnsafePointer(current) }
+    nonmutating unsafeMutableAddress { current }
+  }
 }

@@ -53,7 +53,9 @@ extension Worker {
     let index = refusal == nil ? clients.take() : .nobody
     if !index.exists {
       if refusal == nil && limit > 0 { shared.sources.release(address, listener: listener) }
-      refuse(raw, peer, listener, record.isHTTP, refusal ?? "this node has reached its limit of connections")
+      refuse(
+        raw, peer, listener, record.isHTTP && !place.use.endsTLS,
+        refusal ?? "this node has reached its limit of connections")
       return
     }
     let client = clients[index]
@@ -66,18 +68,16 @@ extension Worker {
     client.pointee.stream.mayRead = true
     client.pointee.idleSince = tick
     if !handover.addresses.isEmpty { noteLeaving(client) }
+    client.pointee.endsTLS = place.use.endsTLS
+    timers.set(index, tick &+ record.requestHead)
+    // TCP_DEFER_ACCEPT: the first bytes are there already.
     if place.use.startsWithProxyHeader {
       client.pointee.phase = .proxyHeader
+      readClient(index, client)
     } else {
       noteTrust(client)
+      if beginsWithRequest(index, client) { readClient(index, client) }
     }
-    if !record.isHTTP && !place.use.startsWithProxyHeader {
-      openTunnel(index, client)
-      return
-    }
-    timers.set(index, tick &+ record.requestHead)
-    // TCP_DEFER_ACCEPT: the request is there already.
-    readClient(index, client)
     guard client.pointee.isOpen && client.pointee.stream.descriptor == raw else { return }
     if client.pointee.phase == .waiting && client.pointee.stream.output.isEmpty {
       // The answer is the next thing to happen, and often the last.
@@ -85,6 +85,19 @@ extension Worker {
     } else {
       watch(index, client)
     }
+  }
+
+  /// False: the connection begins with a ClientHello or as a tunnel, and that has been seen to.
+  private mutating func beginsWithRequest(_ index: ClientIndex, _ client: Client) -> Bool {
+    let listener = Int(client.pointee.listener)
+    if client.pointee.endsTLS || snapshot.listeners[listener].routesByName {
+      client.pointee.phase = .hello
+      readHello(index, client)
+      return false
+    }
+    if snapshot.listeners[listener].isHTTP { return true }
+    openTunnel(index, client, name: "")
+    return false
   }
 
   @inline(__always)  // once per connection
@@ -132,7 +145,8 @@ extension Worker {
     if limit > 0 {
       if !shared.sources.admit(client.pointee.address, listener: listener, limit: limit) {
         client.pointee.keepsAlive = false
-        if record.pointee.isHTTP {
+        if record.pointee.isHTTP && !client.pointee.endsTLS {
+          beginExchange(client)
           counters.listeners[Int(listener)].refused.increase()
           client.pointee.exchange.notes.ending = .connectionLimit
           let held = client.pointee.stream.input
@@ -147,19 +161,21 @@ extension Worker {
       }
       client.pointee.isCountedBySource = true
     }
-    if record.pointee.isHTTP { return client.pointee.stream.hasMore }
-    openTunnel(index, client)
-    return false
+    return beginsWithRequest(index, client) && client.pointee.stream.hasMore
   }
 
   /// Closes a connection on which nobody would understand an answer.
   private mutating func dropRefused(_ index: ClientIndex, _ client: Client, _ ending: Ending) {
+    noteDropped(client, ending)
+    closeClient(index, client, abortively: true)
+  }
+
+  mutating func noteDropped(_ client: Client, _ ending: Ending) {
     let listener = client.pointee.listener
     counters.listeners[Int(listener)].refused.increase()
     noteRefusal(
       listener, client.pointee.address, client.pointee.port, ending, isHTTP: false, requestID: random.next(),
       bytesOut: 0)
-    closeClient(index, client, abortively: true)
   }
 
   private mutating func refuse(
@@ -240,6 +256,8 @@ extension Worker {
     if !client.pointee.stream.mayRead { return }
     switch client.pointee.phase {
     case .head, .proxyHeader: readClient(index, client)
+    case .hello: readHello(index, client)
+    case .handshake: shakeHands(index, client)
     case .body:
       if client.pointee.stream.peerClosed && client.pointee.waitingPlace != .nowhere {
         closeClient(index, client, abortively: false)
@@ -275,7 +293,9 @@ extension Worker {
       return
     }
     let taken = before - client.pointee.stream.output.count
-    if taken > 0 && client.pointee.phase != .tunnel {
+    if taken > 0 && client.pointee.phase != .tunnel && client.pointee.phase != .handshake
+      && client.pointee.phase != .lingering
+    {
       noteProgress(
         index, client, taken, isLast: client.pointee.stream.output.isEmpty,
         span: snapshot.listeners[Int(client.pointee.listener)].idle)
@@ -285,7 +305,7 @@ extension Worker {
     case .tunnel: relay(index, client)
     case .closing: finishClosing(index, client)
     case .file: sendFile(index, client)
-    case .lingering, .proxyHeader: break
+    case .lingering, .proxyHeader, .hello, .handshake: break
     case .head:
       client.pointee.idleSince = tick
       readClient(index, client)

@@ -60,6 +60,7 @@ extension Worker {
 
   /// After the last answer: once it is sent, and at once where the client has said that it sends no more.
   mutating func finishClosing(_ index: ClientIndex, _ client: Client) {
+    client.pointee.stream.announceEnd(&buffers)
     if !client.pointee.stream.output.isEmpty {
       client.pointee.phase = .closing
       timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
@@ -75,6 +76,8 @@ extension Worker {
     let mayCome =
       client.pointee.phase == .body || client.pointee.phase == .closing || client.pointee.expectsMore
       || !client.pointee.stream.input.isEmpty || client.pointee.stream.mayRead
+      // A close_notify may come at any time.
+      || client.pointee.stream.tls != nil && !client.pointee.stream.isDelivered
     if mayCome { beginLinger(index, client) } else { closeClient(index, client, abortively: false) }
   }
 
@@ -85,8 +88,8 @@ extension Worker {
     if client.pointee.isLeaving { stopWaitingForLeaving(client) }
     client.pointee.phase = .lingering
     client.pointee.idleSince = tick
-    client.pointee.exchange.progress = 0
-    client.pointee.stream.shutDown()
+    client.pointee.progress = 0
+    client.pointee.stream.shutDown(&buffers)
     timers.set(index, tick &+ lingeringSpan(client))
     watch(index, client)
     if client.pointee.isOpen && client.pointee.phase == .lingering { linger(index, client) }
@@ -145,9 +148,10 @@ extension Worker {
     if client.pointee.exchange.notes.isUnderWay { noteClosing(client) }
     leaveQueue(client)
     if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: true) }
-    dropRequest(client)
+    endExchange(client)
     closeFile(client)
     buffers.give(&client.pointee.stream.output)
+    client.pointee.stream.shutDown(&buffers, isWhole: false)
     client.pointee.keepsAlive = false
     if client.pointee.stream.hasEnded {
       closeClient(index, client, abortively: false)
@@ -191,7 +195,7 @@ extension Worker {
     if client.pointee.pinned.exists { dropPinned(client) }
     let server = client.pointee.upstream
     if server.exists { releaseServer(server, upstreams[server], reuse: false, abortively: abortively) }
-    dropRequest(client)
+    endExchange(client)
     closeFile(client)
     client.pointee.stream.close(&buffers, abortively: abortively)
     timers.cancel(index)

@@ -23,15 +23,16 @@ private enum Passed {
 extension Worker {
   // MARK: TCP mode
 
-  /// A client of a TCP listener: the server may speak first, so it is connected at once.
-  mutating func openTunnel(_ index: ClientIndex, _ client: Client) {
+  /// A client of a TCP listener: the server may speak first, so it is connected at once. `name` is that of a ClientHello.
+  mutating func openTunnel(_ index: ClientIndex, _ client: Client, name: String) {
+    beginExchange(client)
     let listener = Int(client.pointee.listener)
     counters.listeners[listener].requests.increase()
     client.pointee.phase = .tunnel
     noteTunnel(client)
     watch(index, client)
     if !client.pointee.isOpen { return }
-    client.pointee.exchange.pool = poolOfSource(client)
+    client.pointee.exchange.pool = pool(of: client, name: name)
     if !client.pointee.exchange.pool.exists {
       counters.listeners[listener].refused.increase()
       client.pointee.exchange.notes.ending = .refused
@@ -115,8 +116,11 @@ extension Worker {
     var upCount = 0
     var downCount = 0
     var spliced = 0
-    let up = pass(&client.pointee.stream, &upstream.pointee.stream, &upCount, &spliced)
-    let down = up.isFailure ? up : pass(&upstream.pointee.stream, &client.pointee.stream, &downCount, &spliced)
+    // Protocols behind a 101 mark their own end, and browsers send no close_notify.
+    let tellsCuts = !snapshot.listeners[Int(client.pointee.listener)].isHTTP
+    let up = pass(&client.pointee.stream, &upstream.pointee.stream, &upCount, &spliced, tellsCuts)
+    let down =
+      up.isFailure ? up : pass(&upstream.pointee.stream, &client.pointee.stream, &downCount, &spliced, tellsCuts)
     if spliced > 0 { counters.listeners[Int(client.pointee.listener)].spliced.add(UInt64(spliced)) }
     if upCount > 0 || downCount > 0 { noteRelayed(client, up: upCount, down: downCount) }
     if up.isFailure || down.isFailure {
@@ -139,7 +143,7 @@ extension Worker {
 
   /// `count` grows by what was taken from the sender, `spliced` by what of it was not copied.
   private mutating func pass(
-    _ sender: inout Transport, _ receiver: inout Transport, _ count: inout Int, _ spliced: inout Int
+    _ sender: inout Transport, _ receiver: inout Transport, _ count: inout Int, _ spliced: inout Int, _ tellsCuts: Bool
   ) -> Passed {
     if !receiver.output.isEmpty {
       if !receiver.flush(&buffers) { return .receiverFailed }
@@ -155,7 +159,7 @@ extension Worker {
     while sender.mayRead {
       turn &+= Self.bodyShare
       if turn > Self.largestTurn { return .interrupted }
-      if sender.isLarge && pipe.isOpen {
+      if sender.isSpliced(to: receiver) && pipe.isOpen {
         switch splice(&sender, &receiver, limit: room(for: sender)) {
         case .bytes(let moved):
           count &+= moved
@@ -169,7 +173,7 @@ extension Worker {
           return .receiverFailed
         }
       }
-      switch sender.read(into: receiveStart, room: room(for: sender)) {
+      switch sender.read(into: receiveStart, room: room(for: sender), &buffers) {
       case .bytes(let received):
         count &+= received
         if !receiver.write(receiveStart, received, &buffers) { return .receiverFailed }
@@ -181,7 +185,10 @@ extension Worker {
       }
     }
     if !sender.hasEnded { return .drained }
-    receiver.shutDown()
-    return .finished
+    let isCut = sender.isCut && tellsCuts
+    // A plain receiver would take a FIN for the regular end.
+    if isCut && receiver.tls == nil { return .senderFailed }
+    receiver.shutDown(&buffers, isWhole: !isCut)
+    return receiver.output.isEmpty ? .finished : .waits
   }
 }

@@ -5,6 +5,7 @@ internal import Balancing
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import TLS
 
 struct DataPlane {
   /// Configurations that not all workers have taken over. Beyond it a worker is stuck, and another one is refused.
@@ -44,11 +45,11 @@ struct DataPlane {
 
   var layout: Layout { maker.layout }
 
-  init(_ configuration: BalancerConfiguration) throws {
+  init(_ configuration: BalancerConfiguration, vault: TLSVault = TLSVault()) throws {
     self.configuration = configuration
     base = configuration
     let threads = max(1, configuration.threads)
-    shared = SharedState(threads: threads)
+    shared = SharedState(threads: threads, vault: vault)
     counters = (0..<threads).map { _ in WorkerCounters() }
     mailboxes = try (0..<threads).map { _ in try Mailbox() }
     reports = try ReportBox()
@@ -137,6 +138,7 @@ struct DataPlane {
     }
     if owners.count <= 1 { for slot in maker.releaseRoutes() where slot < preparedRouteCount { zero(route: slot) } }
     let owner = try maker.make(next)
+    shared.vault.prepare(next)
     generation += 1
     owners.append((generation, owner))
     base = agents
@@ -216,7 +218,8 @@ struct DataPlane {
     for (listener, slot) in zip(configuration.listeners, layout.listeners) {
       for (bind, endpoint) in listener.bind.enumerated() {
         uses[endpoint] = BindUse(
-          listener: Int32(slot), startsWithProxyHeader: listener.proxyBinds.contains(bind))
+          listener: Int32(slot), startsWithProxyHeader: listener.proxyBinds.contains(bind),
+          endsTLS: listener.tls?.ports.contains(endpoint.port) ?? false)
       }
     }
     var changes: [PlaceChange] = []

@@ -15,6 +15,8 @@ struct EditsRecord {
   var cut: UnsafeBufferPointer<Text>
   /// It sets or removes X-Request-ID.
   var decidesRequestID = false
+  /// It names Strict-Transport-Security.
+  var decidesHSTS = false
 
   var isEmpty: Bool { lines.isEmpty && cut.isEmpty }
 }
@@ -126,7 +128,8 @@ struct RouteBuilder {
     let names = edits.remove + edits.set.map(\.name)
     return EditsRecord(
       lines: memory.text(lines), cut: memory.keep(names.map { memory.text($0.lowercased()) }),
-      decidesRequestID: names.contains { $0.lowercased() == "x-request-id" })
+      decidesRequestID: names.contains { $0.lowercased() == "x-request-id" },
+      decidesHSTS: (names + edits.add.map(\.name)).contains { $0.lowercased() == "strict-transport-security" })
   }
 
   /// The cheap ones first.
@@ -136,8 +139,8 @@ struct RouteBuilder {
     var conditions: [RouteCondition] = []
     if !match.methods.isEmpty { conditions.append(.method(texts(match.methods))) }
     if !match.sources.isEmpty { conditions.append(.source(memory.keep(match.sources))) }
-    if !match.hosts.isEmpty {
-      let rules = match.hosts.map { host in
+    for hosts in [match.hosts, match.serverNames ?? []] where !hosts.isEmpty {
+      let rules = hosts.map { host in
         let isWildcard = host.hasPrefix("*")
         return HostRule(name: memory.text(String(host.dropFirst(isWildcard ? 1 : 0))), isWildcard: isWildcard)
       }

@@ -4,6 +4,7 @@
 
 internal import Control
 internal import Primitives
+internal import TLS
 
 /// Names and their slots, up to `capacity` of them.
 struct SlotTable<Name: Hashable> {
@@ -84,9 +85,11 @@ struct ServerIdentity: Hashable {
   let name: String
   let endpoint: Endpoint
   let proxyHeader: ProxyHeaderVersion?
+  let tls: ServerTLS?
 
-  init(_ server: ServerConfiguration, of pool: String) {
-    self.pool = pool
+  init(_ server: ServerConfiguration, of pool: PoolConfiguration) {
+    self.pool = pool.name
+    tls = pool.tls(of: server)
     name = server.name
     endpoint = server.endpoint
     proxyHeader = server.proxyHeader

@@ -7,6 +7,7 @@ internal import HTTP1
 internal import Kernel
 internal import Patterns
 internal import Primitives
+internal import TLS
 
 typealias Text = UnsafeBufferPointer<UInt8>
 
@@ -42,6 +43,9 @@ struct ListenerRecord {
   /// The name of that header in lower case, alone; empty without one.
   var servedByName = UnsafeBufferPointer<Text>(start: nil, count: 0)
   var name = Text.empty
+  var tls: UnsafePointer<TLSRecord>?
+  /// Some route of mode tcp matches the name in a ClientHello.
+  var routesByName = false
 }
 
 struct PoolRecord {
@@ -89,6 +93,7 @@ struct ServerRecord {
   /// Lines that name node and server, one for each header that listeners use for it.
   var servedBy = UnsafeBufferPointer<Text>(start: nil, count: 0)
   var name = Text.empty
+  var tls: Unmanaged<SecureServer>?
 }
 
 /// Its memory belongs to a `SnapshotOwner`. Slots that nobody has are filled with records that nothing leads to.
@@ -146,6 +151,7 @@ final class SnapshotOwner {
 final class RecordMemory {
   private var blocks: [UnsafeMutableRawPointer] = []
   private var patterns: [Pattern] = []
+  private var objects: [AnyObject] = []
 
   func keep<Value>(_ values: [Value]) -> UnsafeBufferPointer<Value> {
     precondition(_isPOD(Value.self), "nothing is released value by value")
@@ -160,6 +166,11 @@ final class RecordMemory {
 
   /// With a zero behind it, which its count leaves out.
   func terminated(_ text: String) -> Text { Text(rebasing: self.text(text + "\0")[..<text.utf8.count]) }
+
+  func object<Object: AnyObject>(_ object: Object) -> Unmanaged<Object> {
+    objects.append(object)
+    return .passUnretained(object)
+  }
 
   func pattern(_ pattern: Pattern) -> Pattern {
     patterns.append(pattern)

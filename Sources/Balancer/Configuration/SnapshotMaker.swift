@@ -59,7 +59,7 @@ struct SnapshotMaker {
   }
 
   private mutating func build(_ configuration: BalancerConfiguration) throws(BalancerFault) -> SnapshotOwner {
-    let identities = configuration.pools.flatMap { pool in pool.servers.map { ServerIdentity($0, of: pool.name) } }
+    let identities = configuration.pools.flatMap { pool in pool.servers.map { ServerIdentity($0, of: pool) } }
     let routes = configuration.listeners.flatMap { listener in
       listener.routes.map { RouteIdentity(listener: listener.name, name: $0.name) }
     }

@@ -7,6 +7,7 @@ internal import Control
 internal import HTTP1
 internal import Kernel
 internal import Primitives
+internal import TLS
 
 /// Everything that a pool's records depend on.
 struct PoolSource: Equatable {
@@ -84,7 +85,7 @@ final class PoolPart {
       limit: Int32(clamping: max(0, server.maximumConnections ?? 0)), proxyHeader: server.proxyHeader,
       servedBy: memory.keep(
         source.servedByHeaders.map { memory.text("\($0): \(source.node)/\(server.name)\r\n") }),
-      name: memory.text(server.name))
+      name: memory.text(server.name), tls: source.pool.tls(of: server).map { memory.object(SecureServer($0)) })
   }
 }
 
@@ -104,6 +105,7 @@ final class RetiredServer {
     record.ownHost = copy(server.ownHost)
     record.servedBy = memory.keep(server.servedBy.map(copy))
     record.name = copy(server.name)
+    record.tls = server.tls.map { memory.object($0.takeUnretainedValue()) }
     self.record = record
     self.memory = memory
   }
@@ -136,6 +138,8 @@ final class ListenerPart {
     case .both: options.formUnion([.addsXForwarded, .addsForwarded])
     case .none: break
     }
+    if listener.tls != nil { options.insert(.statesCertificates) }
+    let tls = memory.keep(TLSRecord(listener, memory).map { [$0] } ?? [])
     let limits = listener.limits
     guard let pool = listener.pool.isEmpty ? .nobody : source.pools[listener.pool] else {
       throw BalancerFault("listener \(listener.name) names the pool \(listener.pool), which does not exist")
@@ -156,7 +160,8 @@ final class ListenerPart {
       maximumConnectionsPerSource: limits.connectionsPerSource ?? 0, trusted: memory.keep(listener.forwardedTrust),
       servedBy: Int32(source.servedBy),
       servedByName: memory.keep(servedByNames),
-      name: memory.text(listener.name))
+      name: memory.text(listener.name), tls: tls.baseAddress,
+      routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil })
   }
 }
 

@@ -39,6 +39,12 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case tunnelIdle
   case tunnelClientReset
   case tunnelServerReset
+  case handshakeFailed
+  case handshakeLate
+  case certificateRefused
+  case noCertificate
+  case termsChanged
+  case serverHandshakeFailed
   case stopped
 
   var words: StaticString {
@@ -78,6 +84,12 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .tunnelIdle: "tunnel was idle for too long"
     case .tunnelClientReset: "client reset the tunnel"
     case .tunnelServerReset: "server reset the tunnel"
+    case .handshakeFailed: "TLS handshake with client failed"
+    case .handshakeLate: "TLS handshake did not end in time"
+    case .certificateRefused: "client certificate missing or refused"
+    case .noCertificate: "listener has no usable certificate"
+    case .termsChanged: "terms for client certificates changed"
+    case .serverHandshakeFailed: "TLS handshake with server failed"
     case .stopped: "cut off by the end of the balancer"
     }
   }
@@ -87,15 +99,17 @@ enum Ending: UInt8, CaseIterable, Sendable {
     switch self {
     case .none, .complete, .tunnelEnded: "--"
     case .answeredHere: "LR"
-    case .malformed, .tooLarge, .refused, .denied, .connectionLimit: "PR"
-    case .headLate: "cR"
+    case .malformed, .tooLarge, .refused, .denied, .connectionLimit, .handshakeFailed, .certificateRefused,
+      .noCertificate:
+      "PR"
+    case .headLate, .handshakeLate: "cR"
     case .headCutOff: "CR"
     case .bodyLate: "cH"
     case .bodyCutOff, .leftWaiting: "CH"
     case .queueFull: "PQ"
     case .queueLate: "sQ"
     case .leftQueue: "CQ"
-    case .noServer, .sorrySite, .connectFailed: "SC"
+    case .noServer, .sorrySite, .connectFailed, .serverHandshakeFailed: "SC"
     case .connectLate: "sC"
     case .exhausted: "RC"
     case .leftConnecting: "CC"
@@ -108,7 +122,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .leftAnswer, .tunnelClientReset: "CD"
     case .clientStalled, .tunnelIdle: "cD"
     case .fileCutOff: "LD"
-    case .stopped: "KD"
+    case .stopped, .termsChanged: "KD"
     }
   }
 

@@ -1,10 +1,13 @@
-// One request with its answer, or one tunnel: its route, its retries, and the state of its body.
+// One request with its answer, or one tunnel: its route, its retries, and the state of its body. Exchanges have a slab of their own,
+// so an idle connection pays for none.
 
 internal import Balancing
 internal import HTTP1
 
 /// One request and its answer.
-struct Exchange {
+struct Exchange: SlabItem {
+  var generation: UInt32 = 0
+  var nextFree: Int32 = -1
   /// The request as it goes to the server: head and, if small, body. Kept until an answer begins, to be sent again
   /// if it is safe.
   var request = Buffer()
@@ -30,8 +33,6 @@ struct Exchange {
   var wasHeldUp = false
   /// The client sends its body when it is told to go on.
   var awaitsContinue = false
-  /// Bytes that the client sent of its body or took of its answer since its deadline was last put off.
-  var progress: Int32 = 0
   var interimCount: UInt8 = 0
   var retries = RetryState()
   var bodyFraming = BodyFraming.none
@@ -54,4 +55,23 @@ struct Exchange {
   /// The server of the client's affinity cookie; `nobody` without a cookie, `unknown` for a foreign one.
   var cookieServer = ServerSlot.nobody
   var notes = ExchangeNotes()
+}
+
+extension Worker {
+  /// The slab has a place for each client, and HTTP/1.1 has one exchange at a time.
+  @inline(__always)  // once per request
+  mutating func beginExchange(_ client: Client) {
+    endExchange(client)
+    let place = exchanges.take()
+    client.pointee.current = exchanges[place]
+    client.pointee.progress = 0
+  }
+
+  @inline(__always)  // once per request
+  mutating func endExchange(_ client: Client) {
+    if client.pointee.current == noExchange { return }
+    dropRequest(client)
+    exchanges.give(Handle(client.pointee.current - exchanges.base))
+    client.pointee.current = noExchange
+  }
 }

@@ -12,6 +12,8 @@ enum ServerFailure: UInt8 {
   case connect
   /// The same, and told at once: nobody listens there.
   case refused
+  /// The same: the TLS handshake has failed.
+  case handshake
   /// Closed or reset, perhaps in the middle of an answer.
   case closed
   case malformed
@@ -24,6 +26,7 @@ enum ServerFailure: UInt8 {
     switch self {
     case .connect: "no connection"
     case .refused: "connection refused"
+    case .handshake: "a failed TLS handshake"
     case .closed: "connection lost"
     case .malformed: "a malformed answer"
     case .timedOut: "no answer in time"
@@ -75,7 +78,7 @@ extension Worker {
     let staleConnection = failure == .closed && wasReused && !client.pointee.exchange.answerHasBegun
     if !staleConnection { noteFailure(of: server, failure, isClients: isClients) }
     switch failure {
-    case .connect, .refused: connectFailed(place, client, server, failure)
+    case .connect, .refused, .handshake: connectFailed(place, client, server, failure)
     case .closed where client.pointee.exchange.answerHasBegun:
       client.pointee.exchange.notes.ending = .serverClosed
       answer(place, client, status: 502, "the server closed its connection within the head of its answer")
@@ -104,6 +107,8 @@ extension Worker {
       client.pointee.exchange.notes.ending = .exhausted
       answer(
         place, client, status: 503, "this node can open no more connections to servers", retryAfterSeconds: 1)
+    } else if failure == .handshake {
+      answer(place, client, status: 502, "the TLS handshake with the server failed")
     } else {
       if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .connectFailed }
       answer(place, client, status: 502, "the connection to the server failed")

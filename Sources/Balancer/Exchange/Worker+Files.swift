@@ -158,10 +158,11 @@ extension Worker {
     }
     let closes = !client.pointee.keepsAlive || client.pointee.phase == .body || mustClose(client)
     if closes { client.pointee.keepsAlive = false }
-    let written = LocalResponse.write(
+    var written = LocalResponse.write(
       prepared: fields, fields: .empty, lines: lines,
       date: date.text(), body: .empty, closes: closes,
       withoutBody: false, oldVersion: client.pointee.exchange.isOldVersion, to: scratch, capacity: scratchByteCount)
+    written = addHSTS(client, toOwnAnswer: written)
     dropRequest(client)
     openFileCount += 1
     client.pointee.file = SentFile(
@@ -192,22 +193,18 @@ extension Worker {
         return
       }
       if isOnDisk(index, client, offset, part) { return }
-      let sent = ServedFile.send(
-        client.pointee.file.descriptor, at: offset, Int(part), to: client.pointee.stream.descriptor)
-      if sent == StreamSocket.wouldBlock {
+      let sent: Int
+      let file = client.pointee.file.descriptor
+      switch client.pointee.stream.sendFile(file, at: offset, Int(part), area: scratch, &buffers) {
+      case .bytes(let count): sent = count
+      case .blocked:
         client.pointee.stream.noteUndelivered()
-        resumeIdleTime(index, client)
-        return
-      }
-      // The file has become shorter than its head said.
-      if sent == 0 {
+        return resumeIdleTime(index, client)
+      case .ended:
+        // The file has become shorter than its head said.
         client.pointee.exchange.notes.ending = .fileCutOff
-        cutOff(index, client)
-        return
-      }
-      if sent < 0 {
-        clientIsGone(index, client)
-        return
+        return cutOff(index, client)
+      case .failed: return clientIsGone(index, client)
       }
       client.pointee.file.offset += Int64(sent)
       client.pointee.exchange.notes.bytesOut &+= Int64(sent)
@@ -215,6 +212,7 @@ extension Worker {
       resumeIdleTime(index, client)
       noteProgress(
         index, client, sent, isLast: isLast, span: snapshot.listeners[Int(client.pointee.listener)].idle)
+      if !client.pointee.stream.output.isEmpty { return }
     }
     finishFile(index, client)
   }
@@ -255,6 +253,7 @@ extension Worker {
     let ending = client.pointee.file.ending
     closeFile(client)
     noteEnd(client, ending)
+    endExchange(client)
     if client.pointee.keepsAlive && !mustClose(client) {
       awaitNextRequest(index, client)
       if client.pointee.stream.hasNext {

@@ -4,6 +4,7 @@ internal import Balancing
 internal import HTTP1
 internal import Kernel
 internal import Primitives
+internal import TLS
 
 extension Worker {
   /// A request up to this length, head and body, is kept until its answer begins, so that it can be sent again.
@@ -43,7 +44,7 @@ extension Worker {
         // Between requests a small read: what comes after the head is copied aside until its turn.
         let room = client.pointee.phase != .body ? Self.requestHeadReadByteCount : room(for: client.pointee.stream)
         precondition(count &+ room <= receiveByteCount)
-        switch client.pointee.stream.read(into: receiveStart + count, room: room) {
+        switch client.pointee.stream.read(into: receiveStart + count, room: room, &buffers) {
         case .bytes(let received): count &+= received
         case .blocked:
           client.pointee.stream.hold(receiveStart, count, &buffers)
@@ -112,7 +113,7 @@ extension Worker {
     case .fault(let fault):
       client.pointee.keepsAlive = false
       client.pointee.headHasBegun = false
-      client.pointee.exchange = Exchange()
+      beginExchange(client)
       noteBadBeginning(client, receiveStart, count)
       client.pointee.exchange.notes.ending = .malformed
       counters.listeners[Int(client.pointee.listener)].refused.increase()
@@ -130,7 +131,7 @@ extension Worker {
   ) -> Bool {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     counters.listeners[Int(client.pointee.listener)].requests.increase()
-    client.pointee.exchange = Exchange()
+    beginExchange(client)
     noteBeginning(client, head)
     client.pointee.exchange.method = head.method
     client.pointee.exchange.isOldVersion = head.isOldVersion
@@ -147,6 +148,7 @@ extension Worker {
       answer(index, client, status: 413, "the body is larger than this listener allows")
       return false
     }
+    if let tls = listener.pointee.tls, answeredForTLS(index, client, head, count, tls) { return true }
     if head.maxForwards == 0 { return answerHere(index, client, head, count) }
 
     client.pointee.exchange.pool = listener.pointee.pool
@@ -170,6 +172,9 @@ extension Worker {
     var head = head
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }
+    if let session = client.pointee.stream.tls, listener.pointee.tls?.pointee.asksForCertificates == true {
+      additions.certificate = session.certificateField
+    }
     if head.host.isEmpty {
       additions.defaultHost = snapshot.servers[waits ? pool.pointee.servers[0] : server].host
     }
@@ -351,93 +356,6 @@ extension Worker {
     } else {
       client.pointee.keepsAlive = false
       answer(index, client, status: status, reason)
-    }
-  }
-
-  // MARK: Sending
-
-  /// Gives the prepared request to `server`. False when reading from the client cannot go on now.
-  mutating func sendExchange(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool) -> Bool {
-    // A request that cannot be sent again as a whole is not risked on a connection that the server has closed, or is about to.
-    let reuse: Reuse = !mayReuse ? .none : isRepeatable(client) ? .any : .fresh
-    if snapshot.hasOwnHosts { writeHost(client, of: server) }
-    let found = connect(index, client, to: server, reuse: reuse)
-    if found == .full {
-      let isForCookie = client.pointee.exchange.cookieServer == server
-      if !enqueue(index, client, forCookieServer: isForCookie) { queueIsFull(index, client) }
-      return client.pointee.phase == .head
-    }
-    guard case .upstream(let opened) = found else {
-      connectFailedAtOnce(index, client, server, found)
-      return client.pointee.phase == .head
-    }
-    client.pointee.exchange.requestSentCount = 0
-    counters.servers[server].requests.increase()
-    let upstream = upstreams[opened]
-    upstream.pointee.stream.undelivered = 0
-    if upstream.pointee.phase == .connecting {
-      timers.set(index, tick &+ snapshot.pools[snapshot.servers[server].pool].connect)
-      return false
-    }
-    // On an open connection no deadline was set yet: the client's time for its body begins.
-    if client.pointee.phase == .body { awaitBody(index, client) }
-    return sendRequest(index, client, upstream)
-  }
-
-  /// The request will not be sent again.
-  @inline(__always)
-  mutating func dropRequest(_ client: Client) {
-    client.pointee.exchange.requestSentCount = 0
-    buffers.give(&client.pointee.exchange.request)
-    if client.pointee.exchange.originalHost.hasBlock { buffers.give(&client.pointee.exchange.originalHost) }
-  }
-
-  /// Sends what is left of the held request. False when reading from the client cannot go on now.
-  @inline(__always)
-  mutating func sendRequest(_ index: ClientIndex, _ client: Client, _ upstream: Upstream) -> Bool {
-    if upstream.pointee.phase == .connecting { return true }
-    let sent = Int(client.pointee.exchange.requestSentCount)
-    let request = client.pointee.exchange.request
-    let count = request.count &- sent
-    if count == 0 { return true }
-    let taken = StreamSocket.send(upstream.pointee.stream.descriptor, request.bytes + sent, count)
-    if upstream.pointee.stream.isBroken(taken) {
-      return serverRefusesBody(index, client, client.pointee.upstream)
-    }
-    if taken > 0 { client.pointee.exchange.requestSentCount &+= Int32(truncatingIfNeeded: taken) }
-    if taken < count || sent > 0 { upstream.pointee.stream.noteUndelivered() }
-    if client.pointee.phase == .waiting {
-      awaitAnswer(index, client)
-      return false
-    }
-    return taken == count
-  }
-
-  /// The server's socket can be written again, or has just been connected.
-  @inline(never)
-  mutating func serverTakesMore(_ index: UpstreamIndex, _ upstream: Upstream) {
-    let place = upstream.pointee.client
-    let client = clients[place]
-    let generation = upstream.pointee.generation
-    _ = sendRequest(place, client, upstream)
-    if upstream.pointee.generation != generation { return }
-    if !upstream.pointee.stream.output.isEmpty {
-      if !upstream.pointee.stream.flush(&buffers) {
-        _ = serverRefusesBody(place, client, index)
-        return
-      }
-      if upstream.pointee.phase == .answered {
-        restOfRequestIsDue(place, client)
-      } else if client.pointee.phase == .body {
-        awaitBody(place, client)
-      } else {
-        awaitAnswer(place, client)
-      }
-    }
-    if client.pointee.phase == .body && !serverOutputWaits(upstream) {
-      readClient(place, client)
-    } else {
-      finishIfAnswered(client)
     }
   }
 }

@@ -41,7 +41,7 @@ extension Worker {
         let isHead = upstream.pointee.phase == .head
         let room = room(upTo: isHead ? Self.headReadByteCount : Int(upstream.pointee.stream.window))
         precondition(count &+ room <= receiveByteCount)
-        switch upstream.pointee.stream.read(into: receiveStart + count, room: room) {
+        switch upstream.pointee.stream.read(into: receiveStart + count, room: room, &buffers) {
         case .bytes(let received): count &+= received
         case .blocked:
           upstream.pointee.stream.hold(receiveStart, count, &buffers)
@@ -136,6 +136,7 @@ extension Worker {
     if client.pointee.exchange.setsCookie { additions.cookie = snapshot.servers[server].setCookie }
     if snapshot.listeners[Int(client.pointee.listener)].servedBy >= 0 { nameServer(server, client, &head, &additions) }
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
+    if client.pointee.isSecure { addHSTS(client, &head, &additions) }
     if !head.flags.contains(.hasDate) {
       additions.date = date.text()
     }
@@ -275,7 +276,7 @@ extension Worker {
   @inline(__always)  // once per read of a body
   private func isSpliced(_ upstream: Upstream) -> Bool {
     upstream.pointee.bodyFraming == .counted && upstream.pointee.bodyRemaining >= Int64(Transport.splicedWindow)
-      && upstream.pointee.stream.isLarge && pipe.isOpen
+      && upstream.pointee.stream.isSpliced(to: clients[upstream.pointee.client].pointee.stream) && pipe.isOpen
   }
 
   /// False: nothing was moved, and a read tells why.
@@ -369,7 +370,8 @@ extension Worker {
   private mutating func serverEnded(_ index: UpstreamIndex, _ upstream: Upstream) {
     let place = upstream.pointee.client
     let client = clients[place]
-    guard upstream.pointee.phase == .body, upstream.pointee.bodyFraming.isUntilClose else {
+    guard upstream.pointee.phase == .body, upstream.pointee.bodyFraming.isUntilClose, !upstream.pointee.stream.isCut
+    else {
       serverFailed(index, upstream, .closed)
       return
     }
@@ -411,7 +413,7 @@ extension Worker {
       let reuse = isReusable && stopDeadline == nil && isPooled(upstream)
       releaseServer(index, upstream, reuse: reuse, abortively: ending != .complete)
     }
-    if !client.pointee.exchange.request.isEmpty { dropRequest(client) }
+    endExchange(client)
     if !client.pointee.keepsAlive {
       finishClosing(place, client)
       return

@@ -74,9 +74,12 @@ extension Worker {
   }
 
   /// The pool of a TCP client; `nobody`: none takes it.
-  mutating func poolOfSource(_ client: Client) -> PoolSlot {
+  mutating func pool(of client: Client, name: String) -> PoolSlot {
+    let name = Array(name.utf8)
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
-    for route in listener.pointee.routes where route.match.holds(source: client.pointee.address) { return route.pool }
+    for route in listener.pointee.routes where route.match.holds(source: client.pointee.address, name: name) {
+      return route.pool
+    }
     return listener.pointee.pool
   }
 
@@ -115,7 +118,7 @@ extension Worker {
 
   // MARK: Answers
 
-  private mutating func refuse(
+  mutating func refuse(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, status: Int, _ reason: StaticString
   ) {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
@@ -124,7 +127,12 @@ extension Worker {
     answer(index, client, status: status, reason)
   }
 
-  private mutating func redirect(
+  /// Directly, or as a trusted proxy before us says.
+  func cameByHTTPS(_ client: Client, _ head: RequestHead) -> Bool {
+    head.cameByHTTPS(in: receiveStart) || !head.flags.contains(.hasForwardedProto) && client.pointee.isSecure
+  }
+
+  mutating func redirect(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, _ target: RedirectTarget,
     _ path: TargetPath, _ host: TargetHost
   ) {
@@ -133,9 +141,7 @@ extension Worker {
       refuse(index, client, head, count, status: 414, "the redirect of this target would be too long")
       return
     }
-    let isSecure =
-      head.cameByHTTPS(in: receiveStart) || !head.flags.contains(.hasForwardedProto) && client.pointee.isSecure
-    let written = target.write(path, host, isSecure: isSecure, of: receiveStart, to: targetArea)
+    let written = target.write(path, host, isSecure: cameByHTTPS(client, head), of: receiveStart, to: targetArea)
     if written == 0 {
       refuse(index, client, head, count, status: 400, "the request names no host")
       return

@@ -2,6 +2,7 @@
 // server: to make, watch and close one costs more than a quarter of a whole check.
 
 internal import Kernel
+internal import TLS
 
 final class CheckSockets {
   /// Of each family; those beyond are closed.
@@ -22,7 +23,15 @@ final class CheckSockets {
   private var idleV4: [Int32] = []
   private var idleV6: [Int32] = []
 
-  deinit { for place in places where place.raw >= 0 { StreamSocket.close(place.raw) } }
+  let vault: TLSVault
+  let wire = TLSWire()
+
+  init(vault: TLSVault = TLSVault()) { self.vault = vault }
+
+  deinit {
+    for place in places where place.raw >= 0 { StreamSocket.close(place.raw) }
+    wire.deallocate()
+  }
 
   /// Starts a connection. A place, or a negative error number. `speaks`: this side says something first, and once.
   func connect(to address: SocketAddress, speaks: Bool) -> Int32 {

@@ -8,6 +8,7 @@ internal import Kernel
 internal import Patterns
 internal import Primitives
 internal import ProxyProtocol
+internal import TLS
 
 /// A pattern that bodies of answers are searched for; freed with its last user.
 final class BodyPattern {
@@ -46,6 +47,7 @@ struct HealthProbe {
   /// The words of the check, without a PROXY header.
   let message: [UInt8]
   private let proxyHeader: ProxyHeaderVersion?
+  let tls: ServerTLS?
   let timeout: TimeSpan
   let address: SocketAddress
   private let pattern: BodyPattern?
@@ -57,6 +59,7 @@ struct HealthProbe {
   /// Among `sockets`; -1 while no check runs on a connection.
   private var place: Int32 = -1
   private var run: ScriptRun?
+  private var session: CheckSession?
   /// One that was killed and may not have ended yet, and when that was.
   var killed: (run: ScriptRun, at: Instant)?
   private(set) var deadline = Instant.distantFuture
@@ -79,6 +82,7 @@ struct HealthProbe {
     let check = pool.check
     let endpoint = Endpoint(address: server.endpoint.address, port: check.port ?? server.endpoint.port)
     kind = check.kind
+    tls = pool.tlsOfCheck(server)
     timeout = check.timeout
     address = SocketAddress(endpoint)
     // A port of its own is taken for one that only the checks use.
@@ -108,7 +112,9 @@ struct HealthProbe {
   }
 
   /// Whether both say the same, of the same server.
-  func asks(as other: HealthProbe) -> Bool { message == other.message && proxyHeader == other.proxyHeader }
+  func asks(as other: HealthProbe) -> Bool {
+    message == other.message && proxyHeader == other.proxyHeader && tls == other.tls
+  }
 
   var isRunning: Bool { place >= 0 || run != nil }
 
@@ -117,19 +123,23 @@ struct HealthProbe {
   /// Starts a check; an outcome if it failed at once.
   mutating func start(now: Instant) -> CheckOutcome? {
     if case .script(let path) = kind { return start(path, now) }
-    let result = sockets.connect(to: address, speaks: !message.isEmpty || proxyHeader != nil)
+    request = tls == nil ? message : []
+    if let tls {
+      session = CheckSession(tls, saying: message, sockets, records: &request)
+      if session == nil { return .failure("TLS: the file of tls.ca or tls.certificate is unusable") }
+    }
+    let result = sockets.connect(to: address, speaks: tls == nil && (!message.isEmpty || proxyHeader != nil))
     if result < 0 {
       let words = StreamSocket.words(for: -result)
       return StreamSocket.isExhausted(result)
         ? .notMade("no connection can be opened: \(words)") : Self.noConnection(-result)
     }
     place = result
-    request = message
     // The kernel has chosen our address by now, whether the other side has answered or not.
     if let proxyHeader, let local = StreamSocket.localAddress(sockets.descriptor(place)) {
       let source = Endpoint(address: local.address, port: local.port)
       let destination = Endpoint(address: address.address, port: address.port)
-      request = ProxyHeader.bytesOfOwn(proxyHeader, from: source, to: destination) + message
+      request = ProxyHeader.bytesOfOwn(proxyHeader, from: source, to: destination) + request
     }
     started = now
     deadline = now + timeout
@@ -178,8 +188,10 @@ struct HealthProbe {
       // Where nothing was said that could be lost, or all has been said, no end has to be waited for.
       var saysNothing = false
       if case .tcp(_, let expect) = kind { saysNothing = request.isEmpty && expect.isEmpty }
+      session?.end(sockets.descriptor(place))
       sockets.end(place, abortively: saysNothing || hasEnded)
     }
+    session = nil
     place = -1
     deadline = .distantFuture
     received = []
@@ -200,6 +212,9 @@ struct HealthProbe {
     if case .script(let path) = kind {
       return .failure("script \(path) did not end within \(Self.words(timeout))\(run?.words ?? "")")
     }
+    if isConnected, session?.isEstablished == false {
+      return .silence("no TLS handshake within \(Self.words(timeout))")
+    }
     return .silence("\(isConnected ? "no answer" : "no connection") within \(Self.words(timeout))")
   }
 
@@ -215,6 +230,25 @@ struct HealthProbe {
       if !StreamSocket.isConnected(descriptor) { return nil }
       isConnected = true
     }
+    if let failure = send() { return failure }
+    if sentCount < request.count { return nil }
+    if case .tcp(_, let expect) = kind, expect.isEmpty, session == nil {
+      return .success("connected in \(Self.words(now - started))")
+    }
+    // An event of its own tells when something comes.
+    if !request.isEmpty && !readiness.isReadable && !readiness.isOver { return nil }
+    switch kind {
+    case .none, .script: return .success("not checked")
+    case .tcp(_, let expect):
+      return receive(readiness, memory) { probe, ended in probe.judge(expect, ended, now) }
+    case .http(_, let method, _, let expect):
+      return receive(readiness, memory) { probe, ended in probe.judgeHTTP(method, expect, ended, now, memory) }
+    }
+  }
+
+  /// Sends as much of the request as the socket takes; an outcome if that fails.
+  private mutating func send() -> CheckOutcome? {
+    let descriptor = sockets.descriptor(place)
     while sentCount < request.count {
       let rest = request.count - sentCount
       let sent = request.withUnsafeBufferPointer {
@@ -225,16 +259,7 @@ struct HealthProbe {
       sentCount += sent
       isConnected = true
     }
-    if case .tcp(_, let expect) = kind, expect.isEmpty { return .success("connected in \(Self.words(now - started))") }
-    // An event of its own tells when something comes.
-    if !request.isEmpty && !readiness.isReadable && !readiness.isOver { return nil }
-    switch kind {
-    case .none, .script: return .success("not checked")
-    case .tcp(_, let expect):
-      return receive(readiness, memory) { probe, ended in probe.judge(expect, ended, now) }
-    case .http(_, let method, _, let expect):
-      return receive(readiness, memory) { probe, ended in probe.judgeHTTP(method, expect, ended, now, memory) }
-    }
+    return nil
   }
 
   private func outcome(_ run: ScriptRun, _ path: String, _ now: Instant) -> CheckOutcome? {
@@ -254,7 +279,7 @@ struct HealthProbe {
     _ readiness: Readiness, _ memory: ProbeMemory, _ judge: (borrowing HealthProbe, _ ended: Bool) -> CheckOutcome?
   ) -> CheckOutcome? {
     let descriptor = sockets.descriptor(place)
-    while true {
+    for _ in 0..<Self.largestAnswerByteCount {
       let count = StreamSocket.receive(descriptor, memory.area, ProbeMemory.readByteCount)
       if count == StreamSocket.wouldBlock {
         // Who waits for an acknowledgement before it says the rest gets it.
@@ -262,8 +287,15 @@ struct HealthProbe {
         return nil
       }
       if count < 0 { return .failure(StreamSocket.words(for: Int32(-count))) }
-      received.append(contentsOf: UnsafeBufferPointer(start: memory.area, count: count))
-      hasEnded = count == 0
+      let bytes = Text(start: memory.area, count: count)
+      received += session?.open(bytes, records: &request) ?? bytes
+      hasEnded = count == 0 || session?.hasEnded == true
+      if let session {
+        let failure = send()
+        if session.hasFailed || hasEnded && !session.isEstablished { return .failure(session.failure) }
+        if let failure { return failure }
+        if !session.isEstablished { continue }
+      }
       if let outcome = judge(self, hasEnded) {
         // The end comes with the answer, as a rule. Where it was there before, a short read was all before it.
         if !hasEnded {
@@ -273,10 +305,9 @@ struct HealthProbe {
         }
         return outcome
       }
-      if count == 0 || received.count >= Self.largestAnswerByteCount {
-        return .failure("the answer is incomplete or too long")
-      }
+      if hasEnded || received.count >= Self.largestAnswerByteCount { break }
     }
+    return .failure("the answer is incomplete or too long")
   }
 
   private func judge(_ expected: [UInt8], _ ended: Bool, _ now: Instant) -> CheckOutcome? {

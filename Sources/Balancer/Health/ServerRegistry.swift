@@ -5,6 +5,7 @@ internal import Control
 internal import Health
 internal import Kernel
 internal import Primitives
+internal import TLS
 
 /// A change that the agent is told about.
 struct ServerChange {
@@ -32,7 +33,7 @@ struct ServerRegistry {
   private let origin: Instant
   let memory = ProbeMemory()
   let scripts = ScriptRuns()
-  let sockets = CheckSockets()
+  let sockets: CheckSockets
   private(set) var turns = ScriptTurns()
   /// The last thing that this node lacked for a check, and when that was.
   var shortage: (words: String, at: Instant)?
@@ -53,7 +54,8 @@ struct ServerRegistry {
   /// The first checks of new servers start this far apart on average: few come at once, many do not come in one burst.
   private static let firstCheckSpacing = TimeSpan.microseconds(100)
 
-  init(now: Instant, seed: UInt64) {
+  init(now: Instant, seed: UInt64, vault: TLSVault = TLSVault()) {
+    sockets = CheckSockets(vault: vault)
     origin = now
     random = SeededRandom(seed: seed)
   }

@@ -284,7 +284,7 @@ extension Worker {
   mutating func noteClosing(_ client: Client) {
     if !client.pointee.exchange.notes.isUnderWay {
       if client.pointee.phase != .head || !client.pointee.headHasBegun { return }
-      client.pointee.exchange = Exchange()
+      beginExchange(client)
       noteCutOffHead(client)
       noteEnd(client, stopDeadline.map { now >= $0 } ?? false ? .stopped : .headCutOff)
       return
@@ -310,7 +310,7 @@ extension Worker {
       let server = client.pointee.upstream
       if server.exists && upstreams[server].pointee.phase == .connecting { return .leftConnecting }
       return hasAnswer ? .leftAnswer : .leftWaiting
-    case .proxyHeader, .head, .file, .closing, .lingering: return .leftAnswer
+    case .proxyHeader, .hello, .handshake, .head, .file, .closing, .lingering: return .leftAnswer
     }
   }
 

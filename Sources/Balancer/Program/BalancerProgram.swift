@@ -5,6 +5,7 @@ internal import Balancing
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import TLS
 
 package enum BalancerProgram {
   /// Descriptors that it asks for: two for each of many connections.
@@ -28,14 +29,11 @@ package enum BalancerProgram {
     do {
       var warnings: [String] = []
       if let warning = try Privileges.drop(to: arguments[2], keeping: []) { warnings.append(warning) }
-      guard var packet = try control.receive() else { throw BalancerFault("the control socket does not block") }
-      guard case .start(let configuration) = try MessageCoding.decode(BalancerCommand.self, from: packet.bytes) else {
-        throw BalancerFault("the agent's first message does not say how to start")
-      }
-      var sockets: [Int32] = []
-      while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
-      var plane = try DataPlane(configuration)
-      var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds))
+      try Privileges.forbidDumps()
+      let vault = TLSVault()
+      let (configuration, sockets) = try awaitStart(control, vault)
+      var plane = try DataPlane(configuration, vault: vault)
+      var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds), vault: vault)
       let (seeds, warning) = try plane.start(
         sockets: sockets, descriptorLimit: Int(clamping: descriptors), registry: &registry)
       if let warning { warnings.append(warning) }
@@ -55,6 +53,23 @@ package enum BalancerProgram {
       Console.error("afloat-balancer: \(error)")
       return 1
     }
+  }
+
+  /// Certificates come first, so that no client is accepted before them.
+  private static func awaitStart(_ control: borrowing ControlSocket, _ vault: TLSVault) throws -> (
+    BalancerConfiguration, sockets: [Int32]
+  ) {
+    while var packet = try control.receive() {
+      switch try MessageCoding.decode(BalancerCommand.self, from: packet.bytes) {
+      case .tls(let update): vault.apply(update)
+      case .start(let configuration):
+        var sockets: [Int32] = []
+        while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
+        return (configuration, sockets)
+      default: throw BalancerFault("the agent's first message does not say how to start")
+      }
+    }
+    throw BalancerFault("the control socket does not block")
   }
 
   private static func startWorker(_ seed: WorkerSeed) throws(SystemError) {

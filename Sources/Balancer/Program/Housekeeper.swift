@@ -6,6 +6,7 @@ internal import Control
 internal import Kernel
 internal import Primitives
 internal import Synchronization
+internal import TLS
 
 struct Housekeeper: ~Copyable {
   private static let statusInterval = TimeSpan.milliseconds(250)
@@ -188,7 +189,8 @@ struct Housekeeper: ~Copyable {
 
   private mutating func handle(_ command: BalancerCommand, _ now: Instant) {
     switch command {
-    case .start, .reconfigure, .accessLog, .tls: report(.failed("already started"))
+    case .start, .reconfigure, .accessLog: report(.failed("already started"))
+    case .tls(let update): if plane.shared.vault.apply(update) { post(.trustChanged) }
     case .figures(let token):
       report(.figures(FiguresAssembly(plane: plane, registry: registry).figures(now: now), token: token))
     case .orders(let orders):

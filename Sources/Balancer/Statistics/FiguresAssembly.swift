@@ -29,12 +29,19 @@ struct FiguresAssembly {
 
   private func listener(_ listener: ListenerConfiguration, _ slot: Int) -> ListenerFigures {
     let traffic = plane.traffic(ofListener: slot)
-    return ListenerFigures(
+    var figures = ListenerFigures(
       name: listener.name,
       connections: max(0, plane.shared.listenerConnections[slot].load(ordering: .relaxed)),
       accepted: sum { $0.listeners[slot].accepted.current }, requests: sum { $0.listeners[slot].requests.current },
       refused: sum { $0.listeners[slot].refused.current },
       splicedBytes: sum { $0.listeners[slot].spliced.current }, traffic: traffic.figures, endings: traffic.endings)
+    if listener.tls != nil {
+      figures.handshakes = [
+        "full": sum { $0.listeners[slot].fullHandshakes.current },
+        "resumed": sum { $0.listeners[slot].resumedHandshakes.current },
+      ]
+    }
+    return figures
   }
 
   private func route(_ listener: String, _ name: String, _ slot: Int) -> RouteFigures {

@@ -1,7 +1,8 @@
-// The lowest layer of a connection: bytes in, bytes out, what waits in between. Plain TCP now; a TLS session would take its
-// place here without the layers above noticing.
+// The lowest layer of a connection: a socket, with or without TLS, and the bytes that wait on either side of it. Every byte of a
+// connection passes here, so the layers above need not know which of the two it is.
 
 internal import Kernel
+internal import TLS
 
 enum ReadOutcome {
   case bytes(Int)
@@ -20,6 +21,7 @@ struct Transport {
   /// Streams that fill reads of half of this are spliced from here on: two copies saved are worth a third call.
   static let splicedWindow: Int32 = 64 * 1024
 
+  var tls: TLSSession?
   var descriptor: Int32 = -1
   /// How much is read at a time when bytes are passed on.
   var window = Transport.smallestWindow
@@ -34,6 +36,8 @@ struct Transport {
   var hasEnded = false
   /// A send was told that the connection broke off: what is read as the end is none.
   var isBrokenOff = false
+  /// The peer has closed its socket without close_notify, so its stream may be incomplete.
+  var isCut = false
   /// We have ended our direction.
   var hasShutDown = false
   /// Bytes that the kernel had still to bring to the peer when that was last noted.
@@ -48,10 +52,23 @@ struct Transport {
   /// Not yet taken by the kernel.
   var output = Buffer()
 
+  /// `destination` has space for `surplusByteCount` more than `room`.
   @inline(__always)  // one per read on the hot path; the result stays in registers
-  mutating func read(into destination: UnsafeMutablePointer<UInt8>, room: Int) -> ReadOutcome {
+  mutating func read(into destination: UnsafeMutablePointer<UInt8>, room: Int, _ pool: inout BufferPool) -> ReadOutcome
+  {
+    if let tls { return read(tls, into: destination, room: room, &pool) }
+    return receive(destination, room)
+  }
+
+  /// The socket's own bytes.
+  @inline(__always)
+  mutating func receive(_ destination: UnsafeMutablePointer<UInt8>, _ room: Int) -> ReadOutcome {
     noteRead(StreamSocket.receive(descriptor, destination, room), room)
   }
+
+  /// Whether bytes, or the end, wait to be read. Nothing is taken.
+  var hasInput: Bool { tls?.holdsPartOfRecord == true || StreamSocket.hasInput(descriptor) }
+  var isDelivered: Bool { StreamSocket.undelivered(descriptor) == 0 }
 
   /// Takes bytes and drops them, which costs no copy.
   mutating func drop(atMost room: Int) -> ReadOutcome { noteRead(StreamSocket.drop(descriptor, room), room) }
@@ -75,6 +92,33 @@ struct Transport {
   /// Sends behind what waits already; the rest waits in `output`. False when the connection is broken.
   @inline(__always)  // one per message on the hot path
   mutating func write(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Bool {
+    if let tls { return write(tls, bytes, count, &pool) }
+    return send(bytes, count, &pool)
+  }
+
+  /// For bytes that the caller keeps: returns how many were taken, or nil when the connection is broken.
+  @inline(__always)  // one per request
+  mutating func offer(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Int? {
+    if let tls { return write(tls, bytes, count, &pool) ? count : nil }
+    let sent = StreamSocket.send(descriptor, bytes, count)
+    return isBroken(sent) ? nil : max(0, sent)
+  }
+
+  /// Sends a part of a file; `ended` means the file's end. `area` is scratch memory of `count` bytes.
+  mutating func sendFile(
+    _ file: Int32, at offset: Int64, _ count: Int, area: UnsafeMutablePointer<UInt8>, _ pool: inout BufferPool
+  ) -> ReadOutcome {
+    if !output.isEmpty { return .blocked }
+    let moved =
+      tls == nil
+      ? ServedFile.send(file, at: offset, count, to: descriptor) : ServedFile.read(file, area, count, at: offset)
+    if moved <= 0 { return moved == 0 ? .ended : moved == StreamSocket.wouldBlock ? .blocked : .failed }
+    return tls == nil || write(area, moved, &pool) ? .bytes(moved) : .failed
+  }
+
+  /// As `write`, of the socket's own bytes.
+  @inline(__always)
+  mutating func send(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Bool {
     if !output.isEmpty {
       pool.append(bytes, count, to: &output)
       return true
@@ -101,7 +145,10 @@ struct Transport {
     let sent = StreamSocket.send(descriptor, output.bytes, output.count)
     if sent < 0 { return !isBroken(sent) }
     output.start &+= Int32(truncatingIfNeeded: sent)
-    if output.isEmpty { pool.give(&output) }
+    if output.isEmpty {
+      pool.give(&output)
+      if hasShutDown { StreamSocket.shutdownWriting(descriptor) }
+    }
     noteUndelivered()
     return true
   }
@@ -153,7 +200,7 @@ struct Transport {
   }
 
   /// Whether a send's result says that the connection is of no more use.
-  mutating func isBroken(_ sent: Int) -> Bool {
+  private mutating func isBroken(_ sent: Int) -> Bool {
     if sent >= 0 || sent == StreamSocket.wouldBlock { return false }
     if StreamSocket.isBrokenOff(sent) { isBrokenOff = true }
     return true
@@ -161,21 +208,27 @@ struct Transport {
 
   /// Whether bytes that go to another stream as they are are worth a splice.
   @inline(__always)
-  var isLarge: Bool { window >= Self.splicedWindow && input.isEmpty }
+  func isSpliced(to receiver: borrowing Transport) -> Bool {
+    receiver.tls == nil && window >= Self.splicedWindow && input.isEmpty && tls == nil
+  }
 
   /// A stream of small messages goes back to being copied.
   mutating func noteSpliced(_ count: Int, largest: Int32) {
     if count < Int(Self.smallestWindow) { window /= 2 } else { growWindow(readCount: count, largest: largest) }
   }
 
-  /// The peer's half-close is passed on, once.
-  mutating func shutDown() {
+  /// Ends our direction behind `output`, once. Without `isWhole` a peer of TLS gets no close_notify.
+  mutating func shutDown(_ pool: inout BufferPool, isWhole: Bool = true) {
     if hasShutDown { return }
+    if isWhole { announceEnd(&pool) }
     hasShutDown = true
-    StreamSocket.shutdownWriting(descriptor)
+    if output.isEmpty { StreamSocket.shutdownWriting(descriptor) }
   }
 
   mutating func close(_ pool: inout BufferPool, abortively: Bool) {
+    if !abortively && !isCut { announceEnd(&pool) }
+    tls?.deallocate()
+    tls = nil
     pool.give(&input)
     pool.give(&output)
     if descriptor >= 0 {

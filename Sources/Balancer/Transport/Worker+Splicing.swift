@@ -43,7 +43,9 @@ extension Worker {
   /// than passing on.
   @inline(__always)  // once per read of a client
   func isSpliced(_ client: Client) -> Bool {
-    client.pointee.phase == .body && client.pointee.stream.isLarge && client.pointee.stream.mayRead
+    client.pointee.phase == .body
+      && client.pointee.stream.isSpliced(to: upstreams[client.pointee.upstream].pointee.stream)
+      && client.pointee.stream.mayRead
       && client.pointee.exchange.bodyFraming.isCounted && client.pointee.exchange.isPastHolding
       && client.pointee.exchange.bodyByteCount > Int64(Transport.splicedWindow)
       && !client.pointee.exchange.bodyIsDropped && pipe.isOpen

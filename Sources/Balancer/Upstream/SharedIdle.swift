@@ -4,11 +4,14 @@
 internal import Kernel
 internal import Primitives
 internal import Synchronization
+internal import TLS
 
 final class SharedIdle: @unchecked Sendable {
   // Unchecked: the loads are atomics only, and stay for good.
-  private struct Entry {
+  /// Unchecked: no worker uses the session while it is here.
+  private struct Entry: @unchecked Sendable {
     var descriptor: Int32
+    var session: TLSSession?
     var since: Instant
     var until: Instant
   }
@@ -21,25 +24,27 @@ final class SharedIdle: @unchecked Sendable {
   init(_ loads: UnsafeMutablePointer<ServerLoad>) { self.loads = loads }
 
   /// Takes over the descriptor, which nobody polls any more.
-  func put(_ descriptor: Int32, to server: ServerSlot, now: Instant, until: Instant) {
+  func put(_ descriptor: Int32, _ session: TLSSession?, to server: ServerSlot, now: Instant, until: Instant) {
+    let entry = Entry(descriptor: descriptor, session: session, since: now, until: until)
     entries.withLock { entries in
-      entries[server, default: []].append(Entry(descriptor: descriptor, since: now, until: until))
+      entries[server, default: []].append(entry)
       loads[server].sharedIdle.wrappingAdd(1, ordering: .sequentiallyConsistent)
     }
   }
 
-  /// The descriptor of the one used last, which then is the caller's; -1: there is none. Those that their server has closed,
+  /// The one used last, which then is the caller's. Those that their server has closed,
   /// and those that have been idle since before `notBefore`, are closed.
-  func take(_ server: ServerSlot, notBefore: Instant) -> Int32 {
-    if loads[server].sharedIdle.load(ordering: .sequentiallyConsistent) == 0 { return -1 }
-    return entries.withLock { entries in
+  func take(_ server: ServerSlot, notBefore: Instant) -> (descriptor: Int32, session: TLSSession?)? {
+    if loads[server].sharedIdle.load(ordering: .sequentiallyConsistent) == 0 { return nil }
+    let taken: Entry? = entries.withLock { entries in
       while let entry = entries[server]?.popLast() {
         loads[server].sharedIdle.wrappingSubtract(1, ordering: .sequentiallyConsistent)
-        if entry.since >= notBefore && !StreamSocket.hasInput(entry.descriptor) { return entry.descriptor }
+        if entry.since >= notBefore && !StreamSocket.hasInput(entry.descriptor) { return entry }
         end(entry, server)
       }
-      return -1
+      return nil
     }
+    return taken.map { ($0.descriptor, $0.session) }
   }
 
   /// Closes that many at most, the oldest first. Returns how many there were.
@@ -85,6 +90,7 @@ final class SharedIdle: @unchecked Sendable {
   }
 
   private func end(_ entry: Entry, _ server: ServerSlot) {
+    entry.session?.deallocate()
     StreamSocket.close(entry.descriptor)
     loads[server].open.wrappingSubtract(1, ordering: .relaxed)
   }

@@ -51,7 +51,7 @@ extension Worker {
     let index = client.pointee.pinned
     let upstream = upstreams[index]
     if upstream.pointee.server != server { return .nobody }
-    if !mayReuse || StreamSocket.hasInput(upstream.pointee.stream.descriptor) {
+    if !mayReuse || !upstream.pointee.stream.isQuiet(&buffers) {
       dropPinned(client)
       return .nobody
     }
@@ -84,7 +84,7 @@ extension Worker {
     let place = upstream.pointee.client
     let client = clients[place]
     dropPinned(client)
-    if isBetweenRequests(client) && !StreamSocket.hasInput(client.pointee.stream.descriptor) {
+    if isBetweenRequests(client) && !client.pointee.stream.hasInput {
       closeClient(place, client, abortively: false)
     }
   }

@@ -4,8 +4,8 @@ internal import Balancing
 internal import HTTP1
 internal import Kernel
 internal import Primitives
-internal import ProxyProtocol
 internal import Synchronization
+internal import TLS
 
 typealias Upstream = UnsafeMutablePointer<UpstreamConnection>
 
@@ -92,9 +92,14 @@ extension Worker {
 
   /// An idle connection that some worker has left for all; `nobody`: there is none.
   private mutating func takeShared(_ server: ServerSlot, _ reuse: Reuse) -> UpstreamIndex {
-    let raw = shared.idle.take(server, notBefore: reuse == .fresh ? now - .seconds(1) : Instant(nanoseconds: 0))
-    if raw < 0 { return .nobody }
-    guard case .upstream(let found) = adopt(raw, server) else { return .nobody }
+    let notBefore = reuse == .fresh ? now - .seconds(1) : Instant(nanoseconds: 0)
+    guard let (raw, session) = shared.idle.take(server, notBefore: notBefore) else { return .nobody }
+    guard case .upstream(let found) = adopt(raw, server) else {
+      session?.deallocate()
+      return .nobody
+    }
+    session?.wire = wire
+    upstreams[found].pointee.stream.tls = session
     upstreams[found].pointee.phase = .head
     upstreams[found].pointee.isReused = true
     return found
@@ -105,12 +110,13 @@ extension Worker {
   private mutating func share(_ index: UpstreamIndex, _ upstream: Upstream) {
     let server = upstream.pointee.server
     let raw = upstream.pointee.stream.descriptor
+    let session = upstream.pointee.stream.tls.take()
     poller.remove(raw)
     upstream.pointee.stream.descriptor = -1
     closeServer(index, upstream, abortively: false)
     let ticks = snapshot.pools[snapshot.servers[server].pool].idle
     let span = TimeSpan(nanoseconds: Int64(clamping: ticks) * TimerWheel.tickNanoseconds)
-    shared.idle.put(raw, to: server, now: now, until: now + span)
+    shared.idle.put(raw, session, to: server, now: now, until: now + span)
   }
 
   private mutating func openServer(_ server: ServerSlot) -> Connected {
@@ -159,10 +165,10 @@ extension Worker {
     switch upstream.pointee.phase {
     case .idle:
       // Nothing is due on it: bytes or an end, it is of no use any more.
-      if isOver || readiness.isReadable { dropIdle(index, upstream) }
+      if isSpoiled(upstream, readiness) { dropIdle(index, upstream) }
       return
     case .pinned:
-      if isOver || readiness.isReadable { pinnedIsOver(upstream) }
+      if isSpoiled(upstream, readiness) { pinnedIsOver(upstream) }
       return
     case .connecting:
       connectHasEnded(index, upstream, readiness)
@@ -183,51 +189,10 @@ extension Worker {
     if upstream.pointee.stream.hasMore { readServer(index, upstream) }
   }
 
-  @inline(never)
-  private mutating func connectHasEnded(_ index: UpstreamIndex, _ upstream: Upstream, _ readiness: Readiness) {
-    let code = StreamSocket.pendingError(upstream.pointee.stream.descriptor)
-    if code != 0 || readiness.hasError {
-      serverFailed(index, upstream, StreamSocket.isRefused(code) ? .refused : .connect)
-      return
-    }
-    guard readiness.isWritable else { return }
-    let client = upstream.pointee.client
-    if let version = snapshot.servers[upstream.pointee.server].proxyHeader,
-      !sendProxyHeader(version, clients[client], upstream)
-    {
-      serverFailed(index, upstream, .connect)
-      return
-    }
-    noteConnected(clients[client])
-    if readiness.isReadable { upstream.pointee.stream.mayRead = true }
-    if clients[client].pointee.phase == .tunnel {
-      upstream.pointee.phase = .tunnel
-      StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)
-      tunnelIsConnected(client, clients[client])
-      return
-    }
-    upstream.pointee.phase = .head
-    // The time to connect is over; now the client's for its body, or the server's for its answer.
-    if clients[client].pointee.phase == .body {
-      awaitBody(client, clients[client])
-    } else {
-      awaitAnswer(client, clients[client])
-    }
-    let generation = upstream.pointee.generation
-    serverTakesMore(index, upstream)
-    if upstream.pointee.generation == generation && upstream.pointee.stream.hasMore { readServer(index, upstream) }
-  }
-
-  /// What a server is told of its client before anything else. False if it was not taken whole.
-  private func sendProxyHeader(_ version: ProxyHeaderVersion, _ client: Client, _ upstream: Upstream) -> Bool {
-    let source = Endpoint(address: client.pointee.address, port: client.pointee.port)
-    var destination = proxiedTo[upstream.pointee.client]
-    if destination == nil, let local = StreamSocket.localAddress(client.pointee.stream.descriptor) {
-      destination = Endpoint(address: local.address, port: local.port)
-    }
-    guard let destination else { return false }
-    let header = ProxyHeader.bytes(version, source: source, destination: destination)
-    return StreamSocket.send(upstream.pointee.stream.descriptor, header, header.count) == header.count
+  /// Whether content or an end has come on an idle connection. With TLS it may be late tickets only.
+  private mutating func isSpoiled(_ upstream: Upstream, _ readiness: Readiness) -> Bool {
+    if readiness.isOver { return true }
+    return readiness.isReadable && (upstream.pointee.stream.tls == nil || !upstream.pointee.stream.isQuiet(&buffers))
   }
 
   // MARK: Giving back
@@ -314,7 +279,7 @@ extension Worker {
     while idleHeads[server].exists {
       let index = idleHeads[server]
       let isStale = tick &- upstreams[index].pointee.idleSince >= Self.second
-      if !isStale && !StreamSocket.hasInput(upstreams[index].pointee.stream.descriptor) { return true }
+      if !isStale && upstreams[index].pointee.stream.isQuiet(&buffers) { return true }
       dropIdle(index, upstreams[index])
       if isStale { return false }
     }
@@ -367,9 +332,9 @@ extension Worker {
 
   /// Whether nothing came behind the answer. A read that was filled to its end leaves that open.
   @inline(__always)
-  func isDrained(_ upstream: Upstream) -> Bool {
+  mutating func isDrained(_ upstream: Upstream) -> Bool {
     if !upstream.pointee.stream.mayRead { return true }
-    if StreamSocket.hasInput(upstream.pointee.stream.descriptor) { return false }
+    if !upstream.pointee.stream.isQuiet(&buffers) { return false }
     upstream.pointee.stream.mayRead = false
     return true
   }

@@ -15,6 +15,7 @@ struct Buffer {
   var hasBlock: Bool { base != nil }
   /// The first byte that waits.
   var bytes: UnsafeMutablePointer<UInt8> { base! + Int(start) }
+  var text: Text { isEmpty ? .empty : Text(start: bytes, count: count) }
   /// Where the next byte would go.
   var tail: UnsafeMutablePointer<UInt8> { base! + Int(end) }
   var capacity: Int { base == nil ? 0 : BufferPool.smallestByteCount &<< Int(sizeClass) }

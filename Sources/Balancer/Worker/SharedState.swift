@@ -5,6 +5,7 @@ internal import Balancing
 internal import Kernel
 internal import Primitives
 internal import Synchronization
+internal import TLS
 
 /// One cache line per server, written by all workers.
 struct ServerLoad: ~Copyable {
@@ -56,6 +57,8 @@ struct ListenerCounters: ~Copyable {
   let refused = Counter()
   /// Bytes that were passed on without being copied, both ways.
   let spliced = Counter()
+  let fullHandshakes = Counter()
+  let resumedHandshakes = Counter()
 }
 
 /// What a pool's clients had to go through.
@@ -143,10 +146,12 @@ struct SharedState: @unchecked Sendable {
   /// A server has failed a live request since the main thread last looked.
   let hasNewFailures: UnsafeMutablePointer<Atomic<Bool>>
   let idle: SharedIdle
+  let vault: TLSVault
   let sources = SourceTable()
   let rates = RateTable(seed: (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max)))
 
-  init(threads: Int) {
+  init(threads: Int, vault: TLSVault = TLSVault()) {
+    self.vault = vault
     self.threads = threads
     poolQueues = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolHeads = .allocate(capacity: SnapshotMaker.poolCapacity * threads)
@@ -220,6 +225,8 @@ enum WorkerCommand: Sendable {
   case serve(pool: PoolSlot)
   /// Another worker needs their room: close that many idle connections to the server in this slot, if there are.
   case closeIdle(server: ServerSlot, count: Int32)
+  /// A file of authorities, revocations or certificates for servers has changed.
+  case trustChanged
   /// Say which retired slots are still used.
   case findUse(token: UInt64)
 }

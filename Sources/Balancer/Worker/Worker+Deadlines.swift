@@ -17,12 +17,12 @@ extension Worker {
   /// is left to move.
   @inline(__always)  // once per read of a body
   mutating func noteProgress(_ index: ClientIndex, _ client: Client, _ count: Int, isLast: Bool, span: Tick) {
-    let progress = client.pointee.exchange.progress &+ Int32(truncatingIfNeeded: min(count, Int(Self.leastProgress)))
+    let progress = client.pointee.progress &+ Int32(truncatingIfNeeded: min(count, Int(Self.leastProgress)))
     if progress < Self.leastProgress && !isLast {
-      client.pointee.exchange.progress = progress
+      client.pointee.progress = progress
       return
     }
-    client.pointee.exchange.progress = 0
+    client.pointee.progress = 0
     timers.set(index, tick &+ span)
   }
 
@@ -92,7 +92,7 @@ extension Worker {
       } else if client.pointee.headHasBegun {
         client.pointee.keepsAlive = false
         client.pointee.headHasBegun = false
-        client.pointee.exchange = Exchange()
+        beginExchange(client)
         noteCutOffHead(client)
         counters.listeners[Int(client.pointee.listener)].refused.increase()
         answer(index, client, status: 408, "the request's head did not come in time")
@@ -109,6 +109,7 @@ extension Worker {
         client.pointee.exchange.notes.ending = .tunnelIdle
         closeClient(index, client, abortively: true)
       }
+    case .hello, .handshake: handshakeIsLate(index, client)
     case .file: fileIsLate(index, client)
     case .closing: if !clientTakes(index, client) { closeClient(index, client, abortively: true) }
     case .lingering, .proxyHeader: closeClient(index, client, abortively: false)
@@ -196,7 +197,7 @@ extension Worker {
 
   /// Or before the first.
   func isBetweenRequests(_ client: Client) -> Bool {
-    client.pointee.phase == .head && !client.pointee.headHasBegun
+    (client.pointee.phase == .head || client.pointee.phase == .hello) && !client.pointee.headHasBegun
       && client.pointee.stream.output.isEmpty && client.pointee.stream.input.isEmpty
   }
 
@@ -214,8 +215,10 @@ extension Worker {
       let client = clients[index]
       let isWhole =
         client.pointee.phase == .lingering
-        || isBetweenRequests(client) && !StreamSocket.hasInput(client.pointee.stream.descriptor)
-      if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .stopped }
+        || isBetweenRequests(client) && !client.pointee.stream.hasInput
+      if client.pointee.exchange.notes.isUnderWay && client.pointee.exchange.notes.ending == .none {
+        client.pointee.exchange.notes.ending = .stopped
+      }
       closeClient(index, client, abortively: !isWhole)
     }
   }

@@ -117,7 +117,7 @@ extension Worker {
   private mutating func closeIdleLeaving() {
     for index in clients.indices {
       let client = clients[index]
-      guard client.pointee.isOpen, client.pointee.isLeaving, client.pointee.phase == .head,
+      guard client.pointee.isOpen, client.pointee.isLeaving, client.pointee.phase == .head || isBetweenRequests(client),
         client.pointee.stream.output.isEmpty, !client.pointee.headHasBegun, isLeftAlone(client, for: handover.patience)
       else { continue }
       closeClient(index, client, abortively: false)
@@ -129,11 +129,11 @@ extension Worker {
     guard tick &- client.pointee.idleSince >= Tick(patience.nanoseconds / TimerWheel.tickNanoseconds) + 1 else {
       return false
     }
-    if StreamSocket.undelivered(client.pointee.stream.descriptor) > 0 {
+    if !client.pointee.stream.isDelivered {
       client.pointee.idleSince = tick
       return false
     }
-    return !StreamSocket.hasInput(client.pointee.stream.descriptor)
+    return !client.pointee.stream.hasInput
   }
 
   /// The agent drops SYNs to these addresses for us: what was accepted until now is all that came before.

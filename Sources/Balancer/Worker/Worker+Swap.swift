@@ -51,6 +51,7 @@ extension Worker {
       closeIdleServers(server)
     }
     dropRetiredPinned()
+    endOutdatedSessions()
     // Connections of removed listeners are not closed where they wait: a request may be on its way. Their next answer is
     // their last (`mustClose`), or their idle time ends them.
     defer { reports.post(.tookOver(generation: swap.generation), from: index) }
@@ -198,7 +199,8 @@ extension Worker {
   /// addresses leave the node: then every connection must be seen, so that it can be waited for.
   func acceptWithData() {
     for place in listening where place.raw >= 0 {
-      let speaksFirst = snapshot.listeners[Int(place.use.listener)].isHTTP || place.use.startsWithProxyHeader
+      let speaksFirst =
+        snapshot.listeners[Int(place.use.listener)].isHTTP || place.use.startsWithProxyHeader || place.use.endsTLS
       StreamSocket.acceptWithData(place.raw, speaksFirst && handover.addresses.isEmpty)
     }
   }
@@ -224,7 +226,7 @@ extension Worker {
       if snapshot.listeners[listener].isRetired { use.listeners.insert(listener) }
       switch client.pointee.phase {
       case .body, .waiting, .tunnel: use.pools.insert(client.pointee.exchange.pool.offset)
-      case .head, .file, .closing, .lingering, .proxyHeader: break
+      case .head, .file, .closing, .lingering, .proxyHeader, .hello, .handshake: break
       }
     }
     for index in upstreams.indices where upstreams[index].pointee.isOpen {

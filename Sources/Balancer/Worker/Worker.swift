@@ -10,6 +10,7 @@ internal import Kernel
 internal import Patterns
 internal import Primitives
 internal import Synchronization
+internal import TLS
 
 /// What a worker needs to start; moves to its thread.
 struct WorkerSeed: Sendable {
@@ -32,6 +33,7 @@ struct BindUse: Sendable {
   var listener: Int32
   /// Connections start with a PROXY header.
   var startsWithProxyHeader: Bool
+  var endsTLS = false
 }
 
 /// A listening socket of this worker.
@@ -72,8 +74,14 @@ struct Worker: ~Copyable {
 
   var clients: Slab<ClientConnection>
   var upstreams: Slab<UpstreamConnection>
+  var exchanges: Slab<Exchange>
+  /// A blank exchange that all idle connections share. It is only read.
+  let noExchange: UnsafeMutablePointer<Exchange>
   var timers: TimerWheel
   var buffers = BufferPool()
+  let wire = TLSWire()
+  /// Clients whose ClientHello is whole, in the order of their coming.
+  var waitingHellos: ArraySlice<(token: EventToken, name: String)> = []
   var pipe = SplicePipe(byteCount: Worker.largestWindow)
   // By slot; as long as the snapshot's arrays, moved when those grow.
   /// Per pool.
@@ -148,7 +156,10 @@ struct Worker: ~Copyable {
     now = start
     random = SeededRandom(seed: UInt64(bitPattern: Clock.unixNanoseconds) ^ UInt64(seed.index) << 56)
 
-    clients = Slab(capacity: seed.clientCapacity, blank: ClientConnection())
+    exchanges = Slab(capacity: seed.clientCapacity + 1, blank: Exchange())
+    let blank = exchanges.take()
+    noExchange = exchanges[blank]
+    clients = Slab(capacity: seed.clientCapacity, blank: ClientConnection(current: noExchange))
     upstreams = Slab(capacity: seed.clientCapacity * 2, blank: UpstreamConnection())
     timers = TimerWheel(capacity: seed.clientCapacity * 3)
     forwardingTexts = .allocate(capacity: seed.clientCapacity * ForwardingText.byteCapacity)
@@ -180,11 +191,11 @@ struct Worker: ~Copyable {
     receiveArea.deallocate()
     scratch.deallocate()
     receiveByteCount = largestHeadByteCount + Int(Self.largestWindow)
-    let areaByteCount = Self.headroom + receiveByteCount + 64
+    let areaByteCount = Self.headroom + receiveByteCount + Transport.surplusByteCount + 64
     receiveArea = .allocate(capacity: areaByteCount)
     receiveArea.initialize(repeating: 0, count: areaByteCount)
     // A head with what is added to it, and a body that is re-framed beside it.
-    scratchByteCount = receiveByteCount * 2 + 64 * 1024
+    scratchByteCount = (receiveByteCount + Transport.surplusByteCount) * 2 + 64 * 1024
     scratch = .allocate(capacity: scratchByteCount)
     scratch.initialize(repeating: 0, count: scratchByteCount)
   }
@@ -209,6 +220,7 @@ struct Worker: ~Copyable {
         dispatch(EventToken(rawValue: event.token), event.readiness)
       }
       goOnWithDeferred()
+      if !waitingHellos.isEmpty { beginHandshakes(eventCount: count) }
       expireDeadlines()
       if hasUnwatched { watchLate() }
       if tick >= nextRamp { advanceRamps() }
@@ -227,7 +239,7 @@ struct Worker: ~Copyable {
   private var hasUnwatched: Bool { !unwatched.isEmpty || !unwatchedBefore.isEmpty }
 
   private func waitingTime() -> TimeSpan? {
-    if !deferred.isEmpty || !dueQueues.isEmpty { return .zero }
+    if !deferred.isEmpty || !dueQueues.isEmpty || !waitingHellos.isEmpty { return .zero }
     // A handover is a matter of milliseconds.
     if !handover.jobs.isEmpty { return .milliseconds(1) }
     var limit: Tick = stopDeadline == nil ? 256 : 4
@@ -311,6 +323,9 @@ struct Worker: ~Copyable {
         }
       case .serve(let pool): queueIsDue(pool)
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
+      case .trustChanged:
+        endOutdatedSessions()
+        for server in snapshot.servers.slots where snapshot.servers[server].tls != nil { closeIdleServers(server) }
       case .findUse(let token): reports.post(.inUse(retiredInUse(), token: token), from: index)
       }
     }

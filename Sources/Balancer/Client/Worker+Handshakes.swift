@@ -1,0 +1,135 @@
+// The start of clients' connections that speak TLS. The ClientHello is collected first: its name chooses the certificate or, where
+// TLS is passed through, the pool. Then the client waits for its turn, so that a storm of handshakes does not hold up requests.
+
+internal import TLS
+
+extension Worker {
+  /// A pass of the loop begins one handshake, and another for so many events: a handshake costs about as much as they do.
+  private static let eventsPerHandshake = 32
+
+  @inline(never)
+  mutating func readHello(_ index: ClientIndex, _ client: Client) {
+    while true {
+      let hello = ClientHello(client.pointee.stream.input.text)
+      if hello != .incomplete { return take(hello, index, client) }
+      if !client.pointee.stream.mayRead { return }
+      switch client.pointee.stream.read(into: receiveStart, room: ClientHello.largestByteCount, &buffers) {
+      case .bytes(let count): client.pointee.stream.hold(receiveStart, count, &buffers)
+      case .blocked: return
+      case .ended where !client.pointee.endsTLS: return openTunnel(index, client, name: "")
+      case .ended, .failed: return giveUpHandshake(index, client, .handshakeFailed)
+      }
+    }
+  }
+
+  private mutating func take(_ hello: ClientHello, _ index: ClientIndex, _ client: Client) {
+    switch hello {
+    case .complete(let name) where client.pointee.endsTLS:
+      client.pointee.phase = .handshake
+      waitingHellos.append((EventToken(index, client), name))
+    case .complete(let name): openTunnel(index, client, name: name)
+    case .notTLS where !client.pointee.endsTLS: openTunnel(index, client, name: "")
+    case .notTLS
+    where snapshot.listeners[Int(client.pointee.listener)].isHTTP && client.pointee.stream.input.bytes[0] &- 65 < 26:
+      beginExchange(client)
+      noteCutOffHead(client)
+      client.pointee.keepsAlive = false
+      client.pointee.exchange.notes.ending = .handshakeFailed
+      counters.listeners[Int(client.pointee.listener)].refused.increase()
+      answer(index, client, status: 400, "this port speaks TLS: use https://")
+    case .notTLS, .malformed, .incomplete: giveUpHandshake(index, client, .handshakeFailed)
+    }
+  }
+
+  /// Answers the clients that have waited longest. After a batch of `eventCount` events.
+  @inline(never)
+  mutating func beginHandshakes(eventCount: Int) {
+    var budget = 1 + eventCount / Self.eventsPerHandshake
+    while budget > 0, let (token, name) = waitingHellos.popFirst() {
+      let (index, client) = (token.client, clients[token.client])
+      guard token.isFor(client.pointee.generation) else { continue }
+      if client.pointee.stream.peerClosed {
+        giveUpHandshake(index, client, .handshakeFailed)
+        continue
+      }
+      budget -= 1
+      guard let listener = snapshot.listeners[Int(client.pointee.listener)].tls?.pointee.listener,
+        let session = shared.vault.accept(on: listener, name: name, worker: self.index, wire)
+      else {
+        giveUpHandshake(index, client, .noCertificate)
+        continue
+      }
+      client.pointee.stream.begin(session, area: receiveStart, &buffers)
+      shakeHands(index, client)
+    }
+    // Clients that have left must not pile up behind those that wait.
+    if waitingHellos.count > 2 * clients.capacity {
+      waitingHellos.removeAll { [clients] in !$0.token.isFor(clients[$0.token.client].pointee.generation) }
+    }
+  }
+
+  @inline(never)
+  mutating func shakeHands(_ index: ClientIndex, _ client: Client) {
+    guard let session = client.pointee.stream.tls else { return }
+    switch client.pointee.stream.shakeHands(area: receiveStart, &buffers) {
+    case .goesOn: break
+    case .failed: giveUpHandshake(index, client, session.refusedCertificate ? .certificateRefused : .handshakeFailed)
+    case .complete:
+      let listener = Int(client.pointee.listener)
+      if session.isResumed {
+        counters.listeners[listener].resumedHandshakes.increase()
+      } else {
+        counters.listeners[listener].fullHandshakes.increase()
+      }
+      client.pointee.isSecure = true
+      guard snapshot.listeners[listener].isHTTP else { return openTunnel(index, client, name: session.name) }
+      client.pointee.phase = .head
+      client.pointee.idleSince = tick
+      timers.set(index, tick &+ snapshot.listeners[listener].requestHead)
+      readClient(index, client)
+    }
+  }
+
+  /// Where TLS is passed through, a silent client may speak a protocol in which the server begins.
+  mutating func handshakeIsLate(_ index: ClientIndex, _ client: Client) {
+    if !client.pointee.endsTLS && client.pointee.stream.input.isEmpty { return openTunnel(index, client, name: "") }
+    giveUpHandshake(index, client, .handshakeLate)
+  }
+
+  private mutating func giveUpHandshake(_ index: ClientIndex, _ client: Client, _ ending: Ending) {
+    // Checks of other balancers connect and say nothing.
+    let isSilent = client.pointee.phase == .hello && client.pointee.stream.input.isEmpty
+    if !isSilent { noteDropped(client, ending) }
+    if client.pointee.stream.tls != nil && ending != .handshakeLate {
+      // A reset would destroy the alert that tells the client why.
+      beginLinger(index, client)
+    } else {
+      closeClient(index, client, abortively: ending == .noCertificate)
+    }
+  }
+
+  // MARK: Other terms for clients' certificates
+
+  /// Ends the connections that were let in under other terms, each after its present answer.
+  @inline(never)
+  mutating func endOutdatedSessions() {
+    let policies = snapshot.listeners.map { [shared] in
+      $0.tls.map { shared.vault.clientPolicy(of: $0.pointee.listener) } ?? 0
+    }
+    for index in clients.indices {
+      let client = clients[index]
+      guard let session = client.pointee.stream.tls, session.clientPolicy != policies[Int(client.pointee.listener)]
+      else { continue }
+      closeAfterAnswer(client)
+      switch client.pointee.phase {
+      case .head where !client.pointee.headHasBegun: finishClosing(index, client)
+      case .head, .handshake: closeClient(index, client, abortively: false)
+      case .tunnel:
+        client.pointee.exchange.notes.ending = .termsChanged
+        closeClient(index, client, abortively: true)
+      case .body, .waiting: client.pointee.exchange.wantsUpgrade = false
+      case .proxyHeader, .hello, .file, .closing, .lingering: break
+      }
+    }
+  }
+}

@@ -1,0 +1,35 @@
+// A listener's `tls` as the workers read it.
+
+internal import Control
+internal import Primitives
+internal import Routing
+internal import TLS
+
+struct TLSRecord {
+  private let secure: Unmanaged<SecureListener>
+  /// The place that requests on plain ports are sent to; nil: they are served.
+  let redirect: RedirectTarget?
+  /// The whole line; empty without `hsts`.
+  let hsts: Text
+  let hstsName: UnsafeBufferPointer<Text>
+  let asksForCertificates: Bool
+  let requiresCertificates: Bool
+  let answersChallenges: Bool
+
+  var listener: SecureListener { secure.takeUnretainedValue() }
+
+  init?(_ listener: ListenerConfiguration, _ memory: RecordMemory) {
+    guard let tls = listener.tls, let secure = SecureListener(listener) else { return nil }
+    self.secure = memory.object(secure)
+    let port = tls.ports.first { port in listener.bind.contains { $0.port == port } } ?? 443
+    let parts: [RedirectTarget.Part] =
+      [.text(Text("https://")), .host] + (port == 443 ? [] : [.text(memory.text(":\(port)"))]) + [.uri]
+    redirect = tls.redirects ? RedirectTarget(parts: memory.keep(parts)) : nil
+    hsts =
+      tls.hsts.map { memory.text("Strict-Transport-Security: max-age=\($0.nanoseconds / 1_000_000_000)\r\n") } ?? .empty
+    hstsName = memory.keep([Text("strict-transport-security")])
+    asksForCertificates = tls.clients != nil
+    requiresCertificates = tls.clients?.isRequired ?? false
+    answersChallenges = tls.acme != nil
+  }
+}

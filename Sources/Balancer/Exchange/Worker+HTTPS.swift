@@ -1,0 +1,98 @@
+// The part of HTTP that a listener's `tls` brings: ACME challenges, the redirect to https, the comparison of Host and SNI, and HSTS.
+
+internal import HTTP1
+internal import Routing
+internal import TLS
+
+extension Worker {
+  private static let longestToken = 256
+
+  /// Runs before routes and their limits. True: the request has been answered, and reading may go on.
+  @inline(never)
+  mutating func answeredForTLS(
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ tls: UnsafePointer<TLSRecord>
+  ) -> Bool {
+    if tls.pointee.answersChallenges, let proof = proof(for: head, tls) {
+      let start = Array("HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: \(proof.count)\r\n".utf8)
+      start.withUnsafeBufferPointer { start in
+        proof.withUnsafeBufferPointer { respond(index, client, head, count, start, fields: .empty, body: $0) }
+      }
+      return true
+    }
+    if let session = client.pointee.stream.tls {
+      guard tls.pointee.requiresCertificates, !session.name.isEmpty, session.name != hostName(head) else {
+        return false
+      }
+      refuse(index, client, head, count, status: 421, "the request's Host is not the name of this TLS connection")
+      return true
+    }
+    guard let target = tls.pointee.redirect else { return false }
+    // A listener that requires certificates serves nothing in plain text, not even before its own first one.
+    if !tls.pointee.requiresCertificates {
+      if cameByHTTPS(client, head) || !shared.vault.isReady(tls.pointee.listener, for: hostName(head)) { return false }
+    }
+    guard let path = TargetPath.read(head, of: receiveStart, area: pathArea), !head.flags.contains(.asteriskForm) else {
+      refuse(index, client, head, count, status: 400, "the path has no clear meaning")
+      return true
+    }
+    let start: StaticString =
+      head.method == .get || head.method == .head
+      ? "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
+      : "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\nLocation: "
+    redirect(index, client, head, count, Text(start), target, path, TargetHost(head, of: receiveStart))
+    return true
+  }
+
+  /// The answer to an http-01 challenge (RFC 8555, section 8.3). Every node can give it without knowing of the order.
+  private func proof(for head: RequestHead, _ tls: UnsafePointer<TLSRecord>) -> [UInt8]? {
+    let path = Text(start: receiveStart + head.path.offset, count: head.path.count)
+    let folder = Text("/.well-known/acme-challenge/")
+    guard path.starts(with: folder), head.method == .get || head.method == .head else { return nil }
+    let token = path.dropFirst(folder.count)
+    func isBase64URL(_ byte: UInt8) -> Bool { (byte | 0x20) &- 97 < 26 || byte &- 48 < 10 || byte == 45 || byte == 95 }
+    guard (1...Self.longestToken).contains(token.count), token.allSatisfy(isBase64URL),
+      let thumbprint = shared.vault.thumbprint(of: tls.pointee.listener, for: hostName(head))
+    else { return nil }
+    return Array(token) + Array(".\(thumbprint)".utf8)
+  }
+
+  private func hostName(_ head: RequestHead) -> String {
+    let name = TargetHost(head, of: receiveStart).name
+    return String(unsafeUninitializedCapacity: name.count) { letters in
+      for place in 0..<name.count {
+        let byte = receiveStart[name.offset + place]
+        letters[place] = byte &- 65 < 26 ? byte | 0x20 : byte
+      }
+      return name.count
+    }
+  }
+
+  // MARK: HSTS
+
+  /// Nil unless the answer gets the listener's field. A route that names the field has the last word.
+  private func hsts(for client: Client) -> UnsafePointer<TLSRecord>? {
+    guard client.pointee.isSecure, let tls = snapshot.listeners[Int(client.pointee.listener)].tls,
+      !tls.pointee.hsts.isEmpty,
+      route(of: client)?.pointee.response.decidesHSTS != true
+    else { return nil }
+    return tls
+  }
+
+  @inline(never)
+  func addHSTS(_ client: Client, _ head: inout ResponseHead, _ additions: inout ResponseAdditions) {
+    guard let tls = hsts(for: client) else { return }
+    head.cut(tls.pointee.hstsName, from: receiveStart, scratch: headScratch)
+    additions.security = tls.pointee.hsts
+  }
+
+  /// Puts the field behind the status line of an answer of `count` bytes in the scratch memory. Returns the new count.
+  func addHSTS(_ client: Client, toOwnAnswer count: Int) -> Int {
+    guard let line = hsts(for: client)?.pointee.hsts, let end = Text(start: scratch, count: count).firstIndex(of: 10)
+    else { return count }
+    precondition(count + line.count <= scratchByteCount)
+    let fields = scratch + (end + 1)
+    (fields + line.count).update(from: fields, count: count - (end + 1))
+    fields.update(from: line.baseAddress!, count: line.count)
+    return count + line.count
+  }
+}

@@ -1,0 +1,75 @@
+// A new connection to a server, until it can carry a request: TCP, the PROXY header, then TLS. All share the time to connect.
+
+internal import Kernel
+internal import Primitives
+internal import ProxyProtocol
+internal import TLS
+
+extension Worker {
+  @inline(never)
+  mutating func connectHasEnded(_ index: UpstreamIndex, _ upstream: Upstream, _ readiness: Readiness) {
+    if readiness.isReadable || readiness.isOver { upstream.pointee.stream.mayRead = true }
+    if upstream.pointee.stream.tls != nil { return shakeHands(index, upstream) }
+    let code = StreamSocket.pendingError(upstream.pointee.stream.descriptor)
+    if code != 0 || readiness.hasError {
+      serverFailed(index, upstream, StreamSocket.isRefused(code) ? .refused : .connect)
+      return
+    }
+    guard readiness.isWritable else { return }
+    let client = upstream.pointee.client
+    if let version = snapshot.servers[upstream.pointee.server].proxyHeader,
+      !sendProxyHeader(version, clients[client], upstream)
+    {
+      serverFailed(index, upstream, .connect)
+      return
+    }
+    guard let server = snapshot.servers[upstream.pointee.server].tls else { return upstreamIsOpen(index, upstream) }
+    if let session = shared.vault.connect(to: server.takeUnretainedValue(), resumes: true, wire) {
+      upstream.pointee.stream.begin(session, area: receiveStart, &buffers)
+    }
+    shakeHands(index, upstream)
+  }
+
+  private mutating func shakeHands(_ index: UpstreamIndex, _ upstream: Upstream) {
+    switch upstream.pointee.stream.shakeHands(area: receiveStart, &buffers) {
+    case .goesOn: break
+    case .complete: upstreamIsOpen(index, upstream)
+    case .failed:
+      clients[upstream.pointee.client].pointee.exchange.notes.ending = .serverHandshakeFailed
+      serverFailed(index, upstream, .handshake)
+    }
+  }
+
+  private mutating func upstreamIsOpen(_ index: UpstreamIndex, _ upstream: Upstream) {
+    let client = upstream.pointee.client
+    noteConnected(clients[client])
+    if clients[client].pointee.phase == .tunnel {
+      upstream.pointee.phase = .tunnel
+      StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)
+      tunnelIsConnected(client, clients[client])
+      return
+    }
+    upstream.pointee.phase = .head
+    // The time to connect is over; now the client's for its body, or the server's for its answer.
+    if clients[client].pointee.phase == .body {
+      awaitBody(client, clients[client])
+    } else {
+      awaitAnswer(client, clients[client])
+    }
+    let generation = upstream.pointee.generation
+    serverTakesMore(index, upstream)
+    if upstream.pointee.generation == generation && upstream.pointee.stream.hasMore { readServer(index, upstream) }
+  }
+
+  /// What a server is told of its client before anything else. False if it was not taken whole.
+  private mutating func sendProxyHeader(_ version: ProxyHeaderVersion, _ client: Client, _ upstream: Upstream) -> Bool {
+    let source = Endpoint(address: client.pointee.address, port: client.pointee.port)
+    var destination = proxiedTo[upstream.pointee.client]
+    if destination == nil, let local = StreamSocket.localAddress(client.pointee.stream.descriptor) {
+      destination = Endpoint(address: local.address, port: local.port)
+    }
+    guard let destination else { return false }
+    let header = ProxyHeader.bytes(version, source: source, destination: destination)
+    return upstream.pointee.stream.offer(header, header.count, &buffers) == header.count
+  }
+}

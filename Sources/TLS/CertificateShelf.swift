@@ -1,0 +1,65 @@
+// The certificates of one listener by name, as text. Parsing costs a millisecond each, so it waits for the first handshake.
+
+package import Control
+
+package struct CertificateShelf: Sendable {
+  package struct Entry: Sendable {
+    package let certificate: ServedCertificate
+    /// A replacement gets another one.
+    let serial = UInt64.random(in: 0 ... .max)
+  }
+
+  private var entries: [String: Entry] = [:]
+  private var identifiersByName: [String: [String]] = [:]
+  private var first: String?
+  private(set) var ticketKeys: [[UInt8]] = []
+  private(set) var thumbprint: String?
+
+  package init() {}
+
+  var isEmpty: Bool { entries.isEmpty }
+
+  package mutating func apply(_ change: TLSUpdate.Listener) {
+    for identifier in change.removed { remove(identifier) }
+    for certificate in change.added {
+      remove(certificate.identifier)
+      entries[certificate.identifier] = Entry(certificate: certificate)
+      for name in certificate.names { identifiersByName[name, default: []].append(certificate.identifier) }
+    }
+    first = entries.keys.min()
+    if let keys = change.ticketKeys { ticketKeys = keys.filter { $0.count == TLSUpdate.Listener.ticketKeyByteCount } }
+    thumbprint = change.thumbprint ?? thumbprint
+  }
+
+  private mutating func remove(_ identifier: String) {
+    for name in entries.removeValue(forKey: identifier)?.certificate.names ?? [] {
+      identifiersByName[name]?.removeAll { $0 == identifier }
+      if identifiersByName[name]?.isEmpty == true { identifiersByName[name] = nil }
+    }
+  }
+
+  /// The certificates for a name, the latest end first. The exact name goes before a wildcard, unless only the wildcard is valid.
+  package func covering(_ name: String, unixTime: Int64) -> [Entry] {
+    func valid(_ list: [Entry]) -> [Entry]? {
+      let valid = list.filter { $0.certificate.notAfter >= unixTime }
+      return valid.isEmpty ? nil : valid
+    }
+    let exact = named(name)
+    if let exact = valid(exact) { return exact }
+    let wildcards = name.hasPrefix(".") ? [] : named("*" + name.drop { $0 != "." })
+    return valid(wildcards) ?? (exact.isEmpty ? wildcards : exact)
+  }
+
+  /// For clients that name nothing that is here: the first certificate, and others with the same names.
+  package var fallback: [Entry] {
+    guard let entry = first.flatMap({ entries[$0] }) else { return [] }
+    guard let name = entry.certificate.names.first else { return [entry] }
+    return named(name).filter { $0.certificate.names == entry.certificate.names }
+  }
+
+  private func named(_ name: String) -> [Entry] {
+    (identifiersByName[name] ?? []).compactMap { entries[$0] }.sorted {
+      ($1.certificate.notAfter, $0.certificate.identifier) < ($0.certificate.notAfter, $1.certificate.identifier)
+    }
+  }
+}

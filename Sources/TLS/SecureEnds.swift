@@ -1,0 +1,95 @@
+// A listener and a server as TLS sees them. The configuration's snapshot keeps these objects, and all workers share them.
+
+internal import COpenSSL
+package import Control
+internal import Primitives
+internal import Synchronization
+
+package final class SecureListener: Sendable {
+  /// Listeners with equal terms share a context.
+  struct Terms: Hashable {
+    let isHTTP: Bool
+    let minimumVersion: TLSVersion
+    let clients: ListenerTLS.Clients?
+  }
+
+  let name: String
+  let terms: Terms
+  let orderedNames: Set<String>
+
+  package init?(_ listener: ListenerConfiguration) {
+    guard let tls = listener.tls else { return nil }
+    name = listener.name
+    terms = Terms(isHTTP: listener.mode == .http, minimumVersion: tls.minimumVersion, clients: tls.clients)
+    orderedNames = Set(tls.acme?.names ?? [])
+  }
+}
+
+package final class SecureServer: Sendable {
+  /// Without the name: servers with equal terms share a context.
+  let terms: ServerTLS
+  private let name: String
+  /// The server's latest ticket, with the context that verified it.
+  private let latest = Mutex<(context: TLSContext?, ticket: Parsed?)>((nil, nil))
+
+  /// `tls` comes from `PoolConfiguration.named`.
+  package init(_ tls: ServerTLS) {
+    var terms = tls
+    terms.name = nil
+    self.terms = terms
+    name = tls.name ?? ""
+  }
+
+  /// Has the session ask for the name, and expect it in the certificate.
+  func address(_ session: TLSSession) -> Bool {
+    session.state.pointee.name = name
+    let checks = SSL_get0_param(session.ssl)
+    if IPAddress(name) != nil { return X509_VERIFY_PARAM_set1_ip_asc(checks, name) == 1 }
+    X509_VERIFY_PARAM_set_hostflags(checks, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+    return !name.isEmpty && X509_VERIFY_PARAM_set1_host(checks, name, 0) == 1
+      && name.withCString {
+        SSL_ctrl(session.ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, 0, UnsafeMutableRawPointer(mutating: $0)) == 1
+      }
+  }
+
+  // OpenSSL changes a ticket that is in use, so each side of the lock has a copy of its own.
+
+  func resume(_ session: TLSSession, _ context: TLSContext) {
+    session.state.pointee.server = self
+    latest.withLock { latest in
+      if latest.context !== context { latest = (context, nil) }
+      guard let copy = latest.ticket.flatMap({ SSL_SESSION_dup($0.raw) }) else { return }
+      SSL_set_session(session.ssl, copy)
+      SSL_SESSION_free(copy)
+    }
+  }
+
+  func keep(_ ticket: OpaquePointer?, of ssl: OpaquePointer?) {
+    let copy = Parsed(SSL_SESSION_dup(ticket), free: SSL_SESSION_free)
+    latest.withLock { if $0.context?.raw == SSL_get_SSL_CTX(ssl) { $0.ticket = copy } }
+  }
+
+  /// Some servers fail a handshake with a ticket that they do not like.
+  func forgetTicket() { latest.withLock { $0.ticket = nil } }
+}
+
+extension PoolConfiguration {
+  /// The TLS of a server's connections, with its name filled in.
+  package func tls(of server: ServerConfiguration) -> ServerTLS? { server.tls.map { named($0, for: server) } }
+
+  /// The same for the server's checks.
+  package func tlsOfCheck(_ server: ServerConfiguration) -> ServerTLS? {
+    let isOwnPort = (check.port ?? server.endpoint.port) == server.endpoint.port
+    return check.usesTLS ?? (server.tls != nil && isOwnPort) ? named(server.tls ?? ServerTLS(), for: server) : nil
+  }
+
+  private func named(_ tls: ServerTLS, for server: ServerConfiguration) -> ServerTLS {
+    let host = server.host.map {
+      String($0.hasPrefix("[") ? $0.dropFirst().prefix { $0 != "]" } : $0.prefix { $0 != ":" })
+    }
+    let name = tls.name ?? host ?? server.hostName ?? discovery?.name ?? "\(server.endpoint.address)"
+    var tls = tls
+    tls.name = name.hasSuffix(".") ? String(name.dropLast()) : name
+    return tls
+  }
+}

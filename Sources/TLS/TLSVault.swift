@@ -1,0 +1,186 @@
+// The certificates, keys and contexts of a balancer, for all its threads. Only handshakes take its locks, and nothing is parsed
+// under one. The main thread makes contexts ahead of their use, because a long list of authorities would hold a worker up.
+
+internal import COpenSSL
+package import Control
+internal import Glibc
+internal import Synchronization
+
+package final class TLSVault: Sendable {
+  /// Parsed certificates with their keys, about 9 KiB each. Beyond it one gives way, and is parsed again when needed.
+  private static let largestParsedCount = 4096
+  private static let largestIntermediateCount = 256
+
+  private enum Terms: Hashable {
+    case listener(SecureListener.Terms)
+    case server(ServerTLS)
+
+    var paths: [String?] {
+      switch self {
+      case .listener(let terms): [terms.clients?.authorities, terms.clients?.revocations]
+      case .server(let terms): [terms.authorities, terms.certificate]
+      }
+    }
+  }
+
+  private struct Prepared {
+    let context: TLSContext?
+    let clientPolicy: Int
+
+    init(_ terms: Terms, _ files: [String: String]) {
+      var policy = 0
+      switch terms {
+      case .server(let server): context = TLSContext(server, files: files)
+      case .listener(let listener):
+        context = TLSContext(listener, files: files)
+        if let clients = listener.clients {
+          policy = (terms.paths.map { $0.flatMap { files[$0] } } + ["\(clients.isRequired)"]).hashValue | 1
+        }
+      }
+      clientPolicy = policy
+    }
+  }
+
+  private let shelves = Mutex<[String: CertificateShelf]>([:])
+  private let files = Mutex<[String: String]>([:])
+  private let contexts = Mutex<[Terms: Prepared]>([:])
+  private let parsed = Mutex(BoundedCache<UInt64, PEMContents?>(capacity: largestParsedCount))
+  private let intermediates = Mutex(BoundedCache<[UInt8], Parsed>(capacity: largestIntermediateCount))
+
+  package init() {}
+
+  // MARK: The main thread
+
+  /// True if authorities or the certificates for servers have changed.
+  @discardableResult
+  package func apply(_ update: TLSUpdate) -> Bool {
+    shelves.withLock { shelves in
+      for name in update.removedListeners { shelves[name] = nil }
+      for (name, change) in update.listeners { shelves[name, default: CertificateShelf()].apply(change) }
+    }
+    var next = files.withLock { $0 }
+    let changed = Set<String?>(update.files.filter { next[$0.key] != $0.value }.map(\.key))
+    for path in update.removedFiles { next[path] = nil }
+    next.merge(update.files) { $1 }
+    files.withLock { $0 = next }
+    let stale = contexts.withLock { $0.keys.filter { !changed.isDisjoint(with: $0.paths) } }
+    for terms in stale { make(terms) }
+    return !stale.isEmpty
+  }
+
+  /// Makes the contexts of a configuration, before any worker gets it. A context stays for good: removed servers may still need it.
+  package func prepare(_ configuration: BalancerConfiguration) {
+    var wanted = Set(configuration.listeners.compactMap { SecureListener($0).map { Terms.listener($0.terms) } })
+    for pool in configuration.pools {
+      for tls in pool.servers.map(\.tls) + [pool.discovery?.tls] where tls != nil || pool.check.usesTLS == true {
+        wanted.insert(.server(SecureServer(tls ?? ServerTLS()).terms))
+      }
+    }
+    for terms in wanted where prepared(terms) == nil { make(terms) }
+  }
+
+  private func make(_ terms: Terms) {
+    let made = Prepared(terms, files.withLock { $0 })
+    _ = contexts.withLock { $0.updateValue(made, forKey: terms) }
+  }
+
+  private func prepared(_ terms: Terms) -> Prepared? { contexts.withLock { $0[terms] } }
+
+  // MARK: Any thread
+
+  /// A session for a client that asks for `name`; nil if the listener has no usable certificate.
+  package func accept(on listener: SecureListener, name: String, worker: Int, _ wire: TLSWire) -> TLSSession? {
+    let (entries, keys): ([CertificateShelf.Entry], [[UInt8]]) = shelves.withLock { shelves in
+      guard let shelf = shelves[listener.name] else { return ([], []) }
+      let covering = shelf.covering(name, unixTime: Int64(time(nil)))
+      return covering.isEmpty ? (shelf.fallback, name.isEmpty ? shelf.ticketKeys : []) : (covering, shelf.ticketKeys)
+    }
+    guard let prepared = prepared(.listener(listener.terms)), let context = prepared.context,
+      let session = TLSSession(context, wire)
+    else { return nil }
+    let kinds = [false, true].count { isRSA in
+      entries.contains { $0.certificate.isRSA == isRSA && contents(of: $0, worker)?.show(in: session.ssl) == true }
+    }
+    guard kinds > 0 else {
+      session.deallocate()
+      return nil
+    }
+    // A resumed session would skip the check of the client's certificate.
+    if keys.isEmpty || listener.terms.clients != nil {
+      Tickets.forbid(session.ssl)
+    } else {
+      session.state.pointee.ticketKeys = keys
+    }
+    session.state.pointee.name = name
+    session.state.pointee.clientPolicy = prepared.clientPolicy
+    SSL_set_accept_state(session.ssl)
+    return session
+  }
+
+  /// A session with a server, whose ClientHello lies on the wire; nil if a file of its terms is unusable.
+  package func connect(to server: SecureServer, resumes: Bool, _ wire: TLSWire) -> TLSSession? {
+    guard let context = prepared(.server(server.terms))?.context, let session = TLSSession(context, wire) else {
+      return nil
+    }
+    guard server.address(session) else {
+      session.deallocate()
+      return nil
+    }
+    if resumes { server.resume(session, context) }
+    SSL_set_connect_state(session.ssl)
+    _ = session.shakeHands()
+    return session
+  }
+
+  /// A number that changes with the terms for clients' certificates; 0: none are asked for.
+  package func clientPolicy(of listener: SecureListener) -> Int {
+    prepared(.listener(listener.terms))?.clientPolicy ?? 0
+  }
+
+  /// False while the listener, or a name that it orders by ACME, waits for its first certificate.
+  package func isReady(_ listener: SecureListener, for name: String) -> Bool {
+    shelves.withLock { shelves in
+      guard let shelf = shelves[listener.name], !shelf.isEmpty else { return false }
+      return !listener.orderedNames.contains(name) || !shelf.covering(name, unixTime: 0).isEmpty
+    }
+  }
+
+  /// Nil if the listener orders no certificate for the name.
+  package func thumbprint(of listener: SecureListener, for name: String) -> String? {
+    listener.orderedNames.contains(name) ? shelves.withLock { $0[listener.name]?.thumbprint } : nil
+  }
+
+  private func contents(of entry: CertificateShelf.Entry, _ worker: Int) -> PEMContents? {
+    // Threads that share an RSA key wait for its blinding lock.
+    let key = entry.serial &+ UInt64(entry.certificate.isRSA ? worker : 0)
+    if let known = parsed.withLock({ $0[key] }) { return known }
+    let contents = PEMContents(entry.certificate.pem) { der in
+      if let known = intermediates.withLock({ $0[der] }) { return known }
+      guard let certificate = Parsed.certificate(der) else { return nil }
+      intermediates.withLock { $0.insert(certificate, for: der) }
+      return certificate
+    }
+    parsed.withLock { $0.insert(contents, for: key) }
+    return contents
+  }
+}
+
+/// A table in which the oldest entry gives way.
+private struct BoundedCache<Key: Hashable, Value> {
+  private let capacity: Int
+  private var values: [Key: Value] = [:]
+  private var order: [Key] = []
+  private var oldest = 0
+
+  init(capacity: Int) { self.capacity = capacity }
+
+  subscript(key: Key) -> Value? { values[key] }
+
+  mutating func insert(_ value: Value, for key: Key) {
+    guard values.updateValue(value, forKey: key) == nil else { return }
+    if order.count < capacity { return order.append(key) }
+    values.removeValue(forKey: order[oldest])
+    order[oldest] = key
+    oldest = (oldest + 1) % capacity
+  }
+}
