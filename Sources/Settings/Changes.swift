@@ -40,6 +40,12 @@ extension Configuration {
       var (before, after) = (pool, other)
       before.servers = []
       after.servers = []
+      if before.discovery != nil, after.discovery != nil {
+        let changed = Changes.tls("tls", before.discovery?.tls as Any, after.discovery?.tls as Any) ?? []
+        lines += changed.map { "pool \(pool.name): \($0)" }
+        before.discovery?.tls = nil
+        after.discovery?.tls = nil
+      }
       lines += Changes.fields("pool \(pool.name)", before, after)
     }
     for pool in next.pools where !pools.contains(where: { $0.name == pool.name }) {
@@ -101,9 +107,15 @@ enum Changes {
     return differences("", before, after).map { "\(subject): \($0)" }
   }
 
-  private static func differences(_ path: String, _ before: Any, _ after: Any) -> [String] {
+  static func differences(_ path: String, _ before: Any, _ after: Any) -> [String] {
     let (left, right) = (words(before), words(after))
     if left == right { return [] }
+    if let lines = tls(path, before, after) { return lines }
+    if path == "check.uses_t_l_s" {
+      let spoken = ["true": "yes", "false": "no"]
+      return ["check.tls \(spoken[left] ?? "as the server") → \(spoken[right] ?? "as the server")"]
+    }
+    if path == "match.server_names" { return differences("match.sni", before, after) }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]
     }

@@ -28,6 +28,7 @@ extension RouteConfiguration.Match {
       || !other.pathPrefixes.isEmpty && other.pathPrefixes.allSatisfy(isBelow)
     return prefixesHold && holds(hosts, other.hosts) && holds(paths, other.paths)
       && holds(pathPatterns, other.pathPatterns) && holds(methods, other.methods)
+      && holds(serverNames ?? [], other.serverNames ?? [])
       && fields.allSatisfy { other.fields.contains($0) }
       && (sources.isEmpty || !other.sources.isEmpty && other.sources.allSatisfy { sources.contains($0) })
   }

@@ -19,6 +19,18 @@ package enum Quantities {
     return .nanoseconds(product)
   }
 
+  /// Seconds from a whole number and one of s, m, h, d, for spans of months and years.
+  static func longSeconds(_ text: String) -> Int64? {
+    let factors: [String: Int64] = ["s": 1, "m": 60, "h": 3600, "d": 86_400]
+    guard let (count, unit) = split(text), let factor = factors[unit], count <= .max / factor else { return nil }
+    return count * factor
+  }
+
+  static func longText(_ span: TimeSpan) -> String {
+    let (days, rest) = span.milliseconds.quotientAndRemainder(dividingBy: 86_400_000)
+    return days > 0 && rest == 0 ? "\(days)d" : text(span)
+  }
+
   /// A whole number and one of B, KiB, MiB, GiB. Nil for anything else, or beyond 1,024 GiB.
   package static func size(_ text: String) -> Int64? {
     guard let (count, unit) = split(text) else { return nil }

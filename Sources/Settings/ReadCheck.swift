@@ -24,7 +24,12 @@ extension Reader {
         add(field.position, "\(field.path): \(text) needs a path", "for instance {\(text): \(example)}")
         return nil
       }
-      return choice(field, kinds, notYet: ["tls"], besides: ["{http: /healthz}", "{script: PATH}"]).map {
+      if field.text == "tls" {
+        var check = HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
+        check.usesTLS = true
+        return check
+      }
+      return choice(field, kinds, besides: ["{http: /healthz}", "{script: PATH}"]).map {
         HealthCheckConfiguration(kind: $0)
       }
     }
@@ -33,7 +38,7 @@ extension Reader {
     let own = named.first == "http" ? ["http"] + Self.ofHTTP : named.isEmpty ? ["tcp"] : [named[0]]
     let others = (Self.kinds + Self.ofHTTP).filter { !own.contains($0) }
     guard
-      let fields = self.fields(field, Keys(own + Self.timing + others, notYet: ["tls"]), shape: Self.checkShape)
+      let fields = self.fields(field, Keys(own + Self.timing + others + ["tls"]), shape: Self.checkShape)
     else { return nil }
     if named.count > 1, let other = fields[named[1]] {
       add(other.keyPosition, "\(field.path) is both \(named[0]) and \(named[1])", "keep one")
@@ -46,8 +51,12 @@ extension Reader {
         add(option.keyPosition, "\"\(key)\" has a meaning only in an http check", remedy)
       }
     }
-    guard let name = named.first else {
-      let isExplained = pairs.contains { $0.key == "tls" } || Self.ofHTTP.contains { fields[$0] != nil }
+    if named.first == "script", let tls = fields["tls"] {
+      add(tls.keyPosition, "\"tls\" has no meaning in a script check", "remove it")
+    }
+    // With `tls` alone, the check is the connection and its handshake.
+    guard let name = named.first ?? fields["tls"].map({ _ in "tcp" }) else {
+      let isExplained = Self.ofHTTP.contains { fields[$0] != nil }
       if !isExplained { add(field.position, "\(field.path) does not say what to check", Self.checkShape) }
       return nil
     }
@@ -59,6 +68,7 @@ extension Reader {
       }
     guard let kind else { return nil }
     var check = HealthCheckConfiguration(kind: kind)
+    check.usesTLS = flag(fields["tls"])
     readTiming(fields, name == "script" ? Self.shortestOfScripts : Self.shortest, into: &check)
     return check
   }
@@ -84,7 +94,7 @@ extension Reader {
   }
 
   private func tcpCheck(_ field: Field?) -> HealthCheckConfiguration.Kind? {
-    guard let field else { return nil }
+    guard let field else { return .tcp(send: [], expect: []) }
     if let word = field.word?.lowercased(), ["yes", "true", "on"].contains(word) { return .tcp(send: [], expect: []) }
     guard
       let fields = self.fields(

@@ -7,7 +7,7 @@ extension Reader {
   static let maximumListeners = 256
   static let maximumBindsPerListener = 16
   private static let listenerKeys = Keys(
-    ["bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive"])
+    ["bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls"])
 
   func listeners(
     _ field: Field, pools: [PoolConfiguration], hasPools: Bool, _ references: inout References
@@ -17,6 +17,7 @@ extension Reader {
     references.hasListeners = !entries.isEmpty
     var owners: [Endpoint: String] = [:]
     var listeners: [ListenerConfiguration] = []
+    var tlsFields: [String: Field] = [:]
     for (name, entry) in entries {
       var proxyBinds: [Int] = []
       guard let fields = self.fields(entry, Self.listenerKeys, shape: "{bind: [\"*:80\"], pool: app}") else { continue }
@@ -39,8 +40,11 @@ extension Reader {
       if let timeouts = fields["timeouts"] { listener.timeouts = listenerTimeouts(timeouts, mode) }
       if let span = keepalive(fields["keepalive"]) { listener.keepalive = span }
       if let limits = fields["limits"] { listener.limits = listenerLimits(limits, mode) }
+      listener.tls = fields["tls"].flatMap { listenerTLS($0, of: listener) }
+      tlsFields[name] = fields["tls"]
       if bind != nil, pool != nil { listeners.append(listener) }
     }
+    checkChallengePorts(listeners, places: tlsFields)
     return listeners
   }
 
@@ -81,8 +85,11 @@ extension Reader {
     for item in items {
       let found: Endpoint?
       if case .mapping = item.value.content {
-        let keys = Keys(["address", "proxy_protocol"], notYet: ["tls"])
+        let keys = Keys(["address", "proxy_protocol", "tls"])
         guard let fields = self.fields(item, keys, shape: "{address: \"*:80\"}") else { continue }
+        if let tls = fields["tls"] {
+          add(tls.keyPosition, "\"tls\" belongs to the listener", "write it beside bind; tls.ports chooses the ports")
+        }
         found = required(fields, "address", "for instance \"*:80\"") {
           endpoint($0, wildcard: true, example: "\"*:80\"")
         }

@@ -9,7 +9,7 @@ extension Reader {
   private static let poolKeys = Keys(
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
-      "when_all_down", "passive", "keepalive",
+      "when_all_down", "passive", "keepalive", "tls",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -30,11 +30,13 @@ extension Reader {
     let affinity = fields["affinity"].map { self.affinity($0) } ?? Affinity.none
     let remedy = "NAME: ADDRESS:PORT, or {members: yes, port: 8080}"
     var discovery: PoolConfiguration.Discovery?
-    let servers = required(fields, "servers", remedy) { self.servers($0, references, &discovery) }
+    let tls = serverTLS(fields["tls"])
+    let servers = required(fields, "servers", remedy) { self.servers($0, tls, references, &discovery) }
     // Without a word about checks, a server that refuses connections is taken out.
     let check = fields["check"].flatMap { self.check($0) } ?? HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
     var pool = PoolConfiguration(name: name, balance: balance, affinity: affinity, servers: servers ?? [], check: check)
     pool.discovery = discovery
+    pool.discovery?.tls = Self.naming(tls, after: discovery?.name)
     if case .script(let path) = check.kind, let position = fields["check"]?.position {
       references.checkScripts.append(.init(pool: name, path: path, position: position))
     }
@@ -250,7 +252,7 @@ extension Reader {
 
   /// {members: yes, port}, {dns: NAME, port}, or NAME: ADDRESS:PORT, or NAME: {address, weight, max_connections}.
   private func servers(
-    _ field: Field, _ references: References, _ discovery: inout PoolConfiguration.Discovery?
+    _ field: Field, _ tls: ServerTLS?, _ references: References, _ discovery: inout PoolConfiguration.Discovery?
   ) -> [ServerConfiguration]? {
     let shape = "s1: 192.0.2.21:8080, one line for each server, or {members: yes, port: 8080}"
     guard case .mapping(let pairs) = field.value.content else {
@@ -262,7 +264,7 @@ extension Reader {
       if case .scalar(let text, _) = pair.value.content { return !text.contains(":") }
       return false
     }
-    if isScalar("members") { return memberServers(field, references) }
+    if isScalar("members") { return memberServers(field, tls, references) }
     if isScalar("dns") {
       discovery = self.discovery(field)
       return discovery.map { _ in [] }
@@ -274,7 +276,7 @@ extension Reader {
     }
     var owners: [String: String] = [:]
     return entries.compactMap { (name, entry) -> ServerConfiguration? in
-      guard var server = self.server(name, entry) else { return nil }
+      guard var server = self.server(name, entry, tls) else { return nil }
       if let owner = owners[server.authority] {
         add(entry.position, "\(entry.path): \(server.authority) is the address of server \"\(owner)\" too", "keep one")
       }
@@ -303,7 +305,7 @@ extension Reader {
     return discovery
   }
 
-  private func memberServers(_ field: Field, _ references: References) -> [ServerConfiguration]? {
+  private func memberServers(_ field: Field, _ tls: ServerTLS?, _ references: References) -> [ServerConfiguration]? {
     guard let fields = self.fields(field, Keys(["members", "port"]), shape: "{members: yes, port: 8080}") else {
       return nil
     }
@@ -326,7 +328,10 @@ extension Reader {
       else {
         return nil
       }
-      return ServerConfiguration(name: text, endpoint: Endpoint(address: address, port: UInt16(port)), member: name)
+      var server = ServerConfiguration(
+        name: text, endpoint: Endpoint(address: address, port: UInt16(port)), member: name)
+      server.tls = tls
+      return server
     }
   }
 
@@ -340,13 +345,15 @@ extension Reader {
     return endpoint(field, wildcard: false, example: example).map { ($0, nil) }
   }
 
-  private func server(_ name: String, _ field: Field) -> ServerConfiguration? {
+  private func server(_ name: String, _ field: Field, _ poolTLS: ServerTLS?) -> ServerConfiguration? {
     let example = "192.0.2.21:8080"
     guard case .mapping = field.value.content else {
-      return serverAddress(field, example).map { ServerConfiguration(name: name, endpoint: $0, hostName: $1) }
+      var server = serverAddress(field, example).map { ServerConfiguration(name: name, endpoint: $0, hostName: $1) }
+      server?.tls = poolTLS
+      return server
     }
     let keys = Keys(
-      ["address", "weight", "max_connections", "backup", "host", "proxy_protocol"], notYet: ["tls"])
+      ["address", "weight", "max_connections", "backup", "host", "proxy_protocol", "tls"])
     guard let fields = self.fields(field, keys, shape: "{address: 192.0.2.21:8080, weight: 100}") else { return nil }
     let address = required(fields, "address", "for instance \(example)") { serverAddress($0, example) }
     let weight = integer(fields["weight"], 0...1000) ?? 100
@@ -355,10 +362,13 @@ extension Reader {
     let host = fields["host"].flatMap { hostName($0) }
     let versions: KeyValuePairs<String, ProxyHeaderVersion?> = ["no": nil, "v1": .v1, "v2": .v2]
     let proxyHeader = choice(fields["proxy_protocol"], versions) ?? nil
-    return address.map {
+    let tls = Self.naming(serverTLS(fields["tls"], inherited: poolTLS), after: host)
+    var server = address.map {
       ServerConfiguration(
         name: name, endpoint: $0, hostName: $1, weight: weight, maximumConnections: maximum, isBackup: isBackup,
         host: host, proxyHeader: proxyHeader)
     }
+    server?.tls = tls
+    return server
   }
 }

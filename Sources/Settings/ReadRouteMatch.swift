@@ -24,7 +24,7 @@ extension Reader {
   private func match(_ field: Field, isTCP: Bool, mayExcept: Bool) -> RouteConfiguration.Match {
     var match = RouteConfiguration.Match()
     let ofHTTP = ["host", "path", "path_prefix", "path_regex", "method", "header"]
-    let keys = Keys(ofHTTP + ["source"] + (mayExcept ? ["not"] : []), notYet: ["sni"])
+    let keys = Keys(ofHTTP + ["source", "sni"] + (mayExcept ? ["not"] : []))
     guard let fields = self.fields(field, keys, shape: "{host: www.example.org, path_prefix: /api}") else {
       return match
     }
@@ -35,6 +35,10 @@ extension Reader {
     match.pathPatterns = alternatives(fields["path_regex"], item: "\"\\\\.png$\"") { matchedPattern($0) }
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     match.sources = alternatives(fields["source"], item: "198.51.100.0/24") { matchedSource($0) }
+    if let sni = fields["sni"] {
+      if !isTCP { add(sni.keyPosition, "\"sni\" has a meaning only in a tcp listener", "match by host here") }
+      match.serverNames = alternatives(sni, item: "www.example.org") { matchedServerName($0) }
+    }
     if let header = fields["header"] { match.fields = matchedFields(header) }
     return match
   }
@@ -50,6 +54,13 @@ extension Reader {
         field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumAlternatives) are supported")
     }
     return items.compactMap(read)
+  }
+
+  private func matchedServerName(_ field: Field) -> String? {
+    guard let name = matchedHost(field) else { return nil }
+    guard name.hasPrefix("[") || IPAddress(name) != nil else { return name }
+    add(field.position, "\(field.path): clients never send an address as SNI", "write a host name")
+    return nil
   }
 
   private func matchedHost(_ field: Field) -> String? {

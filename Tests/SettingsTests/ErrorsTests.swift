@@ -300,7 +300,10 @@ import Testing
         "listeners.web.bind[0]: \"0\" is not a port (a port is a number from 1 to 65535)"
       ),
       ("{bind: [\"www:80\"], pool: app}", "listeners.web.bind[0]: \"www\" is not an address (for instance \"*:80\")"),
-      ("{bind: [{address: \"*:80\", tls: {}}], pool: app}", "\"tls\" is not supported yet (remove it)"),
+      (
+        "{bind: [{address: \"*:80\", tls: {}}], pool: app}",
+        "\"tls\" belongs to the listener (write it beside bind; tls.ports chooses the ports)"
+      ),
       ("{bind: \"*:80\"}", "listeners.web needs \"pool\" (the name of the pool that serves it)"),
       (
         "{bind: \"*:80\", pool: app, routes: []}",

@@ -15,7 +15,6 @@ import Testing
         "servers: {members: yes, port: 80}",
         "pools.app.servers: there are no members without a cluster (write NAME: ADDRESS:PORT for each server)"
       ),
-      ("servers: {s: {address: 192.0.2.1:80, tls: {}}}", "\"tls\" is not supported yet (remove it)"),
       (
         "servers: {a: 192.0.2.1:80}, keepalive: 500ms", "pools.app.keepalive is 500ms (it must be from 1s to 2h)"
       ),
@@ -77,7 +76,10 @@ import Testing
         "\"method\" has a meaning only in an http check (remove it; tcp has {send, expect})"
       ),
       ("servers: {a: 192.0.2.1:80}, check: {http: /, tcp: }", "pools.app.check is both http and tcp (keep one)"),
-      ("servers: {a: 192.0.2.1:80}, check: {tls: yes}", "\"tls\" is not supported yet (remove it)"),
+      (
+        "servers: {a: 192.0.2.1:80}, check: {script: /a, tls: yes}",
+        "\"tls\" has no meaning in a script check (remove it)"
+      ),
       (
         "servers: {a: 192.0.2.1:80}, check: {http: /, rise: 0}",
         "pools.app.check.rise is 0 (it must be from 1 to 100)"

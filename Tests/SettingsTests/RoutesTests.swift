@@ -151,14 +151,14 @@ import Testing
         "{match: {source: 192.0.2.1}, pool: app}",
         "26: listeners.web.routes[0].match.source must be a network with its prefix length, not \"192.0.2.1\" (for instance 192.0.2.1/32)"
       ),
-      ("{match: {sni: a}, pool: app}", "18: \"sni\" is not supported yet (remove it)"),
+      ("{match: {sni: a}, pool: app}", "18: \"sni\" has a meaning only in a tcp listener (match by host here)"),
       (
         "{match: {not: {}}, pool: app}",
         "23: listeners.web.routes[0].match.not is empty, so the route would take nothing (remove it)"
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
-        "24: unknown key \"not\" in listeners.web.routes[0].match.not (known here: host, path, path_prefix, path_regex, method, header, source)"
+        "24: unknown key \"not\" in listeners.web.routes[0].match.not (known here: host, path, path_prefix, path_regex, method, header, source, sni)"
       ),
       (
         "{match: {hots: a.test}, pool: app}",

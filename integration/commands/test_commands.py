@@ -51,7 +51,7 @@ def test_check_accepts_the_minimal_file(check):
     ("  interface: eth0\n", "  interface: eth0\n  heartbeat: fast\n", 4, "heartbeat"),
     ("n3: 192.0.2.13", "n3: 192.0.2.12", 8, "192.0.2.12"),
     ("check: {http: /healthz}", "check: {https: /healthz}", 16, "http"),
-    ("    check:", "    check: {tls: yes}\n    #", 16, "not supported yet"),
+    ("    check:", "    check: {tls: maybe}\n    #", 16, "must be yes or no"),
     ("    check:", "    check: {script: works}\n    #", 16, "is not a path from the root"),
     ("    check:", "    check: {script: /nonexistent/x}\n    #", 16, "no such file or directory"),
 ])

@@ -1,0 +1,38 @@
+// Changes of `tls:` in the keys of the file, because the model's own names differ from them.
+
+internal import Control
+internal import Primitives
+
+extension Changes {
+  /// Returns nil unless one of the values is the TLS of a listener or a server.
+  static func tls(_ path: String, _ before: Any, _ after: Any) -> [String]? {
+    switch (keys(of: before), keys(of: after)) {
+    case (nil, nil): return nil
+    case (nil, _): return ["\(path) no → yes"]
+    case (_, nil): return ["\(path) yes → no"]
+    case (let old?, let new?):
+      let names = [before, after].map { Set(($0 as? ListenerTLS)?.acme?.names ?? []) }
+      return zip(old, new).flatMap { differences("\(path).\($0.key)", $0.value ?? "", $1.value ?? "") }
+        + names[0].subtracting(names[1]).sorted().map { "\(path).acme.names: \($0) is removed" }
+        + names[1].subtracting(names[0]).sorted().map { "\(path).acme.names: \($0) is new" }
+    }
+  }
+
+  private static func keys(of value: Any) -> KeyValuePairs<String, String?>? {
+    if let tls = value as? ServerTLS {
+      return [
+        "verify": tls.verifies ? "yes" : "no", "name": tls.name, "ca": tls.authorities ?? "system",
+        "certificate": tls.certificate,
+      ]
+    }
+    guard let tls = value as? ListenerTLS else { return nil }
+    let source = if case .paths(let paths) = tls.certificates { paths.joined(separator: ", ") } else { "acme" }
+    let demand = tls.clients.map { $0.isRequired ? "required" : "optional" }
+    return [
+      "certificates": source, "acme.contact": tls.acme?.contact, "acme.directory": tls.acme?.directory,
+      "acme.ca": tls.acme?.authorities, "ports": "\(tls.ports)", "redirect": tls.redirects ? "yes" : "no",
+      "hsts": tls.hsts.map(Quantities.longText) ?? "no", "min_version": tls.minimumVersion.rawValue,
+      "client_ca": tls.clients?.authorities, "client_auth": demand, "client_crl": tls.clients?.revocations,
+    ]
+  }
+}

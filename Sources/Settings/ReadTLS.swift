@@ -1,0 +1,232 @@
+// `tls:` of listeners, pools and servers. Only the words are checked here; the room Certificates opens the files that they name.
+
+import Control
+import Primitives
+
+extension Reader {
+  private static let maximumCertificatePaths = 1024
+  private static let maximumACMENames = 1000
+  private static let longestHSTSDays: Int64 = 3650
+  private static let folderExample = "/etc/afloat/certificates"
+  private static let acmeShape = "{contact: admin@example.org, names: [www.example.org]}"
+  private static let listenerTLSKeys = Keys(
+    ["certificates", "acme", "ports", "redirect", "hsts", "min_version", "client_ca", "client_auth", "client_crl"])
+
+  // MARK: Listeners
+
+  func listenerTLS(_ field: Field, of listener: ListenerConfiguration) -> ListenerTLS? {
+    if isNo(field) { return nil }
+    guard let fields = self.fields(field, Self.listenerTLSKeys, shape: "{certificates: \(Self.folderExample)}") else {
+      return nil
+    }
+    let source = required(fields, "certificates", "a folder, a list of files, or acme") { self.source($0, fields) }
+    var tls = ListenerTLS(certificates: source ?? .paths([]))
+    tls.ports = ports(fields, usual: tls.ports, bound: listener.bind.map(\.port))
+    if listener.mode == .tcp {
+      refuseHTTPOnly(fields, ["redirect", "hsts"])
+      tls.redirects = false
+    } else {
+      tls.redirects = flag(fields["redirect"]) ?? true
+      tls.hsts = fields["hsts"].flatMap { hsts($0) }
+    }
+    tls.minimumVersion = minimumVersion(fields["min_version"])
+    tls.clients = clients(fields)
+    let plain = listener.bind.first { !tls.ports.contains($0.port) }
+    if let plain, tls.clients?.isRequired == true, !tls.redirects {
+      remarks.append(
+        "listener \"\(listener.name)\" requires client certificates, but serves port \(plain.port) without TLS "
+          + "(add it to tls.ports, or remove it from bind)")
+    }
+    return source == nil ? nil : tls
+  }
+
+  /// An authority asks by plain HTTP, so each name needs a listener that can answer. `places`: each listener's `tls:`.
+  func checkChallengePorts(_ listeners: [ListenerConfiguration], places: [String: Field]) {
+    let answering = listeners.filter { listener in
+      listener.mode == .http && listener.bind.contains { listener.tls?.ports.contains($0.port) == false }
+    }
+    let answered = Set(answering.flatMap { $0.tls?.acme?.names ?? [] })
+    for listener in listeners {
+      guard let name = listener.tls?.acme?.names.first(where: { !answered.contains($0) }),
+        let field = places[listener.name]
+      else { continue }
+      add(
+        field.keyPosition, "\(field.path): the authority verifies \(name) by plain HTTP, which this listener lacks",
+        listener.mode == .http
+          ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use files")
+    }
+  }
+
+  private func isNo(_ field: Field) -> Bool { ["no", "false", "off", "none"].contains(field.word?.lowercased()) }
+
+  private func source(_ field: Field, _ fields: Fields) -> ListenerTLS.Source? {
+    if field.text == "acme" { return required(fields, "acme", Self.acmeShape) { acme($0) }.map { .acme($0) } }
+    if let acme = fields["acme"] {
+      add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
+    }
+    let paths = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) { item -> String? in
+      guard var path = absolutePath(item, example: Self.folderExample) else { return nil }
+      while path.count > 1, path.hasSuffix("/") { path.removeLast() }
+      return path
+    }
+    return paths.map { .paths($0) }
+  }
+
+  /// One value or a list of them, in order and without repetitions.
+  private func distinct<Value: Hashable>(
+    _ field: Field, atMost limit: Int, item: String, _ read: (Field) -> Value?
+  ) -> [Value]? {
+    guard let items = list(field, orOne: true, item: item) else { return nil }
+    guard (1...limit).contains(items.count) else {
+      add(field.position, "\(field.path) has \(items.count) entries", "from 1 to \(limit), for instance [\(item)]")
+      return nil
+    }
+    let values = items.compactMap(read)
+    var seen: Set<Value> = []
+    return values.count == items.count ? values.filter { seen.insert($0).inserted } : nil
+  }
+
+  /// `bound` is empty after a problem with `bind`.
+  private func ports(_ fields: Fields, usual: [UInt16], bound: [UInt16]) -> [UInt16] {
+    guard let field = fields["ports"] else {
+      if let last = bound.last, !usual.allSatisfy(bound.contains) {
+        add(
+          fields.position, "\(fields.path): TLS is spoken on port 443, which is not in bind",
+          "add \"*:443\" to bind" + (last == 80 ? "" : ", or write ports: [\(last)] under tls"))
+      }
+      return usual
+    }
+    let ports = distinct(field, atMost: Self.maximumBindsPerListener, item: "443") { item -> UInt16? in
+      guard let port = integer(item, 1...65_535).map(UInt16.init) else { return nil }
+      if !bound.isEmpty, !bound.contains(port) {
+        let known = Set(bound).sorted().map(String.init).joined(separator: ", ")
+        add(
+          item.position, "\(field.path): port \(port) is not in bind",
+          "add \"*:\(port)\" there, or choose from \(known)")
+      }
+      return port
+    }
+    return ports ?? usual
+  }
+
+  private func hsts(_ field: Field) -> TimeSpan? {
+    if isNo(field) { return nil }
+    guard let seconds = field.text.flatMap(Quantities.longSeconds), seconds <= Self.longestHSTSDays * 86_400 else {
+      add(
+        field.position,
+        "\(field.path) must be no or a duration up to \(Self.longestHSTSDays)d, not \(field.value.kind)",
+        "browsers insist on https for that long, for instance 365d; units are s, m, h, d")
+      return nil
+    }
+    return .seconds(seconds)
+  }
+
+  private func minimumVersion(_ field: Field?) -> TLSVersion {
+    guard let field else { return .v12 }
+    if let version = field.text.flatMap(TLSVersion.init) { return version }
+    add(
+      field.position, "\(field.path) cannot be \(field.value.kind)", "write 1.2 or 1.3; older versions are not offered")
+    return .v12
+  }
+
+  private func clients(_ fields: Fields) -> ListenerTLS.Clients? {
+    guard let authorities = fields["client_ca"] else {
+      for field in ["client_auth", "client_crl"].compactMap({ fields[$0] }) {
+        add(field.keyPosition, "\(field.path) needs client_ca", "add the file of the authority that signs for clients")
+      }
+      return nil
+    }
+    var clients = ListenerTLS.Clients(authorities: absolutePath(authorities, example: "/etc/afloat/clients.pem") ?? "")
+    clients.isRequired = choice(fields["client_auth"], ["required": true, "optional": false]) ?? true
+    clients.revocations = fields["client_crl"].flatMap { absolutePath($0, example: "/etc/afloat/clients.crl") }
+    return clients
+  }
+
+  // MARK: ACME
+
+  private func acme(_ field: Field) -> ACMEConfiguration? {
+    guard let fields = self.fields(field, Keys(["contact", "names", "directory", "ca"]), shape: Self.acmeShape) else {
+      return nil
+    }
+    let contact = required(fields, "contact", "a mail address for the authority") { mailAddress($0) }
+    let names = required(fields, "names", "for instance [www.example.org]") {
+      distinct($0, atMost: Self.maximumACMENames, item: "www.example.org") { orderedName($0) }
+    }
+    var acme = ACMEConfiguration(contact: contact ?? "", names: names ?? [])
+    if let field = fields["directory"], let url = text(field, "a URL", example: acme.directory) {
+      let rest = url.dropFirst("https://".count)
+      if !url.hasPrefix("https://") || rest.first ?? "/" == "/" || !HTTPWords.isVisible(url) || url.utf8.count > 1024 {
+        add(
+          field.position, "\(field.path): \"\(url.abbreviated)\" is not an https URL", "for instance \(acme.directory)")
+      }
+      acme.directory = url
+    }
+    acme.authorities = fields["ca"].flatMap { absolutePath($0, example: "/etc/afloat/acme-ca.pem") }
+    return contact == nil || names == nil ? nil : acme
+  }
+
+  /// Returns the address without `mailto:`.
+  private func mailAddress(_ field: Field) -> String? {
+    guard let text = self.text(field, "a mail address", example: "admin@example.org") else { return nil }
+    let address = text.hasPrefix("mailto:") ? String(text.dropFirst("mailto:".count)) : text
+    let parts = address.split(separator: "@", omittingEmptySubsequences: false)
+    guard parts.count == 2, HTTPWords.isToken(String(parts[0])), parts[0].count <= 64, HostName.isValid(parts[1]) else {
+      wrongType(field, "a mail address", example: "admin@example.org")
+      return nil
+    }
+    return address
+  }
+
+  private func orderedName(_ field: Field) -> String? {
+    guard let text = self.text(field, "a host name", example: "www.example.org") else { return nil }
+    let subject = "\(field.path): \"\(text.abbreviated)\""
+    if text.hasPrefix("*") {
+      add(field.position, "\(subject) is a wildcard, which needs a DNS challenge", "use files, or list each name")
+    } else if !text.allSatisfy(\.isASCII) {
+      add(field.position, "\(subject) is not ASCII", "write its xn-- form, which the program idn2 prints")
+    } else if !HostName.isValid(text) || text.contains("_") {
+      add(field.position, "\(subject) is not a host name that authorities certify", "for instance www.example.org")
+    } else {
+      return Self.certifiedName(text)
+    }
+    return nil
+  }
+
+  /// Certificates and SNI hold names in lower case and without a final dot.
+  private static func certifiedName(_ name: some StringProtocol) -> String {
+    name.dropLast(name.hasSuffix(".") ? 1 : 0).lowercased()
+  }
+
+  // MARK: Servers
+
+  /// Reads `yes`, `no` or a map. The keys of a server replace those of its pool, `inherited`, one by one.
+  func serverTLS(_ field: Field?, inherited: ServerTLS? = nil) -> ServerTLS? {
+    guard let field else { return inherited }
+    if isNo(field) { return nil }
+    var tls = inherited ?? ServerTLS()
+    if ["yes", "true", "on"].contains(field.word?.lowercased()) { return tls }
+    let shape = "yes, no or {name: app.example, ca: /etc/afloat/servers.pem}"
+    guard let fields = self.fields(field, Keys(["verify", "name", "ca", "certificate"]), shape: shape) else {
+      return nil
+    }
+    tls.verifies = flag(fields["verify"]) ?? tls.verifies
+    if let field = fields["name"], let name = text(field, "a host name", example: "app.example") {
+      if !HostName.isValid(name), IPAddress(name) == nil { wrongType(field, "a host name", example: "app.example") }
+      tls.name = Self.certifiedName(name)
+    }
+    if let field = fields["ca"] {
+      tls.authorities = field.word == "system" ? nil : absolutePath(field, example: "/etc/afloat/servers.pem")
+      if !tls.verifies { remarks.append("\(field.path) has no effect with verify: no") }
+    }
+    if let field = fields["certificate"] { tls.certificate = absolutePath(field, example: "/etc/afloat/balancer.pem") }
+    return tls
+  }
+
+  /// Fills in the name where the file gives none. `host` may have a port.
+  static func naming(_ tls: ServerTLS?, after host: String?) -> ServerTLS? {
+    guard var named = tls, named.name == nil, let name = host?.prefix(while: { $0 != ":" }), HostName.isValid(name)
+    else { return tls }
+    named.name = certifiedName(name)
+    return named
+  }
+}
