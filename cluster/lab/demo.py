@@ -7,18 +7,20 @@ all of them held. KEEP=1 leaves the cluster up.
 """
 
 import os
+import re
 import signal
 import sys
 import time
 
 sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")))
 
-from lab import Backend, Cluster, Lan, Probe, Traffic, sweep, wait_until  # noqa: E402  (the path comes first)
-from lab.agent import ROOT  # noqa: E402
+from lab import Backend, Cluster, Lan, Probe, Traffic, pki, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab.agent import ROOT, VIP  # noqa: E402
 from lab.lan import become_root  # noqa: E402
 
 # Real-time scheduling, which a heartbeat of 2 ms wants on a busy machine, is not to be had in a user namespace.
 HEARTBEAT = "10ms" if os.environ.get("AFLOAT_LAB_INSIDE") else "2ms"
+SITE = "www.example.org"
 CLIENTS = 32
 RATE = 2000
 # What counts as held. Detection takes three heartbeats; the rest is room for a machine that is busy with other things.
@@ -87,9 +89,16 @@ class Demo:
         self.lan = lan
         self.story = story
         self.backends = [Backend(host).start() for host in lan.backends]
+        authority = pki.authority("Demo Root")
+        self.authority = authority.write_certificate(os.path.join(lan.directory, "ca.crt"))
+        self.session = os.path.join(lan.client.directory, "session.pem")
+        certificates = os.path.join(lan.directory, "certificates")
+        authority.issue(SITE, VIP).write(os.path.join(certificates, "www.pem"))
+        # The measuring client speaks plain HTTP, so port 80 serves too.
+        tls = f"{{certificates: {certificates}, redirect: no}}"
         self.cluster = Cluster(
             lan, self.backends, heartbeat=HEARTBEAT, vip_options={"prefer": "[n1, n2, n3]"},
-            listener='{bind: ["*:80"], pool: app, served_by_header: X-Served-By}',
+            listener=f'{{bind: ["*:80", "*:443"], tls: {tls}, pool: app, served_by_header: X-Served-By}}',
             pool_options={"affinity": "{cookie: {}}", "sticky_grace": "2s"})
         self.probe = self.traffic = None
 
@@ -124,6 +133,20 @@ class Demo:
     def get(self):
         command = ["curl", "-s", "-o", "/dev/null", "-m", "1", "-w", "%{http_code}", f"http://{self.cluster.vip}/"]
         return self.lan.client.run(*command, check=False).stdout
+
+    def get_securely(self, *options):
+        """One request by openssl, which verifies the certificate: its words for the handshake, or None without a 200."""
+        done = self.lan.client.run(
+            "openssl", "s_client", "-connect", f"{self.cluster.vip}:443", "-servername", SITE, "-verify_hostname", SITE,
+            "-CAfile", self.authority, "-verify_return_error", "-ign_eof", *options,
+            input=f"GET / HTTP/1.1\r\nHost: {SITE}\r\nConnection: close\r\n\r\n", check=False, timeout=10)
+        handshake = re.search(r"(?m)^(New|Reused), .*", done.stdout)
+        return handshake.group() if handshake and "HTTP/1.1 200" in done.stdout else None
+
+    def serve_https(self):
+        self.story.step("The VIP serves https")
+        handshake = self.get_securely("-sess_out", self.session)
+        self.story.see(handshake is not None, f"https://{SITE}/ answers 200 with a certificate that openssl verifies («{handshake}»)")
 
     def spread_and_stick(self):
         story = self.story
@@ -182,6 +205,8 @@ class Demo:
                   f"from another server than the client's own")
         story.note(f"of the {CLIENTS} connections to the cut-off node's VIP, {seen['retried']} broke with a request on its way, "
                    f"which the client sent again; {seen['failed']} requests failed")
+        handshake = self.get_securely("-sess_in", self.session) or "no answer"
+        story.see(handshake.startswith("Reused"), f"the new holder resumes the client's TLS session («{handshake}»)")
         self.lan.plug_cable(holder.host)
         healed = story.within(lambda: self.agreed() and self.all_well(), 15)
         lap = self.traffic.lap()
@@ -249,6 +274,7 @@ The cluster stays up as {lan.id}. Play with it:
 
   {tool} exec {lan.id} n1 afloat status              any command of afloat, on any node
   {tool} exec {lan.id} client curl -i http://{cluster.vip}/
+  {tool} exec {lan.id} client curl -i --cacert {lan.directory}/ca.crt https://{cluster.vip}/
   {tool} exec {lan.id} client wrk -c 32 -d 5 http://{cluster.vip}/
   {tool} cable {lan.id} n1 down                      … and up; or: silent {lan.id} n1 on
   {tool} exec {lan.id} n2 afloat drain n1
@@ -269,6 +295,7 @@ def main():
         demo = Demo(lan, story)
         try:
             if demo.come_up():
+                demo.serve_https()
                 demo.spread_and_stick()
                 demo.a_backend_falls_ill()
                 demo.the_cable_is_pulled()
@@ -292,7 +319,7 @@ def main():
             how_to_play(lan, demo.cluster)
         else:
             demo.cluster.stop()
-    return 0 if story.broken == 0 and story.steps == 7 else 1
+    return 0 if story.broken == 0 and story.steps == 8 else 1
 
 
 if __name__ == "__main__":
