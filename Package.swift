@@ -85,6 +85,7 @@ let package = Package(
     room("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
     room("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
     room("PostgreSQL", ["CPostgreSQL", "Kernel", "Primitives", "Services"]),
+    room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
     room("Control", ["Primitives", "Quorum"]),
     room("TLS", ["COpenSSL", "Primitives", "Control"]),
     room(
@@ -100,7 +101,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL",
+        "COpenSSL", "Certificates",
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
@@ -112,7 +113,7 @@ let package = Package(
     room(
       "Commands",
       [
-        "Primitives", "Control", "Settings", "Kernel", "Doctor",
+        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
 
@@ -145,6 +146,7 @@ let package = Package(
     tests("KernelTests", ["CLinux", "Kernel", "Primitives"]),
     tests("GateTests", ["Gate", "Kernel", "Primitives"]),
     tests("CryptographyTests", ["Cryptography", "Wire", "Primitives"]),
+    tests("CertificatesTests", ["Certificates", "Control", "Settings", "Primitives"]),
     tests("ControlTests", ["Control", "Primitives"]),
     tests(
       "ElectorTests", ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),

@@ -24,6 +24,7 @@ package struct APISources: Sendable {
   /// How far the clocks of other nodes are ahead of this node's.
   package var clocksAhead: [NodeName: TimeSpan] = [:]
   package var serviceViews = ServiceViews()
+  var certificates = CertificateView()
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -161,16 +162,19 @@ package struct APISources: Sendable {
 
   package var status: APIStatus {
     let (verdict, reasons) = Verdict.judge(self)
-    return APIStatus(
+    var status = APIStatus(
       verdict: verdict, reasons: reasons, cluster: configuration.cluster?.name, node: node.text, version: version,
       started: started, members: members, vips: vips, services: services, pools: pools, listeners: listeners,
       drains: drains,
       processes: view.processes, warnings: allWarnings)
+    status.certificates = certificates.summaries
+    return status
   }
 
   private var allWarnings: [String] {
     var all = configuration.warnings(besides: poolsInUse) + view.warnings + warnings
     all += SwitchNotes.warnings(switches, configuration)
+    all += certificates.warnings
     all += view.gate?.warnings ?? []
     all += view.elector?.warnings ?? []
     all += view.elector.flatMap { LeaseAdvice.words(configuration, stall: $0.worstStall) }.map { [$0] } ?? []

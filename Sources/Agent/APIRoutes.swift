@@ -20,12 +20,13 @@ package struct APIEnvironment: Sendable {
   package var requests: any OperatorRequests
   package var events: EventLog
   var accessLog: AccessLogKeeper
+  var certificates: CertificateKeeper
   var stateDirectory: String
 
   init(
     node: NodeName, board: ConfigurationBoard, reloads: any ReloadRequests, started: APITime,
     controls: any NodeControls, requests: any OperatorRequests, events: EventLog, accessLog: AccessLogKeeper,
-    stateDirectory: String
+    certificates: CertificateKeeper, stateDirectory: String
   ) {
     self.node = node
     self.board = board
@@ -35,6 +36,7 @@ package struct APIEnvironment: Sendable {
     self.requests = requests
     self.events = events
     self.accessLog = accessLog
+    self.certificates = certificates
     self.stateDirectory = stateDirectory
   }
 
@@ -54,6 +56,7 @@ package struct APIEnvironment: Sendable {
       addressDifferences: await requests.addressDifferences())
     sources.clocksAhead = await requests.clocksAhead()
     sources.serviceViews = await requests.serviceViews()
+    sources.certificates = certificates.view
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     return sources
   }
@@ -111,6 +114,7 @@ struct APIRoutes: HTTPResponder {
       get("/v1/leader/NAME") { request in try await Self.leader(of: Self.lastName(request), e) },
       get("/v1/pools") { _ in await e.sources().pools },
       get("/v1/listeners") { _ in await e.sources().listeners },
+      get("/v1/certificates") { _ in e.certificates.rows },
       get("/v1/figures") { _ in try await e.controls.figures() },
       Route(method: .get, path: "/metrics") { _, _ in
         // Without a balancer the rest is worth knowing all the more.

@@ -15,6 +15,7 @@ struct MetricsText {
     node(sources)
     cluster(sources)
     services(sources.services)
+    certificates(sources.certificates.rows)
     guard let figures else { return }
     listeners(figures)
     routes(figures)
@@ -315,6 +316,24 @@ struct MetricsText {
     histogram("server_duration_seconds", "From the request, or the connection, to its end.", all, labels) {
       $0.server.traffic.total
     }
+  }
+
+  private mutating func certificates(_ rows: [APICertificate]) {
+    if rows.isEmpty { return }
+    let labels = { (row: APICertificate) in
+      [
+        row.pool.map { ("pool", $0) } ?? ("listener", row.listener ?? ""), ("use", row.use.rawValue),
+        ("name", row.names.first ?? ""), ("file", row.file),
+      ]
+    }
+    let inUse = rows.filter { $0.notAfter != nil && $0.state != .superseded }
+    each("certificate_expiry_timestamp_seconds", .gauge, "The end of a certificate or revocation list.", inUse, labels)
+    {
+      ($0.notAfter?.unixNanoseconds ?? 0) / 1_000_000_000
+    }
+    one(
+      "certificate_files_refused", .gauge, "Files whose present content is not used.", [],
+      "\(rows.count { $0.fault != nil })")
   }
 
   private mutating func accessLog(_ figures: AccessLogFigures) {

@@ -27,6 +27,7 @@ package actor Reloader: ReloadRequests {
   private let events: EventLog
   private let history: ConfigurationHistory
   private let accessLog: AccessLogKeeper
+  private let certificates: CertificateKeeper
   private let log: LogSink
   /// The one in force.
   private var plan: SupervisorPlan
@@ -35,10 +36,11 @@ package actor Reloader: ReloadRequests {
   init(
     options: AgentOptions, directories: Directories, plan: SupervisorPlan, board: ConfigurationBoard,
     supervisor: Supervisor, cluster: ClusterRequests?, requests: any OperatorRequests, events: EventLog,
-    accessLog: AccessLogKeeper, log: LogSink
+    accessLog: AccessLogKeeper, certificates: CertificateKeeper, log: LogSink
   ) {
     self.requests = requests
     self.accessLog = accessLog
+    self.certificates = certificates
     self.log = log
     self.options = options
     self.directories = directories
@@ -107,7 +109,7 @@ package actor Reloader: ReloadRequests {
   }
 
   private func take(_ file: FileContents, check: Bool, by: String?) async throws -> APIReloadAnswer {
-    let (loaded, next) = try await prepare(file)
+    let (loaded, next, nextCertificates) = try await prepare(file)
     let configuration = AgentProgram.noting(next, in: loaded.configuration)
     let before = board.configuration
     let switches = await requests.switches()
@@ -125,6 +127,7 @@ package actor Reloader: ReloadRequests {
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + SwitchNotes.warnings(switches, configuration),
       configuration: APISources.hexadecimal(configuration.digest))
+    answer.warnings += nextCertificates.warnings
     if check {
       // What could not be opened then is refused now. Nothing is opened on trial where a client could meet it.
       try tryLog(configuration)
@@ -132,7 +135,10 @@ package actor Reloader: ReloadRequests {
       return answer
     }
     let opened = try openLog(configuration)
-    let complaint = try await supervisor.reload(next, sockets: try sockets(next))
+    let listening = try sockets(next)
+    let complaint = try await certificates.change(to: nextCertificates) { [supervisor] in
+      try await supervisor.reload(next, sockets: listening)
+    }
     accessLog.adopt(configuration.log.access?.target, opened)
     log.style = LogStyle(configuration.log)
     if configuration.api.group != before.api.group {
@@ -154,7 +160,7 @@ package actor Reloader: ReloadRequests {
   }
 
   /// Reads and compares. Throws `Refusal` with every error, or with everything that needs a restart.
-  private func prepare(_ file: FileContents) async throws -> (LoadedConfiguration, SupervisorPlan) {
+  private func prepare(_ file: FileContents) async throws -> (LoadedConfiguration, SupervisorPlan, CertificatePlan) {
     let path = options.configurationFile
     let accepted = await cluster?.keysAccepted() ?? [:]
     do {
@@ -176,7 +182,7 @@ package actor Reloader: ReloadRequests {
         throw Refusal(
           409, "\(obstacles.joined(separator: "; ")): restart the agent for that, one node after another")
       }
-      return (loaded, next)
+      return (loaded, next, try await certificates.prepare(loaded, file: path))
     } catch let error as SettingsError {
       throw Refusal(409, "\(path) has errors, the configuration stays as it was", lines: error.lines)
     } catch let error as NodeNameFault {

@@ -1,6 +1,7 @@
 // The agent from start to end: read and validate, take the run folder, open what needs power, start everything, stop it in
 // order.
 
+internal import Certificates
 internal import Control
 internal import Cryptography
 internal import Kernel
@@ -52,13 +53,15 @@ package enum AgentProgram {
       if options.checkOnly {
         try loaded.configuration.refuseUnusable(
           file: options.configurationFile, program: Files.faultOfProgram, group: Files.faultOfGroup)
+        let ofCertificates = try loaded.configuration.checkCertificates(
+          file: options.configurationFile, mayLackFiles: false)
         sink.write("\(options.configurationFile) is good for node \(node)")
         let warnings =
           loaded.configuration.warnings
           + loaded.configuration.machineWarnings(
             program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
           + loaded.configuration.bindWarnings(NetlinkConnection.ownAddresses())
-        for warning in warnings { sink.write("warning: \(warning)") }
+        for warning in warnings + ofCertificates { sink.write("warning: \(warning)") }
         return 0
       }
       try await run(loaded, node: node, options: options, sink: sink)
@@ -91,6 +94,8 @@ package enum AgentProgram {
     let directories = try Directories(run: options.runDirectory, state: options.stateDirectory)
     let plan = try makePlan(loaded, node: node, directories: directories)
     let configuration = noting(plan, in: loaded.configuration)
+    let firstCertificates = try CertificatePlan(
+      starting: loaded, file: options.configurationFile, stateDirectory: directories.state)
     let events = EventLog(directory: directories.state, node: node.text, logger: logger)
     events.record("agent_started", subject: node.text, cause: "version \(Software.version)")
     for warning in configuration.warnings + configuration.bindWarnings(NetlinkConnection.ownAddresses()) {
@@ -108,6 +113,8 @@ package enum AgentProgram {
     // Nobody but the supervisor holds the sockets: a stop closes them.
     let supervisor = try Supervisor(
       plan: plan, sockets: sockets.take(), events: events, manager: manager, logger: logger, gate: gate)
+    let certificates = CertificateKeeper(
+      plan: consume firstCertificates, supervisor: supervisor, stateDirectory: directories.state)
     let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories, logger)
     let requests: any OperatorRequests =
       try cluster ?? LoneRequests(controls: supervisor, directory: directories.state)
@@ -125,11 +132,11 @@ package enum AgentProgram {
     accessLog.begin(configuration.log.access?.target)
     let reloader = Reloader(
       options: options, directories: directories, plan: plan, board: board, supervisor: supervisor, cluster: cluster,
-      requests: requests, events: events, accessLog: accessLog, log: sink)
+      requests: requests, events: events, accessLog: accessLog, certificates: certificates, log: sink)
     await reloader.keepFirst()
     let environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
-      events: events, accessLog: accessLog, stateDirectory: directories.state)
+      events: events, accessLog: accessLog, certificates: certificates, stateDirectory: directories.state)
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     // Stopped from the last to the first: the supervisor hands over while the API still answers.

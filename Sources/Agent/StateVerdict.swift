@@ -17,6 +17,7 @@ package enum Verdict {
     judgePools(sources, &critical, &degraded)
     judgeProcesses(sources, &critical, &degraded)
     degraded += sources.view.elector?.hostFaults ?? []
+    degraded += sources.certificates.reasons
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
     degraded += sources.addressDifferences.map(\.words)

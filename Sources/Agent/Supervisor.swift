@@ -25,6 +25,8 @@ package final class Supervisor: NodeControls, Service {
     case warning(String)
     case figures(CheckedContinuation<BalancerFigures, any Error>)
     case accessLog(OpenedLog?)
+    /// The running balancer gets `changes`; a later one starts with `whole`.
+    case tls(changes: [TLSUpdate], whole: [TLSUpdate])
     case requirement(Requirement.Kind, RequirementAnswer)
     case stop
   }
@@ -42,6 +44,7 @@ package final class Supervisor: NodeControls, Service {
   /// Nil for a lone balancer.
   let gate: GateWarden?
   private let mailbox = Mutex<[Command]>([])
+  private let firstTLS = Mutex<[TLSUpdate]>([])
   private let farewell = Mutex<(@Sendable () async -> Bool)?>(nil)
   private let keepsPorts = Mutex(false)
   private let leaseHandler = Mutex<(@Sendable (String, UInt64) -> Void)?>(nil)
@@ -110,6 +113,10 @@ package final class Supervisor: NodeControls, Service {
     self.sockets = sockets
     manager.keep(sockets?.raws ?? [])
   }
+
+  /// Call it before `run`: the first balancer starts before any command is read.
+  func beginTLS(with whole: [TLSUpdate]) { firstTLS.withLock { $0 = whole } }
+  func takeFirstTLS() -> [TLSUpdate] { firstTLS.withLock { exchange(&$0, with: []) } }
 
   func post(_ command: Command) {
     mailbox.withLock { $0.append(command) }

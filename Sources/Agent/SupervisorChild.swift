@@ -18,6 +18,8 @@ struct Child: ~Copyable {
     var descriptors: [Int32]
     /// Keeps the descriptors open until they have been sent.
     var owner: (any AnyObject & Sendable)?
+    /// Stands in for `bytes` until its turn has come.
+    var large: (any Encodable)?
   }
 
   let name: String
@@ -64,7 +66,7 @@ struct Child: ~Copyable {
   /// Starts the process with the control socket as descriptor 3 and `descriptors` from 4 on, and sends `first` with
   /// `firstDescriptors`. On failure nothing runs and `restartAt` is set.
   mutating func start(
-    user: String, descriptors: [Int32], first: [UInt8], firstDescriptors: [Int32], now: Instant
+    user: String, descriptors: [Int32], first: [UInt8]?, firstDescriptors: [Int32], now: Instant
   ) throws(SystemError) {
     precondition(process == nil, "a child runs once")
     restartAt = nil
@@ -85,7 +87,7 @@ struct Child: ~Copyable {
       let parent = pair.takeParent()
       socketDescriptor = parent.descriptor.raw
       // A child that is gone already does not take it; its pidfd says so.
-      _ = try? parent.send(first, descriptors: firstDescriptors)
+      if let first { _ = try? parent.send(first, descriptors: firstDescriptors) }
       try? parent.setNonBlocking()
       socket = consume parent
     } catch {
@@ -110,14 +112,31 @@ struct Child: ~Copyable {
     _ message: some Encodable, descriptors: [Int32] = [], owner: (any AnyObject & Sendable)? = nil
   ) -> SendResult {
     guard socket != nil else { return .sent }
-    guard let bytes = try? MessageCoding.encode(message) else { preconditionFailure("our messages can be encoded") }
+    return send(encoded: Self.encode(message), descriptors: descriptors, owner: owner)
+  }
+
+  mutating func send(encoded bytes: [UInt8], descriptors: [Int32], owner: (any AnyObject & Sendable)?) -> SendResult {
+    guard socket != nil else { return .sent }
     waiting.append(Waiting(bytes: bytes, descriptors: descriptors, owner: owner))
     return flush()
   }
 
+  /// A large message takes milliseconds to encode. Each `flush` encodes only one, so that a handover never waits for many.
+  mutating func queue(large message: some Encodable) {
+    if socket != nil { waiting.append(Waiting(bytes: [], descriptors: [], large: message)) }
+  }
+
+  private static func encode(_ message: some Encodable) -> [UInt8] {
+    guard let bytes = try? MessageCoding.encode(message) else { preconditionFailure("our messages can be encoded") }
+    return bytes
+  }
+
   /// Sends what waits, as far as the child reads.
   mutating func flush() -> SendResult {
-    while let first = waiting.first {
+    if let large = waiting.first?.large {
+      waiting[0] = Waiting(bytes: Privileges.atNormalPriority { Self.encode(large) }, descriptors: [])
+    }
+    while let first = waiting.first, first.large == nil {
       // A socket whose other end is gone: the end of the process is noticed elsewhere.
       guard let sent = try? socket?.send(first.bytes, descriptors: first.descriptors) else {
         waiting = []

@@ -65,6 +65,8 @@ final class SupervisorLoop {
   var lastFiguresToken: UInt64 = 0
   /// What every balancer gets.
   var accessLog: OpenedLog?
+  /// Every balancer gets these before its `start`.
+  var tls: [TLSUpdate]
   private var saidReady = false
   private let readyAtLatest: Instant
   private var nextKeepAlive: Instant
@@ -73,6 +75,7 @@ final class SupervisorLoop {
     self.supervisor = supervisor
     self.guardian = guardian
     plan = supervisor.plan
+    tls = supervisor.takeFirstTLS()
     poller = try Poller(capacity: 64)
     timer = try Timer()
     elector = Child(name: "elector", path: supervisor.plan.electorPath)
@@ -164,6 +167,10 @@ final class SupervisorLoop {
     case .accessLog(let opened):
       accessLog = opened
       handAccessLog()
+    case .tls(let changes, let whole):
+      Privileges.atNormalPriority { tls = whole }
+      for update in changes { balancer.queue(large: BalancerCommand.tls(update)) }
+      settle(balancer.flush(), ofElector: false)
     case .gateChanged(let view):
       supervisor.board.update { $0.gate = view }
       tellGateSlots()

@@ -20,9 +20,14 @@ extension SupervisorLoop {
         try MessageCoding.encode(BalancerCommand.start(configuration.knowing(knownPools)))
       }
       try balancer.start(
-        user: plan.user, descriptors: [], first: first, firstDescriptors: sockets.raws, now: Clock.monotonic)
+        user: plan.user, descriptors: [], first: tls.isEmpty ? first : nil, firstDescriptors: sockets.raws,
+        now: Clock.monotonic)
       watch(balancer.socketDescriptor, electorSocket: false)
       watchBalancerProcess()
+      if !tls.isEmpty {
+        for update in tls { balancer.queue(large: BalancerCommand.tls(update)) }
+        settle(balancer.send(encoded: first, descriptors: sockets.raws, owner: sockets), ofElector: false)
+      }
       handAccessLog()
       if !orders.isEmpty { tellBalancer(.orders(orders)) }
       if !switches.isEmpty { tellBalancer(.switches(switches)) }

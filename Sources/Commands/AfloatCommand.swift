@@ -13,6 +13,7 @@ package struct AfloatCommand: ParsableCommand {
       Look:
         afloat status                 what works, who holds what and why
         afloat services               who leads which service, and why
+        afloat certificates           names, issuers and end dates
         afloat top                    rates and latencies, live
         afloat events -f              what happens, as it happens
       Maintain:
@@ -35,7 +36,7 @@ package struct AfloatCommand: ParsableCommand {
       """,
     subcommands: [
       StatusCommand.self, MembersCommand.self, VIPsCommand.self, ServicesCommand.self, PoolsCommand.self,
-      ListenersCommand.self,
+      ListenersCommand.self, CertificatesCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
       ReloadCommand.self,

@@ -1,6 +1,7 @@
 // `afloat check` – all errors of a configuration with their places, or a summary of what it means.
 
 internal import ArgumentParser
+internal import Certificates
 internal import Control
 internal import Kernel
 internal import Settings
@@ -11,7 +12,8 @@ struct CheckCommand: ParsableCommand {
     discussion: """
       Prints a summary and exits 0, or every error as FILE:LINE:COLUMN and exits 2. An absent key file is only a remark,
       so that files can be checked away from their nodes; one that is there must be right. Scripts that check pools must be
-      there, since without them no server of the pool would be up.
+      there, since without them no server of the pool would be up. Certificates are treated like the key: absent
+      ones are a remark, broken or expired ones an error.
       """)
 
   @Argument(help: ArgumentHelp("The configuration file.", valueName: "file"))
@@ -39,8 +41,9 @@ struct CheckCommand: ParsableCommand {
         path: file, mayLackKeys: true, read: Self.read, networks: NetlinkConnection.ownNetworks)
       let configuration = loaded.configuration
       try configuration.refuseUnusable(file: file, program: Files.faultOfProgram, group: Files.faultOfGroup)
+      let ofCertificates = try configuration.checkCertificates(file: file, mayLackFiles: true)
       let remarks =
-        configuration.warnings
+        configuration.warnings + ofCertificates
         + configuration.machineWarnings(
           program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
         + configuration.bindWarnings(NetlinkConnection.ownAddresses())

@@ -41,6 +41,7 @@ package enum ConfigurationSummary {
         + (listener.pool.isEmpty ? [] : ["pool \(listener.pool)"])
       lines.append(
         "listener \(listener.name): \(listener.mode.rawValue) on \(bind) to \(ways.joined(separator: ", then "))")
+      if let tls = listener.tls { lines.append("  " + words(tls, of: listener)) }
     }
     let used = Set(configuration.listeners.flatMap(\.pools) + configuration.pools.compactMap(\.standIn))
     for pool in configuration.pools {
@@ -57,7 +58,27 @@ package enum ConfigurationSummary {
   }
 
   private static func servers(of pool: PoolConfiguration) -> String {
-    pool.discovery.map { "the addresses of \($0.name)" } ?? Words.count(pool.servers.count, "server")
+    let all = pool.discovery.map { [$0.tls] } ?? pool.servers.map(\.tls)
+    let secured = all.compactMap { $0 }
+    let servers = pool.discovery.map { "the addresses of \($0.name)" } ?? Words.count(pool.servers.count, "server")
+    guard !secured.isEmpty else { return servers }
+    return servers + (secured.count == all.count ? " over TLS" : ", \(secured.count) over TLS")
+      + (secured.allSatisfy(\.verifies)
+        ? "" : secured.contains(where: \.verifies) ? " (some unverified)" : " (unverified)")
+  }
+
+  private static func words(_ tls: ListenerTLS, of listener: ListenerConfiguration) -> String {
+    let source =
+      switch tls.certificates {
+      case .paths(let paths): "from " + (paths.count == 1 ? paths[0] : Words.count(paths.count, "path"))
+      case .acme(let acme): "for \(Words.count(acme.names.count, "name")) from \(acme.directory)"
+      }
+    var parts = ["TLS on port \(tls.ports.map(String.init).joined(separator: " and "))", "certificates \(source)"]
+    if tls.redirects, listener.bind.contains(where: { !tls.ports.contains($0.port) }) {
+      parts.append("other ports redirect")
+    }
+    if let clients = tls.clients { parts.append("client certificates \(clients.isRequired ? "required" : "optional")") }
+    return parts.joined(separator: ", ")
   }
 
   private static func words(_ service: ServiceConfiguration, _ configuration: Configuration) -> String {

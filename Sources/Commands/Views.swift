@@ -33,6 +33,7 @@ package struct Views {
     if !status.members.isEmpty { text += "\n" + memberSummary(status.members) }
     if !status.services.isEmpty { text += "\n" + serviceSummary(status.services) }
     if !status.pools.isEmpty { text += "\n" + pools(status.pools) }
+    if !status.certificates.isEmpty { text += "\n" + certificateSummary(status.certificates) }
     text += switches(status.listeners)
     if !status.drains.isEmpty { text += "\n" + drains(status.drains) }
     for process in status.processes where process.state != "running" || process.restarts > 0 {

@@ -370,6 +370,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var warnings: [String]
   /// Where the agent keeps what must outlive it.
   package var stateDirectory: String?
+  @OrEmpty package var certificates: [APICertificateSummary] = []
 
   package init(
     verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
@@ -396,7 +397,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings
+      processes, warnings, certificates
     case stateDirectory = "state_directory"
   }
 }

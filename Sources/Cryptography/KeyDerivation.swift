@@ -9,6 +9,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case heartbeatKeyID = "afloat heartbeat key id 1"
   /// Tags of the balancer's affinity cookies.
   case cookie = "afloat cookie 1"
+  /// Keys of TLS session tickets; the epoch and the listener follow in the label.
+  case ticket = "afloat ticket 1"
   /// The pre-shared key of the channel between agents.
   case channel = "afloat channel 1"
 }

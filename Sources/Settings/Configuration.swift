@@ -76,6 +76,8 @@ package struct Configuration: Equatable, Sendable {
   package var listeners: [ListenerConfiguration] = []
   package var pools: [PoolConfiguration] = []
   package var checkScripts: [CheckScript] = []
+  /// The place where each path under a `tls:` is first named.
+  package var tlsPositions: [String: Position] = [:]
   package var log = Log()
   package var api = API()
   package var apiGroupPosition: Position?

@@ -64,12 +64,17 @@ extension Reader {
     if let acme = fields["acme"] {
       add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
     }
-    let paths = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) { item -> String? in
-      guard var path = absolutePath(item, example: Self.folderExample) else { return nil }
-      while path.count > 1, path.hasSuffix("/") { path.removeLast() }
-      return path
+    let paths = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) {
+      tlsPath($0, example: Self.folderExample)
     }
     return paths.map { .paths($0) }
+  }
+
+  private func tlsPath(_ field: Field, example: String) -> String? {
+    guard var path = absolutePath(field, example: example) else { return nil }
+    while path.count > 1, path.hasSuffix("/") { path.removeLast() }
+    tlsPositions[path] = tlsPositions[path] ?? field.position
+    return path
   }
 
   /// One value or a list of them, in order and without repetitions.
@@ -136,9 +141,9 @@ extension Reader {
       }
       return nil
     }
-    var clients = ListenerTLS.Clients(authorities: absolutePath(authorities, example: "/etc/afloat/clients.pem") ?? "")
+    var clients = ListenerTLS.Clients(authorities: tlsPath(authorities, example: "/etc/afloat/clients.pem") ?? "")
     clients.isRequired = choice(fields["client_auth"], ["required": true, "optional": false]) ?? true
-    clients.revocations = fields["client_crl"].flatMap { absolutePath($0, example: "/etc/afloat/clients.crl") }
+    clients.revocations = fields["client_crl"].flatMap { tlsPath($0, example: "/etc/afloat/clients.crl") }
     return clients
   }
 
@@ -161,7 +166,7 @@ extension Reader {
       }
       acme.directory = url
     }
-    acme.authorities = fields["ca"].flatMap { absolutePath($0, example: "/etc/afloat/acme-ca.pem") }
+    acme.authorities = fields["ca"].flatMap { tlsPath($0, example: "/etc/afloat/acme-ca.pem") }
     return contact == nil || names == nil ? nil : acme
   }
 
@@ -215,10 +220,10 @@ extension Reader {
       tls.name = Self.certifiedName(name)
     }
     if let field = fields["ca"] {
-      tls.authorities = field.word == "system" ? nil : absolutePath(field, example: "/etc/afloat/servers.pem")
+      tls.authorities = field.word == "system" ? nil : tlsPath(field, example: "/etc/afloat/servers.pem")
       if !tls.verifies { remarks.append("\(field.path) has no effect with verify: no") }
     }
-    if let field = fields["certificate"] { tls.certificate = absolutePath(field, example: "/etc/afloat/balancer.pem") }
+    if let field = fields["certificate"] { tls.certificate = tlsPath(field, example: "/etc/afloat/balancer.pem") }
     return tls
   }
 

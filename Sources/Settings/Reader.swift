@@ -46,6 +46,7 @@ final class Reader {
   private(set) var problems: [Problem]
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
+  var tlsPositions: [String: Position] = [:]
   /// The addresses of an interface of this machine, for advice.
   let networks: (String) -> [AddressPrefix]
 

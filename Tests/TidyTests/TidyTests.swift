@@ -71,6 +71,7 @@ enum Repository {
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
     "PostgreSQL": ["CPostgreSQL", "Kernel", "Primitives", "Services"],
+    "Certificates": ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
     "Elector": [
@@ -81,10 +82,10 @@ enum Repository {
     ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL",
+      "COpenSSL", "Certificates",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
-    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor"],
+    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
     "afloat": ["Agent", "Commands", "PostgreSQL"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],

@@ -1,0 +1,55 @@
+// The certificates and secrets of one configuration, and the rules by which they refuse a start or a reload.
+
+internal import Certificates
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct CertificatePlan: Sendable {
+  /// The time for checks of keys before the balancer starts, and before a reload is answered. The rest is checked afterwards.
+  private static let startBudget = TimeSpan.milliseconds(100)
+  private static let reloadBudget = TimeSpan.seconds(1)
+
+  static var now: Int64 { Clock.unixNanoseconds / 1_000_000_000 }
+
+  var stock: CertificateStock
+  var survey: CertificateSurvey
+  /// The cluster's keys; none for a lone balancer.
+  let secrets: [[UInt8]]
+  /// For the answer to a reload.
+  private(set) var warnings: [String] = []
+
+  /// Only a file that decides about trust prevents a start. With a broken certificate the node still serves all others.
+  init(starting loaded: LoadedConfiguration, file: String, stateDirectory: String) throws(SettingsError) {
+    let configuration = loaded.configuration
+    secrets = loaded.keys
+    stock = CertificateStock(
+      uses: CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory))
+    stock.look(now: Self.now, budget: Self.startBudget)
+    survey = CertificateSurvey(stock, now: Self.now)
+    try configuration.refuse(survey.findings.filter { $0.kind == .lacking }, file: file)
+  }
+
+  /// Refuses the faults that the new configuration brings. Faults that `present` has too must not block unrelated changes.
+  init(reloading loaded: LoadedConfiguration, file: String, stateDirectory: String, after present: Self)
+    throws(SettingsError)
+  {
+    let configuration = loaded.configuration
+    secrets = loaded.keys
+    stock = present.stock
+    stock.uses = CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory)
+    stock.look(now: Self.now, budget: Self.reloadBudget)
+    survey = CertificateSurvey(stock, now: Self.now)
+    let known = Set(present.stock.uses.map(\.path))
+    let serving = Set(
+      present.survey.material.listeners.filter { !$0.value.certificates.isEmpty }.map { "listener \($0.key)" })
+    let errors = survey.findings.filter { finding in
+      let isNewlyNamed = !known.contains(finding.path) && configuration.tlsPositions[finding.path] != nil
+      return finding.kind == .lacking || finding.isError && isNewlyNamed
+    }
+    let emptied = survey.findings.filter { $0.kind == .bare && serving.contains($0.subject) }
+    try configuration.refuse(errors.isEmpty ? emptied : errors, file: file)
+    warnings = (survey.findings + stock.doubts(configuration.listeners, survey, now: Self.now)).lines()
+  }
+}

@@ -1,0 +1,108 @@
+// Finds the files that may hold a certificate, and for each the files that may hold its key. Only names and stamps are looked at,
+// so an unchanged folder costs one `stat` per file.
+
+internal import Kernel
+
+struct CertificateSource: Equatable, Sendable {
+  /// A folder with more files and folders below it is refused as a whole.
+  static let maximumEntries = 200_000
+  /// Deeper folders are not entered.
+  private static let maximumDepth = 2
+  /// `fullchain.pem` and its like try at most this many keys of their folder.
+  private static let maximumKeys = 4
+  /// Binary formats are included so that they get a message.
+  private static let extensions: Set<Substring> = ["pem", "crt", "cer", "cert", "rsa", "ecdsa", "der", "p12", "pfx"]
+  private static let keyEndings = [".key", ".key.pem", "-key.pem", "_key.pem"]
+  private static let certificateEndings = [".crt", ".cert", "-cert", "_cert", ".fullchain", "-fullchain", ".chained"]
+  private static let generalStems = ["fullchain", "cert", "certificate"]
+  private static let generalKeys = ["privkey.pem", "key.pem", "private.key"]
+
+  var path: String
+  var keyPaths: [String] = []
+  /// One for `path` and one for each of `keyPaths`; nil for a file that cannot be reached.
+  var stamps: [FileStamp?]
+
+  /// A file that stands alone.
+  init(path: String, stamp: FileStamp?) {
+    self.path = path
+    stamps = [stamp]
+  }
+
+  /// A file that the configuration names. `neighbours` stand beside it in the list, and may hold its key.
+  init(named path: String, stamp: FileStamp, neighbours: [String]) {
+    self.init(path: path, stamp: stamp)
+    let name = String(path.split(separator: "/").last ?? "")
+    let folder = String(path.dropLast(name.count))
+    var candidates = Self.keyNames(for: name).map { folder + $0 }
+    if folder.hasSuffix("/certs/") {
+      candidates.append("\(folder.dropLast("certs/".count))private/\(Self.stem(name)).key")
+    }
+    for key in candidates + neighbours where key != path && !keyPaths.contains(key) {
+      if let stamp = try? FileStamp(path: key), !stamp.isFolder { add(key: key, stamp) }
+    }
+  }
+
+  private mutating func add(key: String, _ stamp: FileStamp?) {
+    keyPaths.append(key)
+    stamps.append(stamp)
+  }
+
+  static func stem(_ path: String) -> String {
+    guard let dot = path.utf8.lastIndex(of: UInt8(ascii: ".")), !path[dot...].utf8.contains(UInt8(ascii: "/")) else {
+      return path
+    }
+    return String(path[..<dot])
+  }
+
+  private static func keyNames(for name: String) -> [String] {
+    let stem = stem(name)
+    let shorter = certificateEndings.filter(stem.hasSuffix).map { String(stem.dropLast($0.count)) }
+    return ([stem] + shorter).flatMap { stem in keyEndings.map { stem + $0 } } + [name + ".key"]
+      + (generalStems.contains(stem) ? generalKeys : [])
+  }
+
+  // MARK: Folders
+
+  static func all(in folder: String) throws(CertificateFault) -> [CertificateSource] {
+    var room = maximumEntries
+    let found = try all(in: folder, depth: 0, room: &room)
+    guard room >= 0 else { throw .init("\(folder) has more than \(maximumEntries) files", "is this the right folder?") }
+    return found
+  }
+
+  private static func all(in folder: String, depth: Int, room: inout Int) throws(CertificateFault)
+    -> [CertificateSource]
+  {
+    var names: Set<String>
+    do { names = Set(try Files.names(in: folder).filter { !$0.hasPrefix(".") }) } catch {
+      throw CertificateFault(error, path: folder)
+    }
+    // Certbot keeps every earlier certificate in `archive`.
+    if names.contains("live"), names.contains("archive") { names = ["live"] }
+    room -= names.count
+    let keys = names.filter { $0.hasSuffix(".key") || $0.hasSuffix("key.pem") }
+    let fullChain = ["fullchain.pem", "fullchain.cer"].first(where: names.contains)
+    var found: [CertificateSource] = []
+    for name in names where room >= 0 && !name.hasSuffix(".key") && !isPart(name, of: fullChain) {
+      let path = folder + "/" + name
+      let stamp = try? FileStamp(path: path)
+      if stamp?.isFolder == true {
+        if depth < maximumDepth { found += try all(in: path, depth: depth + 1, room: &room) }
+      } else if let dot = name.lastIndex(of: "."), extensions.contains(name[dot...].lowercased().dropFirst()) {
+        var source = CertificateSource(path: path, stamp: stamp)
+        var own = keys.isEmpty ? [] : keyNames(for: name).filter(keys.contains)
+        if own.isEmpty, name == fullChain { own = Array(keys.sorted().prefix(maximumKeys)) }
+        for key in own { source.add(key: folder + "/" + key, try? FileStamp(path: folder + "/" + key)) }
+        found.append(source)
+      }
+    }
+    return found
+  }
+
+  /// Certbot, dehydrated and acme.sh store the parts and earlier versions of a full chain beside it.
+  private static func isPart(_ name: String, of fullChain: String?) -> Bool {
+    guard let fullChain, name != fullChain else { return false }
+    if fullChain.hasSuffix(".cer") { return name.hasSuffix(".cer") }
+    return ["cert.pem", "chain.pem", "fullchain.pem", "privkey.pem"].contains(name.filter { !$0.isNumber && $0 != "-" })
+  }
+}

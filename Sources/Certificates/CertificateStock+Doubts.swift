@@ -1,0 +1,84 @@
+// Findings that may be intended, so only `check` and `reload` mention them: incomplete chains, and hosts without a certificate.
+
+internal import COpenSSL
+package import Control
+internal import Kernel
+internal import Primitives
+
+extension CertificateStock {
+  /// Reads and checks everything, however long that takes.
+  package static func findings(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration])
+    -> [CertificateFinding]
+  {
+    let now = Clock.unixNanoseconds / 1_000_000_000
+    var stock = CertificateStock(uses: CertificateUse.all(listeners, pools, stateDirectory: nil))
+    stock.look(now: now, budget: .nanoseconds(.max))
+    let survey = CertificateSurvey(stock, now: now)
+    // A listener whose files are at fault needs no second message.
+    let explained = Set(survey.findings.filter(\.isError).map(\.subject))
+    return survey.findings.filter { $0.kind != .bare || !explained.contains($0.subject) }
+      + stock.doubts(listeners, survey, now: now)
+  }
+
+  package func doubts(_ listeners: [ListenerConfiguration], _ survey: CertificateSurvey, now: Int64)
+    -> [CertificateFinding]
+  {
+    listeners.flatMap { Self.uncoveredHosts(of: $0, survey) } + incompleteChains(survey, now: now)
+  }
+
+  private static func uncoveredHosts(of listener: ListenerConfiguration, _ survey: CertificateSurvey)
+    -> [CertificateFinding]
+  {
+    let served = survey.material.listeners[listener.name]?.certificates.values.flatMap(\.names)
+    let names = Set(listener.tls?.acme?.names ?? served ?? [])
+    guard !names.isEmpty else { return [] }
+    let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: "", kind: .served))
+    let remedy = listener.tls?.acme == nil ? "add one to tls.certificates" : "add it to tls.acme.names"
+    let hosts = Set(listener.routes.flatMap { $0.match.hosts + ($0.match.serverNames ?? []) })
+    return hosts.sorted().compactMap { host in
+      // A route for a whole domain may be meant for just those of its names that have certificates.
+      let isCovered =
+        host.hasPrefix("*.")
+        ? names.contains { $0.hasSuffix(host.dropFirst()) }
+        : APICertificate.names(covering: host.filter { $0 != "[" && $0 != "]" }).contains(where: names.contains)
+      return isCovered
+        ? nil : CertificateFinding(.doubt, use, .init("no certificate covers \(host), which a route matches", remedy))
+    }
+  }
+
+  private func incompleteChains(_ survey: CertificateSurvey, now: Int64) -> [CertificateFinding] {
+    lazy var roots = knownRoots()
+    let superseded = Set(survey.rows.filter { $0.state == .superseded }.map(\.file))
+    var findings: [CertificateFinding] = []
+    for use in uses where use.place.kind == .served {
+      for (path, entry) in shelves[use.place]?.entries ?? [:] where !superseded.contains(path) {
+        guard let good = entry.good, !good.facts.isSelfSigned else { continue }
+        let issuer = "\"\(good.facts.issuer)\""
+        if let end = good.issuerEnd, end <= now {
+          let cause = "the intermediate \(issuer) in \(path) expired at \(APITime(unixSeconds: end).minute)"
+          findings.append(CertificateFinding(.doubt, use, .init(cause, "get the present chain from the authority")))
+        } else if good.issuerEnd == nil, !roots.contains(good.facts.issuerHash) {
+          let cause =
+            "\(path) is missing an intermediate: its issuer \(issuer) is neither in the file nor a root known here"
+          findings.append(
+            CertificateFinding(.doubt, use, .init(cause, "append the issuer's certificate, as fullchain.pem does")))
+        }
+      }
+    }
+    return findings.sorted { $0.fault.cause < $1.fault.cause }
+  }
+
+  /// The system's roots, those of the configuration, and those that lie beside the certificates.
+  private func knownRoots() -> Set<UInt> {
+    let reader = CredentialReader()
+    let own = shelves.values.flatMap { $0.entries.filter { $0.value.good?.keyPath == nil }.keys }
+    return Set((own + [String(cString: X509_get_default_cert_file())]).flatMap(reader.roots))
+  }
+}
+
+extension [CertificateFinding] {
+  /// At most `limit` lines, and one that counts the rest.
+  package func lines(limit: Int = 10) -> [String] {
+    prefix(limit).map(\.description) + (count > limit ? ["and \(count - limit) more findings about certificates"] : [])
+  }
+}

@@ -1,0 +1,174 @@
+// The last good content of every file that the configuration names for TLS. A look reads the files whose stamps have changed, and a
+// replacement counts only after its checks. The stock is a value, so a reload tries its configuration on a copy.
+
+internal import Kernel
+package import Primitives
+
+package struct CertificateStock: Sendable {
+  /// One file and its key.
+  struct Entry: Sendable {
+    var source: CertificateSource
+    var good: Credential?
+    var isChecked = true
+    /// The reason why the present file is not `good`.
+    var fault: CertificateFault?
+    /// The file was refused for its dates, and is judged again from this Unix time on.
+    var retryAt = Int64.max
+    var wasMissed = false
+  }
+
+  struct Shelf: Sendable {
+    var entries: [String: Entry] = [:]
+    /// The path itself cannot be read; its entries stay meanwhile.
+    var fault: CertificateFault?
+  }
+
+  /// The result of a look.
+  package struct News: Sendable {
+    /// The files whose new content is in force.
+    package var loaded: [String] = []
+    package var removed: [String] = []
+    package var hasChanges = false
+    /// Keys are left for the next look to check.
+    package var isBehind = false
+  }
+
+  private final class Look {
+    let now: Int64
+    let isPatient: Bool
+    var budget: TimeSpan
+    var news = News()
+    lazy var reader = CredentialReader()
+
+    init(now: Int64, isPatient: Bool, budget: TimeSpan) {
+      (self.now, self.isPatient, self.budget) = (now, isPatient, budget)
+    }
+
+    func mayCheck() -> Bool {
+      if budget <= .zero { news.isBehind = true }
+      return budget > .zero
+    }
+
+    func check(_ credential: Credential, path: String) -> CertificateFault? {
+      let start = Clock.monotonic
+      defer { budget = budget - (Clock.monotonic - start) }
+      return reader.keyCheck.fault(of: credential, path: path)
+    }
+  }
+
+  /// A patient look leaves a younger file alone, since its writer may not have finished.
+  private static let settlingTime = TimeSpan.milliseconds(300)
+
+  package var uses: [CertificateUse]
+  private(set) var shelves: [CertificatePlace: Shelf] = [:]
+
+  package init(uses: [CertificateUse]) { self.uses = uses }
+
+  /// - Parameters:
+  ///   - now: Unix time in seconds.
+  ///   - budget: the time for checks of keys. Beyond it, new files are taken unchecked and replacements wait for the next look.
+  ///   - isPatient: files that were just written or just removed count at the next look.
+  @discardableResult
+  package mutating func look(now: Int64, budget: TimeSpan, isPatient: Bool = false) -> News {
+    let look = Look(now: now, isPatient: isPatient, budget: budget)
+    let places = Dictionary(uses.map { ($0.place, $0.neighbours) }, uniquingKeysWith: +)
+    shelves = shelves.filter { places[$0.key] != nil }
+    for (place, neighbours) in places { Self.refresh(&shelves[place, default: Shelf()], place, neighbours, look) }
+    for place in places.keys { Self.checkRest(of: &shelves[place, default: Shelf()], look) }
+    return look.news
+  }
+
+  private static func sources(_ place: CertificatePlace, _ neighbours: [String]) throws(CertificateFault)
+    -> [CertificateSource]
+  {
+    let stamp: FileStamp
+    do { stamp = try FileStamp(path: place.path) } catch {
+      if place.kind == .ordered, error.isNoSuchFile { return [] }
+      throw CertificateFault(error, path: place.path)
+    }
+    switch place.kind {
+    case .served where stamp.isFolder: return try CertificateSource.all(in: place.path)
+    case .served, .shown: return [CertificateSource(named: place.path, stamp: stamp, neighbours: neighbours)]
+    case .ordered, .authorities, .revocations: return [CertificateSource(path: place.path, stamp: stamp)]
+    }
+  }
+
+  private static func refresh(_ shelf: inout Shelf, _ place: CertificatePlace, _ neighbours: [String], _ look: Look) {
+    let faultBefore = shelf.fault
+    defer { if shelf.fault != faultBefore { look.news.hasChanges = true } }
+    let found: [CertificateSource]
+    do { found = try sources(place, neighbours) } catch {
+      shelf.fault = error
+      return
+    }
+    shelf.fault = nil
+    for source in found {
+      let old = shelf.entries[source.path]
+      if let old, old.source == source, look.now < old.retryAt, !old.wasMissed { continue }
+      if look.isPatient, isBeingWritten(source) { continue }
+      if place.kind == .served, old?.good != nil, !look.mayCheck() { continue }
+      let new = entry(source, place.kind, replacing: old, look)
+      if new.good?.pem != old?.good?.pem { look.news.loaded.append(source.path) }
+      if new.good?.pem != old?.good?.pem || new.fault != old?.fault { look.news.hasChanges = true }
+      shelf.entries[source.path] = new
+    }
+    let present = Set(found.map(\.path))
+    for (path, entry) in shelf.entries.filter({ !present.contains($0.key) }) {
+      shelf.entries[path]?.wasMissed = true
+      if look.isPatient, !entry.wasMissed { continue }
+      shelf.entries[path] = nil
+      look.news.hasChanges = true
+      if entry.good != nil { look.news.removed.append(path) }
+    }
+  }
+
+  private static func isBeingWritten(_ source: CertificateSource) -> Bool {
+    let now = Clock.unixNanoseconds
+    let lately = (now - settlingTime.nanoseconds)...now
+    return source.stamps.contains { lately.contains($0?.changedUnixNanoseconds ?? 0) }
+  }
+
+  private static func entry(
+    _ source: CertificateSource, _ kind: CertificatePlace.Kind, replacing old: Entry?, _ look: Look
+  ) -> Entry {
+    var entry = Entry(source: source, good: old?.good, isChecked: old?.isChecked ?? true)
+    do throws(CertificateFault) {
+      let read =
+        switch kind {
+        case .served, .ordered, .shown: try look.reader.served(source)
+        case .authorities: try look.reader.authorities(source.path)
+        case .revocations: try look.reader.revocations(source.path)
+        }
+      guard let new = read else {
+        if kind == .served, entry.good == nil { return entry }
+        throw .init("\(source.path) holds no certificate with a key", "it needs the certificate, its chain and its key")
+      }
+      if let good = entry.good?.facts, good.isValid(at: look.now),
+        let fault = new.facts.faultOfDates(source.path, at: look.now)
+      {
+        if look.now < new.facts.notBefore { entry.retryAt = min(new.facts.notBefore, good.notAfter) }
+        throw fault
+      }
+      let mayWait = entry.good == nil && (kind == .served || kind == .ordered)
+      if !mayWait, let fault = look.check(new, path: source.path) { throw fault }
+      entry.good = new
+      entry.isChecked = !mayWait
+    } catch {
+      entry.fault = error
+      if error.mayPass { entry.retryAt = look.now }
+    }
+    return entry
+  }
+
+  private static func checkRest(of shelf: inout Shelf, _ look: Look) {
+    for (path, entry) in shelf.entries.filter({ !$0.value.isChecked }) {
+      guard look.mayCheck() else { return }
+      shelf.entries[path]?.isChecked = true
+      guard let fault = entry.good.flatMap({ look.check($0, path: path) }) else { continue }
+      shelf.entries[path]?.good = nil
+      shelf.entries[path]?.fault = entry.fault ?? fault
+      look.news.loaded.removeAll { $0 == path }
+      look.news.hasChanges = true
+    }
+  }
+}

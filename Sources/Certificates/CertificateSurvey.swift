@@ -1,0 +1,178 @@
+// A stock judged at one moment: the material for the balancer, the rows of `afloat certificates`, and the findings for operators.
+
+package import Control
+
+package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
+  package enum Kind: Comparable, Sendable {
+    /// A file of authorities, revocations or a certificate for servers has never been read.
+    case lacking
+    /// A listener has no certificate.
+    case bare
+    /// Something expired is in use.
+    case expired
+    case refused
+    case ending
+    case doubt
+  }
+
+  package var kind: Kind
+  /// `listener web` or `pool app`.
+  package var subject: String
+  /// The path as the configuration names it.
+  package var path: String
+  package var fault: CertificateFault
+
+  init(_ kind: Kind, _ use: CertificateUse, _ fault: CertificateFault) {
+    (self.kind, subject, path, self.fault) = (kind, use.subject, use.place.path, fault)
+  }
+
+  package var isError: Bool { kind == .lacking || kind == .expired || kind == .refused }
+  package var failsClients: Bool { kind <= .expired }
+  package var description: String { "\(subject): \(fault)" }
+}
+
+package struct CertificateSurvey: Sendable {
+  private static let day: Int64 = 86_400
+
+  package private(set) var material = TLSMaterial()
+  package private(set) var rows: [APICertificate] = []
+  /// The worst come first.
+  package private(set) var findings: [CertificateFinding] = []
+  private let now: Int64
+  private var nextChange = Int64.max
+
+  private struct Item {
+    var use: CertificateUse
+    /// The place of `use` in its listener's list.
+    var rank = 0
+    var path: String
+    var good: Credential?
+    var fault: CertificateFault?
+  }
+
+  package init(_ stock: CertificateStock, now: Int64) {
+    self.now = now
+    let byListener = Dictionary(grouping: stock.uses.filter { $0.purpose == .listener }, by: \.owner)
+    for (name, uses) in byListener.sorted(by: { $0.key < $1.key }) { addListener(name, uses, stock) }
+    // One file may serve several purposes. Its text then begins with the certificate for servers.
+    let others = stock.uses.filter { $0.purpose != .listener }
+    var added: Set<CertificatePlace> = []
+    for use in others.filter({ $0.place.kind == .shown }) + others.filter({ $0.place.kind != .shown }) {
+      let shelf = stock.shelves[use.place]
+      let entry = shelf?.entries[use.place.path]
+      add(Item(use: use, path: use.place.path, good: entry?.good, fault: shelf?.fault ?? entry?.fault))
+      if let good = entry?.good, added.insert(use.place).inserted {
+        material.files[use.place.path, default: ""] += good.pem
+      }
+    }
+    findings.sort { $0.kind < $1.kind }
+  }
+
+  /// False once a date has passed that changes the judgement, or the clock has been set back.
+  package func holds(at time: Int64) -> Bool { now <= time && time < nextChange }
+
+  private static func items(_ uses: [CertificateUse], _ stock: CertificateStock) -> [Item] {
+    var items: [Item] = []
+    var seen: Set<String> = []
+    for (rank, use) in uses.enumerated() {
+      guard let shelf = stock.shelves[use.place] else { continue }
+      if shelf.entries[use.place.path] == nil, shelf.fault != nil || use.orderedName != nil {
+        items.append(Item(use: use, path: use.place.path, fault: shelf.fault))
+      }
+      for path in shelf.entries.keys.sorted() {
+        guard let entry = shelf.entries[path] else { continue }
+        let fault = (path == use.place.path ? shelf.fault : nil) ?? entry.fault
+        guard entry.good != nil || fault != nil, seen.insert(path).inserted else { continue }
+        items.append(Item(use: use, rank: rank, path: path, good: entry.good, fault: fault))
+      }
+    }
+    return items
+  }
+
+  private mutating func addListener(_ name: String, _ uses: [CertificateUse], _ stock: CertificateStock) {
+    let items = Self.items(uses, stock)
+    // The last end among the valid certificates of each name, for RSA and for other keys.
+    var ends: [Bool: [String: Int64]] = [:]
+    var chained: Set<String?> = []
+    for case let good? in items.lazy.map(\.good) where good.facts.isValid(at: now) {
+      if good.issuerEnd != nil { chained.insert(good.facts.serial) }
+      for name in good.facts.names {
+        let end = max(good.facts.notAfter, ends[good.facts.isRSA]?[name] ?? 0)
+        ends[good.facts.isRSA, default: [:]][name] = end
+      }
+    }
+    var served: [String: ServedCertificate] = [:]
+    for item in items {
+      guard let good = item.good else {
+        add(item)
+        continue
+      }
+      let facts = good.facts
+      let isValid = facts.isValid(at: now)
+      // A certificate outside its dates is the last resort, for names that no valid one covers.
+      let names = facts.names.filter { name in
+        isValid || !APICertificate.names(covering: name).contains { form in ends.values.contains { $0[form] != nil } }
+      }
+      let isChainlessCopy =
+        good.issuerEnd == nil && chained.contains(facts.serial)
+        && items.contains { $0.good?.issuerEnd != nil && $0.good?.facts == facts }
+      let isOutlived = !facts.names.isEmpty && names.allSatisfy { ends[facts.isRSA]?[$0] ?? 0 > facts.notAfter }
+      add(item, isSuperseded: isOutlived || isChainlessCopy)
+      if isChainlessCopy || isOutlived && !isValid { continue }
+      // Clients without SNI get the first identifier: valid certificates sort first, then by the list, then by path.
+      let identifier = "\((isValid ? 10_000 : 20_000) + item.rank) \(item.path)"
+      served[identifier] = ServedCertificate(
+        identifier: identifier, names: names, isRSA: facts.isRSA, notAfter: facts.notAfter, pem: good.pem)
+    }
+    material.listeners[name] = TLSMaterial.Listener(certificates: served)
+    if served.isEmpty, let use = uses.first, use.orderedName == nil {
+      let fault = CertificateFault("there is no certificate to serve", "put one with its key into \(use.place.path)")
+      findings.append(CertificateFinding(.bare, use, fault))
+    }
+  }
+
+  /// Adds the row and the findings of one file.
+  private mutating func add(_ item: Item, isSuperseded: Bool = false) {
+    let use = item.use
+    var row = APICertificate(use: use.purpose, file: item.path, state: item.fault == nil ? .missing : .unusable)
+    if use.isOfPool { row.pool = use.owner } else { row.listener = use.owner }
+    row.acmeName = use.orderedName
+    row.names = item.good?.facts.names ?? use.orderedName.map { [$0] } ?? []
+    if var fault = item.fault {
+      if item.good != nil { fault.cause += "; its earlier content stays in use" }
+      findings.append(
+        CertificateFinding(item.good == nil && use.purpose != .listener ? .lacking : .refused, use, fault))
+      row.fault = fault.description
+    }
+    if let facts = item.good?.facts {
+      (row.issuer, row.key, row.serial) = (facts.issuer, facts.keyKind, facts.serial)
+      (row.notBefore, row.notAfter) = (APITime(unixSeconds: facts.notBefore), APITime(unixSeconds: facts.notAfter))
+      row.state = judgeDates(facts, of: item, isSuperseded: isSuperseded)
+    }
+    rows.append(row)
+  }
+
+  private mutating func judgeDates(_ facts: CertificateFacts, of item: Item, isSuperseded: Bool) -> APICertificate.State
+  {
+    // Programs renew with a third of the lifetime left, so a fifth means that they have failed. People need some days.
+    let isRenewedByProgram = item.use.place.kind == .ordered || item.use.place.kind == .revocations
+    let notice = max(isRenewedByProgram ? 0 : 10 * Self.day, min(30 * Self.day, (facts.notAfter - facts.notBefore) / 5))
+    for moment in [facts.notBefore, facts.notAfter - notice, facts.notAfter] where moment > now {
+      nextChange = min(nextChange, moment)
+    }
+    if facts.isValid(at: now), isSuperseded || now < facts.notAfter - notice {
+      return isSuperseded ? .superseded : .valid
+    }
+    let title = item.path + (facts.names.first.map { " for \($0)" } ?? "")
+    guard var fault = facts.faultOfDates(title, at: now) else {
+      let remedy = item.use.orderedName == nil ? "renew it" : "afloat certificates says why it is not renewed"
+      let fault = CertificateFault("\(title) expires at \(APITime(unixSeconds: facts.notAfter).minute)", remedy)
+      findings.append(CertificateFinding(.ending, item.use, fault))
+      return .ending
+    }
+    let isEarly = now < facts.notBefore
+    if isSuperseded, !isEarly { fault.remedy = "other certificates cover its names; renew or remove it" }
+    findings.append(CertificateFinding(isSuperseded || isEarly ? .doubt : .expired, item.use, fault))
+    return isEarly ? .early : isSuperseded ? .superseded : .expired
+  }
+}

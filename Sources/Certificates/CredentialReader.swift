@@ -1,0 +1,149 @@
+// From files to the PEM text that the balancer gets. OpenSSL 3.0 takes most of a millisecond to decode a key, so certificates are
+// parsed here in a library context without algorithms, which leaves their keys undecoded. `KeyCheck` does the expensive part.
+
+internal import COpenSSL
+
+/// The usable content of a file: a chain with its key, authorities, or revocation lists.
+struct Credential: Sendable {
+  /// These describe the leaf, the authority that ends last, or the revocation list that ends first.
+  var facts: CertificateFacts
+  var pem: String
+  /// The file with the key; nil where `pem` has none.
+  var keyPath: String?
+  /// The end of the issuer's certificate; nil if the file lacks that certificate.
+  var issuerEnd: Int64?
+}
+
+/// Lives for one look at the files.
+final class CredentialReader {
+  /// Longer files of authorities or revocation lists are refused.
+  private static let maximumTrustByteCount = 16 << 20
+  /// A file with a key and more certificates is refused.
+  private static let maximumChainLength = 16
+  /// Authorities beyond this count are parsed each time.
+  private static let maximumRemembered = 256
+
+  private typealias Parsed = (facts: CertificateFacts, text: String)
+
+  private let library = OSSL_LIB_CTX_new()
+  private let provider: OpaquePointer?
+  private var authorities: [[UInt8]: Parsed] = [:]
+  private(set) lazy var keyCheck = KeyCheck()
+
+  init() { provider = OSSL_PROVIDER_load(library, "null") }
+
+  deinit {
+    if let provider { OSSL_PROVIDER_unload(provider) }
+    OSSL_LIB_CTX_free(library)
+  }
+
+  /// Returns nil for a file that only accompanies certificates: a key, a chain, parameters.
+  func served(_ source: CertificateSource) throws(CertificateFault) -> Credential? {
+    let path = source.path
+    let file = try PEMFile(path: path)
+    let all = try certificates(in: file, path: path)
+    let leaves = all.filter { !$0.facts.isAuthority && (all.count == 1 || !Self.issues($0, in: all)) }
+    // `openssl req -x509` marks a self-signed server certificate as an authority.
+    let hasKey = !file.keys.isEmpty || !source.keyPaths.isEmpty
+    guard let leaf = leaves.first ?? (hasKey ? all.first { !Self.issues($0, in: all) } : nil) else { return nil }
+    guard leaves.count <= 1, all.count <= Self.maximumChainLength else {
+      throw .init("\(path) holds more than one certificate with its chain", "give each certificate a file of its own")
+    }
+    // An authority whose key lies beside it is no server certificate, unless it is named like a host.
+    if leaf.facts.isAuthority, file.keys.isEmpty, leaf.facts.names.allSatisfy({ $0.contains(" ") }) { return nil }
+    let keys = file.keys.isEmpty ? try Self.keys(beside: source) : file.keys.map { ($0, path) }
+    let chain = Self.chain(from: leaf, in: all).map(\.text).joined()
+    let issuerEnd = all.filter { $0.facts.subjectHash == leaf.facts.issuerHash }.map(\.facts.notAfter).max()
+    let choices = keys.filter { !$0.block.isEncrypted }.map {
+      Credential(facts: leaf.facts, pem: chain + $0.block.text, keyPath: $0.path, issuerEnd: issuerEnd)
+    }
+    guard let first = choices.first else {
+      throw .init(
+        "the key in \(keys[0].path) is encrypted", "decrypt it: openssl pkey -in \(keys[0].path) -out NEW.key")
+    }
+    return choices.count == 1 ? first : choices.first { keyCheck.fault(of: $0, path: path) == nil } ?? first
+  }
+
+  func authorities(_ path: String) throws(CertificateFault) -> Credential {
+    let all = try certificates(in: PEMFile(path: path, limit: Self.maximumTrustByteCount), path: path)
+    guard var facts = all.map(\.facts).max(by: { $0.notAfter < $1.notAfter }) else {
+      throw .init("\(path) holds no certificate", "it needs the certificates of the authorities")
+    }
+    facts.notBefore = all.reduce(facts.notBefore) { min($0, $1.facts.notBefore) }
+    return Credential(facts: facts, pem: all.map(\.text).joined())
+  }
+
+  func revocations(_ path: String) throws(CertificateFault) -> Credential {
+    let blocks = try PEMFile(path: path, limit: Self.maximumTrustByteCount).revocationLists
+    let lists = blocks.compactMap { CertificateFacts(revocationList: $0) }
+    guard lists.count == blocks.count else { throw .init("a revocation list in \(path) is damaged", "copy it again") }
+    let newest = Dictionary(lists.map { ($0.issuerHash, $0) }) { $0.notAfter < $1.notAfter ? $1 : $0 }
+    guard let facts = newest.values.min(by: { $0.notAfter < $1.notAfter }) else {
+      throw .init("\(path) holds no revocation list", "it needs a block -----BEGIN X509 CRL-----")
+    }
+    return Credential(facts: facts, pem: blocks.map(\.text).joined())
+  }
+
+  /// The subjects of the self-signed certificates in a file; none if it cannot be read.
+  func roots(in path: String) -> [UInt] {
+    let all = try? certificates(in: PEMFile(path: path, limit: Self.maximumTrustByteCount), path: path)
+    return (all ?? []).filter(\.facts.isSelfSigned).map(\.facts.issuerHash)
+  }
+
+  private func certificates(in file: PEMFile, path: String) throws(CertificateFault) -> [Parsed] {
+    var all: [Parsed] = []
+    var seen: Set<String> = []
+    for block in file.certificates {
+      guard let parsed = parse(block) else { throw .init("a certificate in \(path) is damaged", "copy it again") }
+      if seen.insert(parsed.text).inserted { all.append(parsed) }
+    }
+    return all
+  }
+
+  private func parse(_ block: PEMBlock) -> Parsed? {
+    if let known = authorities[block.der] { return known }
+    guard let certificate = block.decoded(by: { ASN1_item_d2i_ex(nil, $0, $1, X509_it(), library, nil) }) else {
+      return nil
+    }
+    defer {
+      X509_free(certificate)
+      ERR_clear_error()
+    }
+    guard let facts = CertificateFacts(certificate: certificate) else { return nil }
+    let parsed = (facts, block.text)
+    if facts.isAuthority, authorities.count < Self.maximumRemembered { authorities[block.der] = parsed }
+    return parsed
+  }
+
+  private static func issues(_ one: Parsed, in all: [Parsed]) -> Bool {
+    all.contains { $0.facts.issuerHash == one.facts.subjectHash && !$0.facts.isSelfSigned }
+  }
+
+  /// The leaf and its issuers in order. Roots and unrelated certificates are left out, since no client needs them.
+  private static func chain(from leaf: Parsed, in all: [Parsed]) -> [Parsed] {
+    var chain = [leaf]
+    var rest = all.filter { !$0.facts.isSelfSigned && $0.text != leaf.text }
+    while let next = rest.firstIndex(where: { one in chain.contains { $0.facts.issuerHash == one.facts.subjectHash } })
+    {
+      chain.append(rest.remove(at: next))
+    }
+    return chain
+  }
+
+  /// Never returns an empty list.
+  private static func keys(beside source: CertificateSource) throws(CertificateFault) -> [(
+    block: PEMBlock, path: String
+  )] {
+    var keys: [(block: PEMBlock, path: String)] = []
+    var fault: CertificateFault?
+    for path in source.keyPaths {
+      do {
+        let file = try PEMFile(path: path)
+        if file.certificates.isEmpty || path.hasSuffix(".key") { keys += file.keys.map { ($0, path) } }
+      } catch { fault = fault ?? error }
+    }
+    guard keys.isEmpty else { return keys }
+    throw fault
+      ?? .init("\(source.path) has no key", "append the key, or put it into \(CertificateSource.stem(source.path)).key")
+  }
+}

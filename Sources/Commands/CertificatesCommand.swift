@@ -1,0 +1,33 @@
+// `afloat certificates` – names, issuer, end and renewal of every certificate in use.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+
+struct CertificatesCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "certificates", abstract: "Show the certificates: names, issuer, end, and the node that renews them.",
+    discussion: "Certificates with a fault come first, then those that end next.")
+
+  @Argument(help: "Only the certificates that cover this host, or belong to this listener or pool.")
+  var name: String?
+
+  @Flag(help: "List every certificate, not only the first \(Views.usualCertificateCount).")
+  var all = false
+
+  @OptionGroup var connection: ConnectionOptions
+
+  func run() throws {
+    guard let name else {
+      return try connection.show("/v1/certificates", [APICertificate].self) { $0.certificates($1, all: all) }
+    }
+    let forms = APICertificate.names(covering: name.lowercased())
+    let found = try connection.client().get("/v1/certificates", [APICertificate].self).filter {
+      $0.listener == name || $0.pool == name || $0.names.contains(where: forms.contains)
+    }
+    guard !found.isEmpty else {
+      throw CommandFailure(Words.printable("no certificate covers \(name) (afloat certificates --all lists them)"))
+    }
+    Terminal.write(connection.json ? try JSONLine.text(found) : connection.views.certificates(found, all: all))
+  }
+}
