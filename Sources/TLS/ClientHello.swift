@@ -11,18 +11,23 @@ package enum ClientHello: Equatable, Sendable {
 
   /// With the headers of its records.
   package static let largestByteCount = 16 * 1024 + 5
+  /// Each new segment has all records read again.
+  private static let largestRecordCount = 1024
   private static let handshakeRecord: UInt8 = 22
 
   package init(_ arrived: UnsafeBufferPointer<UInt8>) {
     let bytes = arrived.prefix(Self.largestByteCount)
     var message: [UInt8] = []
     var position = 0
+    var recordCount = 0
     self = .malformed
     while position < bytes.count {
       guard bytes[position] == Self.handshakeRecord, position + 1 == bytes.count || bytes[position + 1] == 3 else {
         if position == 0 { self = .notTLS }
         return
       }
+      recordCount += 1
+      if recordCount > Self.largestRecordCount { return }
       if position + 5 > bytes.count { break }
       let end = position + 5 + (Int(bytes[position + 3]) << 8 | Int(bytes[position + 4]))
       if end == position + 5 || end > Self.largestByteCount { return }

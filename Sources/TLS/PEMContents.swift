@@ -37,7 +37,8 @@ struct PEMContents: Sendable {
 
   /// Nil if a block is broken. `intermediate` parses every certificate but the first, so that chains can share them.
   init?(_ text: String, intermediate: ([UInt8]) -> Parsed? = Parsed.certificate) {
-    for (label, der) in Self.blocks(text) {
+    guard let blocks = Self.blocks(text) else { return nil }
+    for (label, der) in blocks {
       if label.hasSuffix("CERTIFICATE") {
         guard let certificate = certificates.isEmpty ? .certificate(der) : intermediate(der) else { return nil }
         certificates.append(certificate)
@@ -62,9 +63,9 @@ struct PEMContents: Sendable {
     return withExtendedLifetime(self) { use(leaf.raw, key.raw, chain) == 1 }
   }
 
-  private static func blocks(_ text: String) -> [(label: String, der: [UInt8])] {
+  private static func blocks(_ text: String) -> [(label: String, der: [UInt8])]? {
     text.withCString { characters in
-      guard let source = BIO_new_mem_buf(characters, -1) else { return [] }
+      guard let source = BIO_new_mem_buf(characters, -1) else { return nil }
       defer { BIO_free(source) }
       var blocks: [(String, [UInt8])] = []
       var label: UnsafeMutablePointer<CChar>?
@@ -77,7 +78,7 @@ struct PEMContents: Sendable {
         CRYPTO_free(header, nil, 0)
         CRYPTO_free(der, nil, 0)
       }
-      return blocks
+      return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE ? blocks : nil
     }
   }
 }

@@ -6,8 +6,8 @@ internal import Control
 
 /// Unchecked: a context is never changed after its `init`, and OpenSSL lets threads share such a one.
 final class TLSContext: @unchecked Sendable {
-  /// A peer's chain of certificates; a longer one fails the handshake.
-  private static let largestChainByteCount = 64 * 1024
+  /// A client's chain of certificates; a longer one fails the handshake. Each KiB costs up to a millisecond of parsing.
+  private static let largestChainByteCount = 16 * 1024
   private static let ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
 
   let raw: OpaquePointer
@@ -19,7 +19,6 @@ final class TLSContext: @unchecked Sendable {
     self.raw = raw
     set(SSL_CTRL_SET_MIN_PROTO_VERSION, version == .v13 ? TLS1_3_VERSION : TLS1_2_VERSION)
     set(SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN | SSL_MODE_AUTO_RETRY)
-    set(SSL_CTRL_SET_MAX_CERT_LIST, Self.largestChainByteCount)
     SSL_CTX_set_options(raw, afloat_tls_options)
     SSL_CTX_set_ciphersuites(raw, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256")
     // An intermediate, or a server's own certificate, may be named as the authority.
@@ -44,7 +43,8 @@ final class TLSContext: @unchecked Sendable {
     if authorities.certificates.count <= 64 {
       for authority in authorities.certificates { SSL_CTX_add_client_CA(raw, authority.raw) }
     }
-    if let path = clients.revocations, !revoke(files[path]) { return nil }
+    set(SSL_CTRL_SET_MAX_CERT_LIST, Self.largestChainByteCount)
+    if let path = clients.revocations, !revoke(files[path], by: authorities) { return nil }
     // Without it OpenSSL answers an offered session with an error instead of a full handshake.
     SSL_CTX_set_session_id_context(raw, [1], 1)
     SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | (clients.isRequired ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0)) {
@@ -90,9 +90,15 @@ final class TLSContext: @unchecked Sendable {
     return contents
   }
 
-  private func revoke(_ text: String?) -> Bool {
+  private func revoke(_ text: String?, by authorities: PEMContents) -> Bool {
     guard let text, let contents = PEMContents(text) else { return false }
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
+    let checks = SSL_CTX_get0_param(raw)
+    X509_VERIFY_PARAM_set_flags(checks, UInt(X509_V_FLAG_CRL_CHECK))
+    // The list that revokes an intermediate can be verified only in a chain that goes on to its root.
+    if authorities.certificates.contains(where: { X509_self_signed($0.raw, 0) == 1 }) {
+      X509_VERIFY_PARAM_clear_flags(checks, UInt(X509_V_FLAG_PARTIAL_CHAIN))
+      X509_VERIFY_PARAM_set_flags(checks, UInt(X509_V_FLAG_CRL_CHECK_ALL))
+    }
     return contents.revocations.allSatisfy { X509_STORE_add_crl(SSL_CTX_get_cert_store(raw), $0.raw) == 1 }
   }
 

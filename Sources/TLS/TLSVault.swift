@@ -105,8 +105,9 @@ package final class TLSVault: Sendable {
       session.deallocate()
       return nil
     }
-    // A resumed session would skip the check of the client's certificate.
-    if keys.isEmpty || listener.terms.clients != nil {
+    // A resumed session would skip the check of the client's certificate. In mode tcp a client may never read:
+    // an unread ticket turns its close into a reset, which destroys its last bytes.
+    if keys.isEmpty || !listener.terms.isHTTP || listener.terms.clients != nil {
       Tickets.forbid(session.ssl)
     } else {
       session.state.pointee.ticketKeys = keys

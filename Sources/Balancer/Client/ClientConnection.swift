@@ -67,6 +67,8 @@ struct ClientConnection: SlabItem {
   var isTrusted = false
   /// Its port speaks TLS.
   var endsTLS = false
+  /// It is in `Worker.waitingFlights`.
+  var awaitsTurn = false
   /// It speaks TLS to us, or to the proxy that told us of it.
   var isSecure = false
   /// A part of a head has come, and its deadline runs.

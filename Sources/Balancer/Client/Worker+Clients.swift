@@ -90,6 +90,12 @@ extension Worker {
   /// False: the connection begins with a ClientHello or as a tunnel, and that has been seen to.
   private mutating func beginsWithRequest(_ index: ClientIndex, _ client: Client) -> Bool {
     let listener = Int(client.pointee.listener)
+    if !snapshot.listeners[listener].isHTTP && !client.pointee.endsTLS
+      && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true
+    {
+      dropRefused(index, client, .certificateRefused)
+      return false
+    }
     if client.pointee.endsTLS || snapshot.listeners[listener].routesByName {
       client.pointee.phase = .hello
       readHello(index, client)
@@ -257,7 +263,7 @@ extension Worker {
     switch client.pointee.phase {
     case .head, .proxyHeader: readClient(index, client)
     case .hello: readHello(index, client)
-    case .handshake: shakeHands(index, client)
+    case .handshake: awaitTurn(index, client)
     case .body:
       if client.pointee.stream.peerClosed && client.pointee.waitingPlace != .nowhere {
         closeClient(index, client, abortively: false)

@@ -1,11 +1,13 @@
 // The start of clients' connections that speak TLS. The ClientHello is collected first: its name chooses the certificate or, where
 // TLS is passed through, the pool. Then the client waits for its turn, so that a storm of handshakes does not hold up requests.
 
+internal import Kernel
+internal import Primitives
 internal import TLS
 
 extension Worker {
-  /// A pass of the loop begins one handshake, and another for so many events: a handshake costs about as much as they do.
-  private static let eventsPerHandshake = 32
+  /// Handshakes get about as much of a pass of the loop as its events have had, and one step at least.
+  private static let handshakeNanosecondsPerEvent: Int64 = 5_000
 
   @inline(never)
   mutating func readHello(_ index: ClientIndex, _ client: Client) {
@@ -41,35 +43,45 @@ extension Worker {
     }
   }
 
-  /// Answers the clients that have waited longest. After a batch of `eventCount` events.
+  /// Later flights wait too: after a HelloRetryRequest, or with certificates, they cost as much as the first.
+  mutating func awaitTurn(_ index: ClientIndex, _ client: Client) {
+    if client.pointee.stream.tls == nil || client.pointee.awaitsTurn { return }
+    client.pointee.awaitsTurn = true
+    waitingFlights.append(EventToken(index, client))
+  }
+
+  var handshakesWait: Bool { !waitingHellos.isEmpty || !waitingFlights.isEmpty }
+
+  /// After a batch of `eventCount` events. Handshakes that have begun go before new ones.
   @inline(never)
-  mutating func beginHandshakes(eventCount: Int) {
-    var budget = 1 + eventCount / Self.eventsPerHandshake
-    while budget > 0, let (token, name) = waitingHellos.popFirst() {
-      let (index, client) = (token.client, clients[token.client])
-      guard token.isFor(client.pointee.generation) else { continue }
-      if client.pointee.stream.peerClosed {
-        giveUpHandshake(index, client, .handshakeFailed)
-        continue
+  mutating func advanceHandshakes(eventCount: Int) {
+    let end = Clock.monotonic + TimeSpan(nanoseconds: Int64(eventCount) * Self.handshakeNanosecondsPerEvent)
+    repeat {
+      if let token = waitingFlights.popFirst() {
+        let client = clients[token.client]
+        guard token.isFor(client.pointee.generation) else { continue }
+        client.pointee.awaitsTurn = false
+        shakeHands(token.client, client)
+      } else if let (token, name) = waitingHellos.popFirst(), token.isFor(clients[token.client].pointee.generation) {
+        answerHello(token.client, clients[token.client], name)
       }
-      budget -= 1
-      guard let listener = snapshot.listeners[Int(client.pointee.listener)].tls?.pointee.listener,
-        let session = shared.vault.accept(on: listener, name: name, worker: self.index, wire)
-      else {
-        giveUpHandshake(index, client, .noCertificate)
-        continue
-      }
-      client.pointee.stream.begin(session, area: receiveStart, &buffers)
-      shakeHands(index, client)
-    }
+    } while handshakesWait && Clock.monotonic < end
     // Clients that have left must not pile up behind those that wait.
     if waitingHellos.count > 2 * clients.capacity {
       waitingHellos.removeAll { [clients] in !$0.token.isFor(clients[$0.token.client].pointee.generation) }
     }
   }
 
-  @inline(never)
-  mutating func shakeHands(_ index: ClientIndex, _ client: Client) {
+  private mutating func answerHello(_ index: ClientIndex, _ client: Client, _ name: String) {
+    if client.pointee.stream.peerClosed { return giveUpHandshake(index, client, .handshakeFailed) }
+    guard let listener = snapshot.listeners[Int(client.pointee.listener)].tls?.pointee.listener,
+      let session = shared.vault.accept(on: listener, name: name, worker: self.index, wire)
+    else { return giveUpHandshake(index, client, .noCertificate) }
+    client.pointee.stream.begin(session, area: receiveStart, &buffers)
+    shakeHands(index, client)
+  }
+
+  private mutating func shakeHands(_ index: ClientIndex, _ client: Client) {
     guard let session = client.pointee.stream.tls else { return }
     switch client.pointee.stream.shakeHands(area: receiveStart, &buffers) {
     case .goesOn: break
@@ -124,10 +136,11 @@ extension Worker {
       switch client.pointee.phase {
       case .head where !client.pointee.headHasBegun: finishClosing(index, client)
       case .head, .handshake: closeClient(index, client, abortively: false)
-      case .tunnel:
+      case .body, .waiting, .tunnel:
+        // A tunnel has no last answer.
+        guard client.pointee.phase == .tunnel || client.pointee.exchange.wantsUpgrade else { break }
         client.pointee.exchange.notes.ending = .termsChanged
         closeClient(index, client, abortively: true)
-      case .body, .waiting: client.pointee.exchange.wantsUpgrade = false
       case .proxyHeader, .hello, .file, .closing, .lingering: break
       }
     }

@@ -14,6 +14,8 @@ private enum Passed {
   case interrupted
   /// The sender's end has been passed on.
   case finished
+  /// The sender was cut off. The reset that tells so would destroy bytes that are still on their way to the receiver.
+  case delivers
   case senderFailed
   case receiverFailed
 
@@ -134,7 +136,15 @@ extension Worker {
       closeClient(index, client, abortively: false)
       return
     }
-    timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].tunnel)
+    if !client.pointee.exchange.deliversBeforeReset { client.pointee.idleSince = tick }
+    client.pointee.exchange.deliversBeforeReset = up == .delivers || down == .delivers
+    // No event tells of the delivery. The looks become rarer while it takes long.
+    let look = 1 + (tick &- client.pointee.idleSince) / 4
+    timers.set(
+      index,
+      tick
+        &+ (client.pointee.exchange.deliversBeforeReset
+          ? look : snapshot.listeners[Int(client.pointee.listener)].tunnel))
     if (up == .interrupted || down == .interrupted) && !client.pointee.stream.isDeferred {
       client.pointee.stream.isDeferred = true
       deferUntilAfterBatch(EventToken(index, client))
@@ -187,7 +197,7 @@ extension Worker {
     if !sender.hasEnded { return .drained }
     let isCut = sender.isCut && tellsCuts
     // A plain receiver would take a FIN for the regular end.
-    if isCut && receiver.tls == nil { return .senderFailed }
+    if isCut && receiver.tls == nil { return receiver.isDelivered ? .senderFailed : .delivers }
     receiver.shutDown(&buffers, isWhole: !isCut)
     return receiver.output.isEmpty ? .finished : .waits
   }

@@ -33,6 +33,8 @@ struct Exchange: SlabItem {
   var wasHeldUp = false
   /// The client sends its body when it is told to go on.
   var awaitsContinue = false
+  /// One side of the tunnel was cut off at the client's `idleSince`, and the other still takes its last bytes.
+  var deliversBeforeReset = false
   var interimCount: UInt8 = 0
   var retries = RetryState()
   var bodyFraming = BodyFraming.none

@@ -26,7 +26,12 @@ extension Worker {
       refuse(index, client, head, count, status: 421, "the request's Host is not the name of this TLS connection")
       return true
     }
-    guard let target = tls.pointee.redirect else { return false }
+    guard let target = tls.pointee.redirect else {
+      if tls.pointee.requiresCertificates {
+        refuse(index, client, head, count, status: 403, "this listener requires a client certificate: use https://")
+      }
+      return tls.pointee.requiresCertificates
+    }
     // A listener that requires certificates serves nothing in plain text, not even before its own first one.
     if !tls.pointee.requiresCertificates {
       if cameByHTTPS(client, head) || !shared.vault.isReady(tls.pointee.listener, for: hostName(head)) { return false }

@@ -402,7 +402,7 @@ extension Worker {
     case .awaitRest:
       upstream.pointee.phase = .answered
       return restOfRequestIsDue(place, client)
-    case .reuseUpstream: isReusable = true
+    case .reuseUpstream: isReusable = !upstream.pointee.isOutdated
     case .closeUpstream: break
     case .closeBoth: client.pointee.keepsAlive = false
     }

@@ -5,6 +5,10 @@ internal import Kernel
 internal import TLS
 
 final class CheckSession {
+  /// Records may hold little content, so the limit on an answer does not bound them.
+  private static let largestByteCount = 512 * 1024
+
+  private var byteCount = 0
   private let session: TLSSession
   /// They own the wire.
   private let sockets: CheckSockets
@@ -24,12 +28,13 @@ final class CheckSession {
 
   var isEstablished: Bool { session.isEstablished }
   var hasEnded: Bool { session.status == .ended }
-  var hasFailed: Bool { session.status == .failed }
-  var failure: String { "TLS: \(session.failure)" }
+  var hasFailed: Bool { session.status == .failed || byteCount > Self.largestByteCount }
+  var failure: String { byteCount > Self.largestByteCount ? "the answer is too long" : "TLS: \(session.failure)" }
 
   /// The content of received bytes, valid until the next call. `records` gets those that are to be sent.
   func open(_ ciphertext: Text, records: inout [UInt8]) -> Text {
     precondition(ciphertext.count + TLSSession.carryByteCount <= TLSWire.areaByteCount)
+    byteCount += ciphertext.count
     let count = session.open(ciphertext, into: sockets.wire.area)
     if isEstablished && !message.isEmpty {
       _ = session.seal(message, message.count)

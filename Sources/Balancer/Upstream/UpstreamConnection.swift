@@ -30,6 +30,8 @@ struct UpstreamConnection: SlabItem {
   var isPinned = false
   /// It has carried an answer before this one.
   var isReused = false
+  /// The files of its TLS have changed since its handshake, so its next answer is its last.
+  var isOutdated = false
   /// The answer lets the connection carry another request.
   var keepsAlive = false
   /// The answer began before its request was whole: the server may leave the rest unread, and the next request behind it.

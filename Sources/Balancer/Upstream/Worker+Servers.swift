@@ -333,7 +333,7 @@ extension Worker {
   /// Whether nothing came behind the answer. A read that was filled to its end leaves that open.
   @inline(__always)
   mutating func isDrained(_ upstream: Upstream) -> Bool {
-    if !upstream.pointee.stream.mayRead { return true }
+    if !upstream.pointee.stream.mayRead { return upstream.pointee.stream.tls?.holdsPartOfRecord != true }
     if !upstream.pointee.stream.isQuiet(&buffers) { return false }
     upstream.pointee.stream.mayRead = false
     return true

@@ -105,6 +105,10 @@ extension Worker {
       if server.exists && upstreams[server].pointee.phase == .connecting {
         client.pointee.exchange.notes.ending = .connectLate
         tunnelConnectFailed(index, client, upstreams[server].pointee.server, .connect)
+      } else if client.pointee.exchange.deliversBeforeReset
+        && tick &- client.pointee.idleSince < snapshot.listeners[Int(client.pointee.listener)].tunnel
+      {
+        relay(index, client)
       } else {
         client.pointee.exchange.notes.ending = .tunnelIdle
         closeClient(index, client, abortively: true)

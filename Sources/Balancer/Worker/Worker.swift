@@ -82,6 +82,8 @@ struct Worker: ~Copyable {
   let wire = TLSWire()
   /// Clients whose ClientHello is whole, in the order of their coming.
   var waitingHellos: ArraySlice<(token: EventToken, name: String)> = []
+  /// Clients that have sent more of their handshake.
+  var waitingFlights: ArraySlice<EventToken> = []
   var pipe = SplicePipe(byteCount: Worker.largestWindow)
   // By slot; as long as the snapshot's arrays, moved when those grow.
   /// Per pool.
@@ -220,7 +222,7 @@ struct Worker: ~Copyable {
         dispatch(EventToken(rawValue: event.token), event.readiness)
       }
       goOnWithDeferred()
-      if !waitingHellos.isEmpty { beginHandshakes(eventCount: count) }
+      if handshakesWait { advanceHandshakes(eventCount: count) }
       expireDeadlines()
       if hasUnwatched { watchLate() }
       if tick >= nextRamp { advanceRamps() }
@@ -239,7 +241,7 @@ struct Worker: ~Copyable {
   private var hasUnwatched: Bool { !unwatched.isEmpty || !unwatchedBefore.isEmpty }
 
   private func waitingTime() -> TimeSpan? {
-    if !deferred.isEmpty || !dueQueues.isEmpty || !waitingHellos.isEmpty { return .zero }
+    if !deferred.isEmpty || !dueQueues.isEmpty || handshakesWait { return .zero }
     // A handover is a matter of milliseconds.
     if !handover.jobs.isEmpty { return .milliseconds(1) }
     var limit: Tick = stopDeadline == nil ? 256 : 4
@@ -325,6 +327,9 @@ struct Worker: ~Copyable {
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
       case .trustChanged:
         endOutdatedSessions()
+        for index in upstreams.indices where upstreams[index].pointee.stream.tls != nil {
+          upstreams[index].pointee.isOutdated = true
+        }
         for server in snapshot.servers.slots where snapshot.servers[server].tls != nil { closeIdleServers(server) }
       case .findUse(let token): reports.post(.inUse(retiredInUse(), token: token), from: index)
       }
