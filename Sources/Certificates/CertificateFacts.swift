@@ -13,6 +13,8 @@ struct CertificateFacts: Equatable, Sendable {
   var keyKind: String?
   var serial: String?
   var isAuthority = false
+  /// True for a real authority. `openssl req -x509` marks server certificates as authorities too, but gives them no key usage.
+  var onlyIssues = false
   /// Unix time in seconds.
   var notBefore: Int64
   var notAfter: Int64
@@ -40,12 +42,14 @@ struct CertificateFacts: Equatable, Sendable {
     serial = OpenSSLText.written { i2a_ASN1_INTEGER($0, X509_get0_serialNumber(certificate)) }
     keyKind = Self.keyKind(of: certificate)
     names = Self.alternativeNames(of: certificate)
+    let namesHosts = !names.isEmpty
     if names.isEmpty, let common = OpenSSLText.part(NID_commonName, of: subject) { names = [common.lowercased()] }
     if let found = X509_get_ext_d2i(certificate, NID_basic_constraints, nil, nil) {
       let constraints = found.assumingMemoryBound(to: BASIC_CONSTRAINTS.self)
       isAuthority = constraints.pointee.ca != 0
       BASIC_CONSTRAINTS_free(constraints)
     }
+    onlyIssues = isAuthority && !namesHosts && X509_get_ext_by_NID(certificate, NID_key_usage, -1) >= 0
   }
 
   init?(revocationList block: PEMBlock) {

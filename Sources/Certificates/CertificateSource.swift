@@ -22,6 +22,10 @@ struct CertificateSource: Equatable, Sendable {
   /// One for `path` and one for each of `keyPaths`; nil for a file that cannot be reached.
   var stamps: [FileStamp?]
 
+  var isNamedLikeAuthority: Bool {
+    ["/ca", "-ca", "_ca", "/root", "/rootca", "/cacert"].contains(where: Self.stem(path).lowercased().hasSuffix)
+  }
+
   /// A file that stands alone.
   init(path: String, stamp: FileStamp?) {
     self.path = path

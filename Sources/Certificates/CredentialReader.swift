@@ -27,7 +27,8 @@ final class CredentialReader {
 
   private let library = OSSL_LIB_CTX_new()
   private let provider: OpaquePointer?
-  private var authorities: [[UInt8]: Parsed] = [:]
+  /// The key is the end of the signature, because hashing a whole certificate costs as much as decoding its base64.
+  private var authorities: [ArraySlice<UInt8>: (der: [UInt8], parsed: Parsed)] = [:]
   private(set) lazy var keyCheck = KeyCheck()
 
   init() { provider = OSSL_PROVIDER_load(library, "null") }
@@ -49,8 +50,8 @@ final class CredentialReader {
     guard leaves.count <= 1, all.count <= Self.maximumChainLength else {
       throw .init("\(path) holds more than one certificate with its chain", "give each certificate a file of its own")
     }
-    // An authority whose key lies beside it is no server certificate, unless it is named like a host.
-    if leaf.facts.isAuthority, file.keys.isEmpty, leaf.facts.names.allSatisfy({ $0.contains(" ") }) { return nil }
+    // An authority whose key lies beside it is not served, so that this key never reaches the balancer.
+    if leaf.facts.onlyIssues || leaf.facts.isAuthority && source.isNamedLikeAuthority { return nil }
     let keys = file.keys.isEmpty ? try Self.keys(beside: source) : file.keys.map { ($0, path) }
     let chain = Self.chain(from: leaf, in: all).map(\.text).joined()
     let issuerEnd = all.filter { $0.facts.subjectHash == leaf.facts.issuerHash }.map(\.facts.notAfter).max()
@@ -101,7 +102,8 @@ final class CredentialReader {
   }
 
   private func parse(_ block: PEMBlock) -> Parsed? {
-    if let known = authorities[block.der] { return known }
+    let tail = block.der.suffix(8)
+    if let known = authorities[tail], known.der == block.der { return known.parsed }
     guard let certificate = block.decoded(by: { ASN1_item_d2i_ex(nil, $0, $1, X509_it(), library, nil) }) else {
       return nil
     }
@@ -111,7 +113,7 @@ final class CredentialReader {
     }
     guard let facts = CertificateFacts(certificate: certificate) else { return nil }
     let parsed = (facts, block.text)
-    if facts.isAuthority, authorities.count < Self.maximumRemembered { authorities[block.der] = parsed }
+    if facts.isAuthority, authorities.count < Self.maximumRemembered { authorities[tail] = (block.der, parsed) }
     return parsed
   }
 

@@ -1,4 +1,4 @@
-// TLS of listeners and servers as the configuration states it. Paths are absolute, and only the agent opens them: the balancer
+// TLS of listeners and servers as the configuration states it. Only the agent opens the paths: the balancer
 // gets their contents in a `TLSUpdate`.
 
 package import Primitives

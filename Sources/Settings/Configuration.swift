@@ -104,8 +104,8 @@ package struct Configuration: Equatable, Sendable {
   /// Longer files are refused.
   package static let maximumByteCount = Document.maximumByteCount
 
-  /// Reads and validates. `file` is its name for messages. `networks`: the addresses of an interface of this machine, for advice.
-  /// Throws all errors at once.
+  /// Reads and validates. `file` is its name for messages, and its folder is the base of relative paths under `tls:`.
+  /// `networks`: the addresses of an interface of this machine, for advice. Throws all errors at once.
   package static func parse(
     _ bytes: [UInt8], file: String, networks: @escaping (String) -> [AddressPrefix] = { _ in [] }
   ) throws(SettingsError) -> Configuration {
@@ -114,21 +114,22 @@ package struct Configuration: Equatable, Sendable {
       throw SettingsError(file: file, problems: [error])
     }
     var configuration = Configuration(digest: StableHash.hash(bytes))
-    let outcome = configuration.read(text, networks)
+    let outcome = configuration.read(text, file, networks)
     guard outcome.problems.isEmpty else {
       let problems = TypingFaults.explain(outcome, of: text) { other in
         var trial = Configuration(digest: 0)
-        return trial.read(other, networks)
+        return trial.read(other, file, networks)
       }
       throw SettingsError(file: file, problems: problems)
     }
     return configuration
   }
 
-  private mutating func read(_ text: String, _ networks: @escaping (String) -> [AddressPrefix]) -> TypingFaults.Outcome
+  private mutating func read(_ text: String, _ file: String, _ networks: @escaping (String) -> [AddressPrefix])
+    -> TypingFaults.Outcome
   {
     let document = Document.parse(text)
-    let reader = Reader(problems: document.problems, networks: networks)
+    let reader = Reader(problems: document.problems, file: file, networks: networks)
     let start = Position(line: 1, column: 1)
     if let root = document.root {
       if case .empty = root.content {

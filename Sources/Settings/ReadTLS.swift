@@ -71,7 +71,17 @@ extension Reader {
   }
 
   private func tlsPath(_ field: Field, example: String) -> String? {
-    guard var path = absolutePath(field, example: example) else { return nil }
+    guard let text = self.text(field, "a path", example: example) else { return nil }
+    guard text.utf8.count < 4096, !text.utf8.contains(where: { $0 < 32 }), !text.contains("-----") else {
+      // The text may be a pasted key, which must not appear in a message.
+      add(field.position, "\(field.path) is not a path", "name a file, for instance \(example)")
+      return nil
+    }
+    guard !text.hasPrefix("file:") else {
+      add(field.position, "\(field.path) is a plain path", "remove file: before it")
+      return nil
+    }
+    var path = LoadedConfiguration.resolve(text, besides: file)
     while path.count > 1, path.hasSuffix("/") { path.removeLast() }
     tlsPositions[path] = tlsPositions[path] ?? field.position
     return path

@@ -47,11 +47,14 @@ final class Reader {
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
   var tlsPositions: [String: Position] = [:]
+  /// The path of the configuration.
+  let file: String
   /// The addresses of an interface of this machine, for advice.
   let networks: (String) -> [AddressPrefix]
 
-  init(problems: [Problem], networks: @escaping (String) -> [AddressPrefix]) {
+  init(problems: [Problem], file: String, networks: @escaping (String) -> [AddressPrefix]) {
     self.problems = problems
+    self.file = file
     self.networks = networks
   }
 

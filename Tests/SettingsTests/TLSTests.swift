@@ -18,6 +18,11 @@ private func pool(_ keys: String) -> String { file("bind: '*:80'", pool: keys) }
     #expect(try parse(https("certificates: /c/")).listeners[0].tls == ListenerTLS(certificates: .paths(["/c"])))
   }
 
+  @Test func `paths are relative to the folder of the file`() throws {
+    let parsed = try Configuration.parse(Array(https("certificates: c").utf8), file: "/etc/afloat/afloat.yaml")
+    #expect(parsed.listeners[0].tls?.certificates == .paths(["/etc/afloat/c"]))
+  }
+
   @Test func `every key of a listener is read`() throws {
     let keys =
       "certificates: [/b, /a], ports: [443, 80], redirect: no, hsts: 730d, min_version: 1.3, "
@@ -76,7 +81,7 @@ private func pool(_ keys: String) -> String { file("bind: '*:80'", pool: keys) }
 
   @Test(arguments: [
     (https(""), "needs \"certificates\""),
-    (https("certificates: certs"), "is not a path from the root"),
+    (https("certificates: '-----BEGIN'"), "is not a path"),
     (https("certificates: []"), "has 0 entries"),
     (https("certificates: acme"), "needs \"acme\""),
     (https("certificates: /c, acme: {}"), "write certificates: acme"),
