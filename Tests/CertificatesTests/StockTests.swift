@@ -73,7 +73,8 @@ import Testing
     try issue("a")
     _ = look()
     try FileManager.default.removeItem(atPath: folder + "/a.crt")
-    #expect([look(isPatient: true).rows.count, look(isPatient: true).rows.count] == [1, 0])
+    #expect(look(isPatient: true).rows.count == 1)
+    #expect(look(isPatient: true).rows.isEmpty)
   }
 
   @Test func `updates hold only changes and remove last`() throws {
