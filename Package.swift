@@ -60,6 +60,7 @@ let package = Package(
     .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
     .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
     .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
+    .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
     .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
 
     // Pure rooms: no I/O, clock, randomness or logger.
@@ -71,6 +72,7 @@ let package = Package(
     room("Quorum", ["Primitives"], inlined: true),
     room("Intents", ["Primitives"]),
     room("Services", ["Primitives"]),
+    room("ACME", ["Primitives"]),
     room("Health", ["Primitives"]),
     room("Balancing", ["Primitives", "Health"]),
     room("HTTP1", ["Primitives"]),
@@ -86,6 +88,7 @@ let package = Package(
     room("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
     room("PostgreSQL", ["CPostgreSQL", "Kernel", "Primitives", "Services"]),
     room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
+    room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
     room("Control", ["Primitives", "Quorum"]),
     room("TLS", ["COpenSSL", "Primitives", "Control"]),
     room(
@@ -101,7 +104,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient",
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
@@ -119,7 +122,11 @@ let package = Package(
 
     // Programs.
     program(
-      "afloat", ["Agent", "Commands", "PostgreSQL", .product(name: "ArgumentParser", package: "swift-argument-parser")]),
+      "afloat",
+      [
+        "Agent", "Commands", "PostgreSQL", "ACMEClient",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ]),
     program("afloat-elector", ["Elector"]),
     program("afloat-balancer", ["Balancer"]),
     program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
@@ -135,6 +142,8 @@ let package = Package(
     tests("ServicesTests", ["Services", "Primitives"]),
     tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
     tests("IntentsTests", ["Intents", "Primitives"]),
+    tests("ACMETests", ["ACME", "Primitives"]),
+    tests("ACMEClientTests", ["ACMEClient", "ACME"]),
     tests("HealthTests", ["Health", "Primitives"]),
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
     tests("HTTP1Tests", ["HTTP1", "Primitives"]),
@@ -154,7 +163,7 @@ let package = Package(
     tests(
       "AgentTests",
       [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives",
+        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME",
         .product(name: "Logging", package: "swift-log"),
       ]),
     tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),

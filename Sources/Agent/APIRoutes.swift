@@ -21,12 +21,13 @@ package struct APIEnvironment: Sendable {
   package var events: EventLog
   var accessLog: AccessLogKeeper
   var certificates: CertificateKeeper
+  var acme: ACMEKeeper
   var stateDirectory: String
 
   init(
     node: NodeName, board: ConfigurationBoard, reloads: any ReloadRequests, started: APITime,
     controls: any NodeControls, requests: any OperatorRequests, events: EventLog, accessLog: AccessLogKeeper,
-    certificates: CertificateKeeper, stateDirectory: String
+    certificates: CertificateKeeper, acme: ACMEKeeper, stateDirectory: String
   ) {
     self.node = node
     self.board = board
@@ -37,6 +38,7 @@ package struct APIEnvironment: Sendable {
     self.events = events
     self.accessLog = accessLog
     self.certificates = certificates
+    self.acme = acme
     self.stateDirectory = stateDirectory
   }
 
@@ -45,7 +47,7 @@ package struct APIEnvironment: Sendable {
 
   /// All that an answer is made of, now.
   package func sources() async -> APISources {
-    var warnings = await requests.warnings()
+    var warnings = await requests.warnings() + acme.warnings
     if let failure = events.failure { warnings.append(failure) }
     if let refusal = board.refusal { warnings.append(refusal) }
     if let failure = accessLog.failure { warnings.append(failure) }

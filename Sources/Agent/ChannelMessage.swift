@@ -1,6 +1,7 @@
 // What agents tell each other. Values travel as `MessageCoding`: fields and cases may be added, an unknown case is skipped
 // by older versions.
 
+package import ACME
 package import Control
 package import Intents
 package import Primitives
@@ -23,6 +24,8 @@ package enum ChannelMessage: Codable, Equatable, Sendable {
   case endDrainTurn(UInt64)
   /// About the record of a service, and who leads it.
   case service(String, ServiceMessage, VoteMark)
+  /// About certificates by ACME.
+  case acme(ACMEMessage)
   /// Nothing else was said for a while.
   case keepAlive
 }

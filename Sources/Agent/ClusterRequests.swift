@@ -79,6 +79,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// Writes to the disk happen here, not on a thread that tasks need.
   nonisolated let disk = DispatchQueue(label: "intents")
 
+  var acme: ACMEKeeper?
   var reports: [NodeName: DrainProgress.Received] = [:]
   var lastPush: [NodeName: Instant] = [:]
   var pending: [UInt64: Pending] = [:]

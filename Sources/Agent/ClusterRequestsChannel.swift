@@ -7,16 +7,21 @@ internal import Kernel
 internal import Primitives
 
 extension ClusterRequests {
+  /// Call before `run`.
+  func pass(to acme: ACMEKeeper) { self.acme = acme }
+
   func handle(_ event: ClusterLink.Event) async {
     switch event {
     case .connected(let peer, let hello):
       lastPush[peer] = nil
       push(to: peer, ifOtherThan: hello.intentsDigest)
       voters?.connected(peer)
+      acme?.connected(peer)
       if let own = reports[plan.node] { link.send(.report(timed(own.report)), to: peer) }
     case .disconnected(let peer, _):
       reports[peer] = nil
       voters?.disconnected(peer)
+      acme?.disconnected(peer)
       clockSkews.forget(peer)
       for (id, waiting) in pending where waiting.peer == peer {
         pending[id] = nil
@@ -31,6 +36,7 @@ extension ClusterRequests {
     case .hello, .keepAlive: break
     case .voters(let message): voters?.receive(message, from: peer)
     case .service(let service, let message, let mark): services.receive(message, of: service, from: peer, mark)
+    case .acme(let message): acme?.receive(message, from: peer)
     case .endDrainTurn(let turn): drainTurn.end(turn)
     case .command(let id, .beginDrainTurn(let turn)):
       link.send(.answer(id: id, .drainTurn(grantTurn(turn))), to: peer)

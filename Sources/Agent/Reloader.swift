@@ -28,6 +28,7 @@ package actor Reloader: ReloadRequests {
   private let history: ConfigurationHistory
   private let accessLog: AccessLogKeeper
   private let certificates: CertificateKeeper
+  private let acme: ACMEKeeper
   private let log: LogSink
   /// The one in force.
   private var plan: SupervisorPlan
@@ -36,11 +37,12 @@ package actor Reloader: ReloadRequests {
   init(
     options: AgentOptions, directories: Directories, plan: SupervisorPlan, board: ConfigurationBoard,
     supervisor: Supervisor, cluster: ClusterRequests?, requests: any OperatorRequests, events: EventLog,
-    accessLog: AccessLogKeeper, certificates: CertificateKeeper, log: LogSink
+    accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink
   ) {
     self.requests = requests
     self.accessLog = accessLog
     self.certificates = certificates
+    self.acme = acme
     self.log = log
     self.options = options
     self.directories = directories
@@ -145,6 +147,7 @@ package actor Reloader: ReloadRequests {
       try? LocalAPI.grant(directories.socketPath, to: configuration.api.group)
     }
     plan = next
+    acme.take(next)
     board.accept(configuration)
     if let clusterPlan = AgentProgram.clusterPlan(next, configuration) { await cluster?.take(clusterPlan) }
     if let warning = keep(file) { answer.warnings.append(warning) }

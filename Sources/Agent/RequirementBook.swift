@@ -24,6 +24,8 @@ package struct RequirementBook: Sendable {
   /// VIPs for which this node was eligible before the configuration changed: what they require anew counts from its first
   /// answer on, so that a reload moves nothing.
   private var trusted: Set<String> = []
+  /// By VIP: names whose ACME certificates other nodes have and this one lacks.
+  package var lackingCertificates: [String: [String]] = [:]
 
   package init() {}
 
@@ -107,9 +109,19 @@ package struct RequirementBook: Sendable {
 
   private func standing(of vip: VIPConfiguration) -> VIPStanding {
     let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
+    let causes =
+      missing.map { "\($0.words): \(cause(of: $0))" } + certificates(of: vip).map { "\($0.requirement): \($0.cause)" }
     return VIPStanding(
-      vip: vip.name, eligible: missing.isEmpty, strict: missing.contains(where: \.strict),
-      cause: missing.map { "\($0.words): \(cause(of: $0))" }.joined(separator: "; "))
+      vip: vip.name, eligible: causes.isEmpty, strict: missing.contains(where: \.strict),
+      cause: causes.joined(separator: "; "))
+  }
+
+  /// A VIP that depends on the balancer depends on its certificates too. The requirement appears only while it is unmet.
+  private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
+    let needsBalancer = vip.requires.contains { if case .pool = $0.kind { true } else { $0.kind == .balancer } }
+    guard needsBalancer, let names = lackingCertificates[vip.name], let first = names.first else { return [] }
+    let cause = "this node lacks the certificate of \(first)" + (names.count > 1 ? " and \(names.count - 1) more" : "")
+    return [APIRequirement(requirement: "certificates", met: false, strict: false, cause: cause)]
   }
 
   /// Why it does not serve, or that it does.
@@ -127,6 +139,7 @@ package struct RequirementBook: Sendable {
         APIRequirement(
           requirement: $0.words, met: answers[$0.kind]?.met ?? false, strict: $0.strict, cause: cause(of: $0))
       }
+      shown[vip.name]? += certificates(of: vip)
     }
     return shown
   }

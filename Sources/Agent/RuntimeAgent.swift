@@ -127,16 +127,20 @@ package enum AgentProgram {
         return isFree
       }
     }
+    let acme = ACMEKeeper(
+      plan, stateDirectory: directories.state,
+      .init(link: cluster?.link, certificates: certificates, supervisor: supervisor))
+    await cluster?.pass(to: acme)
     let board = ConfigurationBoard(configuration)
     let accessLog = AccessLogKeeper(logger: logger) { supervisor.post(.accessLog($0)) }
     accessLog.begin(configuration.log.access?.target)
     let reloader = Reloader(
       options: options, directories: directories, plan: plan, board: board, supervisor: supervisor, cluster: cluster,
-      requests: requests, events: events, accessLog: accessLog, certificates: certificates, log: sink)
+      requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink)
     await reloader.keepFirst()
     let environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
-      events: events, accessLog: accessLog, certificates: certificates, stateDirectory: directories.state)
+      events: events, accessLog: accessLog, certificates: certificates, acme: acme, stateDirectory: directories.state)
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     // Stopped from the last to the first: the supervisor hands over while the API still answers.

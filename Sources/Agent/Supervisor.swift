@@ -28,6 +28,8 @@ package final class Supervisor: NodeControls, Service {
     /// The running balancer gets `changes`; a later one starts with `whole`.
     case tls(changes: [TLSUpdate], whole: [TLSUpdate])
     case requirement(Requirement.Kind, RequirementAnswer)
+    /// By VIP: names whose certificates other nodes have and this one lacks.
+    case lackingCertificates([String: [String]])
     case stop
   }
 

@@ -176,6 +176,7 @@ final class SupervisorLoop {
       tellGateSlots()
     case .electorGone(let report): electorEnded(report)
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
+    case .lackingCertificates(let names): certificatesLack(names)
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)
     case .stop: beginStop()
     }

@@ -30,6 +30,11 @@ extension SupervisorLoop {
     tellStandings(isNews: requirements.note(kind, answer))
   }
 
+  func certificatesLack(_ names: [String: [String]]) {
+    requirements.lackingCertificates = names
+    tellStandings(isNews: true)
+  }
+
   /// The balancer serves, or why it does not.
   func balancerServes(_ serves: Bool, _ cause: String) {
     var isNews = requirements.note(.balancer, RequirementAnswer(met: serves, cause: cause))

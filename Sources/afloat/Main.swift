@@ -1,6 +1,7 @@
 // `afloat`: the agent, and the commands that talk to it. Under the name `afloat-postgresql`, by which the agent runs it, it is the hooks
-// of `kind: postgresql`.
+// of `kind: postgresql`. Under a hidden command it is the agent's ACME client.
 
+internal import ACMEClient
 internal import Agent
 internal import Commands
 internal import Glibc
@@ -10,6 +11,9 @@ internal import PostgreSQL
   static func main() async {
     if CommandLine.arguments.first?.hasSuffix("/\(PostgreSQLHooks.programName)") ?? false {
       exit(PostgreSQLHooks.run(Array(CommandLine.arguments.dropFirst()), environment: hookEnvironment))
+    }
+    if CommandLine.arguments.count == 3, CommandLine.arguments[1] == ACMEProgram.command {
+      exit(ACMEProgram.run(user: CommandLine.arguments[2]))
     }
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()),

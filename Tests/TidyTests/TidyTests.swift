@@ -59,6 +59,7 @@ enum Repository {
     "Quorum": ["Primitives"],
     "Intents": ["Primitives"],
     "Services": ["Primitives"],
+    "ACME": ["Primitives"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
     "HTTP1": ["Primitives"],
@@ -72,6 +73,7 @@ enum Repository {
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
     "PostgreSQL": ["CPostgreSQL", "Kernel", "Primitives", "Services"],
     "Certificates": ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"],
+    "ACMEClient": ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
     "Elector": [
@@ -82,11 +84,11 @@ enum Repository {
     ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL", "Certificates",
+      "COpenSSL", "Certificates", "ACME", "ACMEClient",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
-    "afloat": ["Agent", "Commands", "PostgreSQL"],
+    "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
     "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
@@ -94,7 +96,7 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
@@ -111,6 +113,7 @@ enum Repository {
       "Foundation",
       "Dispatch", "UnixSignals",
     ],
+    "ACMEClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],
     "Commands": ["ArgumentParser", "FoundationEssentials", "Foundation"],
@@ -154,7 +157,8 @@ enum Repository {
       }
       let rooms = Set(
         names.dropFirst().filter {
-          Self.plan[$0] != nil || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL"].contains($0)
+          Self.plan[$0] != nil
+            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl"].contains($0)
         })
       #expect(rooms.isSubset(of: allowed), "\(room) declares \(rooms.subtracting(allowed)) beyond the plan")
     }

@@ -70,8 +70,13 @@ final class CertificateKeeper: Sendable {
 
   // MARK: ACME
 
-  /// Reads changed files now instead of at the next look, without waiting for the result.
-  func rescan() { begin { _ = self.look(&$0, isPatient: false) } }
+  /// Reads changed files now instead of at the next look, and calls `done` when they are on their way to the balancer.
+  func rescan(done: @escaping @Sendable () -> Void) {
+    begin {
+      _ = self.look(&$0, isPatient: false)
+      done()
+    }
+  }
 
   /// The thumbprint is kept for a listener that a reload has yet to bring.
   func setThumbprint(_ thumbprint: String, listener: String) {

@@ -1,0 +1,106 @@
+// The cluster's latest order for one name, and the wait that follows it. An attempt is on the disk as a failure before it starts,
+// so an agent that crashes again and again does not use up the authority's limits.
+
+package import Primitives
+
+package struct OrderFailure: Error, Codable, Equatable, Sendable, CustomStringConvertible {
+  package var cause: String
+  /// The authority may have counted the attempt against its limits.
+  package var isCounted: Bool
+  /// The wait that the authority asked for.
+  package var retryAfter: Seconds?
+
+  package init(_ cause: String, isCounted: Bool = true, retryAfter: Seconds? = nil) {
+    self.cause = cause
+    self.isCounted = isCounted
+    self.retryAfter = retryAfter
+  }
+
+  package var description: String { cause }
+}
+
+package struct Attempt: Codable, Equatable, Sendable {
+  package enum Outcome: Codable, Equatable, Sendable {
+    /// The order is running, or was interrupted.
+    case unknown
+    case issued
+    case failed(String)
+  }
+
+  /// A longer Retry-After counts as this.
+  static let longestWait = 7 * Seconds.day
+  /// Counters stop or wrap here.
+  static let largestCount = 1_000
+
+  /// See `NameTerms.digest`.
+  package var terms: UInt64
+  package var node: NodeName
+  package var startedAt: Seconds
+  package var outcome = Outcome.unknown
+  /// No node orders before this time.
+  package var retryAt: Seconds
+  /// Orders in a row that failed although the name had passed its probe.
+  var failures: Int
+  /// Attempts in a row that did not get as far as an order.
+  var misses: Int
+  /// The orderer's place in the ranking. It advances when a node cannot order, since the next one may be able to.
+  var turn: Int
+  /// A name that fails its probe is not ordered before this time.
+  var unprobedRetryAt: Seconds
+
+  init(after last: Attempt?, terms: UInt64, node: NodeName, now: Seconds) {
+    self.terms = terms
+    self.node = node
+    // It must supersede the last attempt also where this node's clock is behind.
+    startedAt = max(now, (last?.startedAt ?? 0) + 1)
+    failures = min(Self.largestCount, (last?.failures ?? 0) + 1)
+    misses = last?.misses ?? 0
+    turn = last?.turn ?? 0
+    retryAt = now + (failures == 1 ? .hour : failures == 2 ? 4 * .hour : .day)
+    unprobedRetryAt = now + .day
+  }
+
+  /// The pause keeps a wrong clock or a wrong renewal window from causing one order after another.
+  mutating func succeed(with certificate: IssuedCertificate, now: Seconds) {
+    outcome = .issued
+    (failures, misses, unprobedRetryAt) = (0, 0, 0)
+    retryAt = now + min(6 * .hour, certificate.lifetime / 10)
+  }
+
+  mutating func fail(_ failure: OrderFailure, wasProbed: Bool, now: Seconds) {
+    outcome = .failed(failure.cause.asCause)
+    if failure.isCounted {
+      misses = 0
+      // The failure was expected, so the next order may follow as soon as the name passes its probe.
+      if !wasProbed { (failures, retryAt) = (failures - 1, now) }
+    } else {
+      failures -= 1
+      unprobedRetryAt = 0
+      retryAt = now + min(.hour, 30 << min(misses, 7))
+      misses = min(Self.largestCount, misses + 1)
+      turn = (turn + 1) % Self.largestCount
+    }
+    retryAt = max(retryAt, now + max(0, min(Self.longestWait, failure.retryAfter ?? 0)))
+  }
+
+  func supersedes(_ other: Attempt?) -> Bool {
+    guard let other else { return true }
+    return (startedAt, node, outcome == .unknown ? 0 : 1) > (
+      other.startedAt, other.node, other.outcome == .unknown ? 0 : 1
+    )
+  }
+
+  /// An attempt from a clock that was far ahead must not hold up renewals for years.
+  func isCredible(now: Seconds) -> Bool {
+    (0...now + .day).contains(startedAt)
+      && [retryAt, unprobedRetryAt].allSatisfy((0...now + .day + Self.longestWait).contains)
+      && [failures, misses, turn].allSatisfy((0...Self.largestCount).contains)
+  }
+}
+
+extension String {
+  /// Causes quote other hosts and end up on terminals, so they are cut to 600 bytes of printable ASCII.
+  package var asCause: String {
+    String(decoding: utf8.prefix(600).map { (32..<127).contains($0) ? $0 : 32 }, as: UTF8.self)
+  }
+}

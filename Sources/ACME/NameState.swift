@@ -1,0 +1,111 @@
+// One name on one node: its certificate, the peers' reports, and the next piece of work if this node is the orderer.
+
+internal import Primitives
+
+package struct NameTerms: Equatable, Sendable {
+  /// See `IssuedCertificate.directory`.
+  package var directory: UInt64
+  /// A hash of all settings that an order depends on. Failures under other settings do not count.
+  package var digest: UInt64
+
+  package init(directory: UInt64, digest: UInt64) {
+    self.directory = directory
+    self.digest = digest
+  }
+}
+
+package enum Work: Equatable, Sendable {
+  /// Fetch a random token from the name, as the authority will.
+  case probe
+  case order
+  /// Ask the authority for the renewal window (RFC 9773).
+  case askWindow
+}
+
+struct NameState: Sendable {
+  /// A name is ordered without a good probe after this long. Some routers do not let a LAN reach its own public address.
+  static let probePatience = 2 * Seconds.minute
+  /// A probe's result allows an order for this long.
+  static let probeValidity = Seconds.minute
+
+  struct Probe {
+    var at: Seconds
+    var fault: String?
+    /// The start of this run of failures.
+    var failingSince: Seconds
+
+    /// The pause grows with the age of the fault.
+    var repeatAt: Seconds { at + max(2, min(5 * .minute, (at - failingSince) / 2)) }
+  }
+
+  var terms: NameTerms
+  var certificate: IssuedCertificate?
+  /// The certificate is on the disk, where the balancer gets it from.
+  var isStored = false
+  var attempt: Attempt?
+  var probe: Probe?
+  var window: ClosedRange<Seconds>?
+  var askWindowAt: Seconds = 0
+  var peers: [NodeName: (report: NameReport, at: Seconds)] = [:]
+  /// Fingerprints of the peers' certificates that were unusable here.
+  var rejected: [NodeName: UInt64] = [:]
+  var told: NameReport?
+  var fetchAt: Seconds = 0
+  var ordererSince: Seconds?
+  var lackingSince: Seconds?
+
+  /// Nil: a certificate is needed at once.
+  var renewAt: Seconds? {
+    guard let certificate, certificate.directory == terms.directory else { return nil }
+    return certificate.renewal(in: window)
+  }
+
+  func report(_ name: String) -> NameReport {
+    NameReport(
+      name: name, terms: terms.digest, certificate: certificate, attempt: attempt, renewAt: renewAt,
+      probeFault: probe?.fault)
+  }
+
+  /// The peer with the best certificate, if that is better than the one here.
+  func source(now: Seconds) -> NodeName? {
+    var best: (peer: NodeName?, certificate: IssuedCertificate?) = (nil, certificate)
+    for (peer, heard) in peers.sorted(by: { $0.key < $1.key }) {
+      guard let offer = heard.report.certificate, offer.notAfter > now, offer.fingerprint != rejected[peer] else {
+        continue
+      }
+      if offer.isBetter(than: best.certificate, directory: terms.directory, now: now) { best = (peer, offer) }
+    }
+    return best.peer
+  }
+
+  /// The orderer's next work and the time from which it is due.
+  func nextWork(now: Seconds) -> (work: Work, at: Seconds) {
+    var at = renewAt ?? 0
+    // The pause after a success does not apply once its certificate is lost.
+    if let attempt, attempt.outcome != .issued || renewAt != nil { at = max(at, attempt.retryAt) }
+    if let certificate, renewAt != nil, certificate.notAfter > now, askWindowAt <= max(at, now) {
+      return (.askWindow, askWindowAt)
+    }
+    guard let probe else { return (.probe, at) }
+    let mayOrder =
+      probe.fault == nil
+      || (probe.at - probe.failingSince >= Self.probePatience && now >= attempt?.unprobedRetryAt ?? 0)
+    return mayOrder && now - probe.at < Self.probeValidity ? (.order, at) : (.probe, max(at, probe.repeatAt))
+  }
+
+  mutating func adopt(_ new: IssuedCertificate) {
+    certificate = new
+    isStored = false
+    (window, probe, askWindowAt, fetchAt) = (nil, nil, 0, 0)
+  }
+
+  /// The clock was set back by `span`. Waits that were measured on it keep their length.
+  mutating func setBack(by span: Seconds) {
+    probe = nil
+    askWindowAt -= span
+    fetchAt -= span
+    ordererSince? -= span
+    lackingSince? -= span
+    peers = peers.mapValues { ($0.report, $0.at - span) }
+  }
+}

@@ -1,0 +1,119 @@
+// An authority's directory, and the requests that need no account: nonces and renewal windows.
+
+internal import ACME
+internal import Control
+internal import FoundationEssentials
+
+/// An error document (RFC 8555, section 6.7).
+struct Problem: Decodable {
+  var type: String?
+  var detail: String?
+
+  var kind: String { type?.split(separator: ":").last.map(String.init) ?? "error" }
+
+  var words: String {
+    let remedy =
+      switch kind {
+      case "dns": " (check the name's records in public DNS)"
+      case "connection": " (the authority must reach port 80 at every address of the name; check DNS and firewalls)"
+      case "unauthorized", "incorrectResponse": " (check that public DNS leads to this balancer)"
+      case "caa": " (allow this authority in the name's CAA record)"
+      case "invalidContact", "unsupportedContact": " (correct acme.contact)"
+      case "rejectedIdentifier": " (remove the name from acme.names)"
+      case "externalAccountRequired": " (Afloat has no external account binding; use another authority, or files)"
+      default: ""
+      }
+    return "\(kind): \((detail ?? "no detail").prefix(350))\(remedy)"
+  }
+}
+
+extension HTTPClient.Answer {
+  var problem: Problem? { status < 400 ? nil : try? JSONDecoder().decode(Problem.self, from: Data(body)) }
+
+  /// Throws unless the status is 2xx. `subject` names the request.
+  func require(_ subject: String) throws(OrderFailure) {
+    if (200..<300).contains(status) { return }
+    throw OrderFailure(
+      "the authority refuses \(subject): \(problem?.words ?? "status \(status)")", retryAfter: retryAfter)
+  }
+
+  func value<Value: Decodable>(_ subject: String) throws(OrderFailure) -> Value {
+    try require(subject)
+    guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
+      throw OrderFailure("the answer about \(subject) is not ACME (check acme.directory)")
+    }
+    return value
+  }
+}
+
+struct Directory {
+  struct URLs: Decodable {
+    var newNonce = ""
+    var newAccount = ""
+    var newOrder = ""
+    var renewalInfo: String?
+  }
+
+  private struct RenewalInfo: Decodable {
+    struct Window: Decodable { var start, end: String }
+    var suggestedWindow: Window
+  }
+
+  private static let timeoutSeconds = 30
+
+  private let client: HTTPClient
+  private let trusted: String?
+  private(set) var urls = URLs()
+
+  init(_ authority: ACMEJob.Authority) throws(OrderFailure) {
+    client = try HTTPClient()
+    trusted = authority.trusted
+    do { urls = try request(authority.directory).value("the directory \(authority.directory)") } catch {
+      throw OrderFailure(error.cause, isCounted: false, retryAfter: error.retryAfter)
+    }
+  }
+
+  func request(_ url: String, body: String = "") throws(OrderFailure) -> HTTPClient.Answer {
+    do {
+      return try client.request(
+        url, scheme: "https", body: body, authorities: trusted ?? "", timeout: Self.timeoutSeconds)
+    } catch {
+      let remedy =
+        error.kind == .untrusted
+        ? "install ca-certificates, or name a private authority's certificate in acme.ca"
+        : "check acme.directory and this node's access to it"
+      throw OrderFailure("cannot reach \(url): \(error.words) (\(remedy))")
+    }
+  }
+
+  func nonce() throws(OrderFailure) -> String {
+    let answer = try request(urls.newNonce)
+    try answer.require("a nonce")
+    guard let nonce = answer.fields["replay-nonce"] else {
+      throw OrderFailure("the authority gives no nonce (check acme.directory)")
+    }
+    return nonce
+  }
+
+  func window(of certificate: String) throws(OrderFailure) -> ACMEJob.Result {
+    guard let base = urls.renewalInfo else { return .window(nil, retryAfter: nil) }
+    let answer = try request(base + (base.hasSuffix("/") ? "" : "/") + certificate)
+    let info: RenewalInfo = try answer.value("the renewal window")
+    guard let start = Self.time(info.suggestedWindow.start), let end = Self.time(info.suggestedWindow.end), start < end
+    else {
+      throw OrderFailure("the authority names an invalid renewal window")
+    }
+    return .window(start...end, retryAfter: answer.retryAfter)
+  }
+
+  /// Reads RFC 3339, which allows an offset such as `+02:00` in place of `Z`.
+  private static func time(_ text: String) -> Seconds? {
+    if let time = APITime(text.uppercased()) { return time.unixNanoseconds / 1_000_000_000 }
+    let zone = text.suffix(6)
+    guard zone.first == "+" || zone.first == "-", let hours = Seconds(zone.dropFirst().prefix(2)),
+      let minutes = Seconds(zone.suffix(2)), let local = APITime(text.dropLast(6).uppercased() + "Z")
+    else { return nil }
+    let offset = (hours * 60 + minutes) * 60
+    return local.unixNanoseconds / 1_000_000_000 + (zone.first == "+" ? -offset : offset)
+  }
+}

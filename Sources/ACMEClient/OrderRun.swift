@@ -1,0 +1,131 @@
+// One order by RFC 8555: account, order, http-01 challenge, signing request, download. The balancers answer every token by
+// themselves, so a challenge needs no preparation.
+
+internal import ACME
+internal import Kernel
+internal import Primitives
+
+final class OrderRun {
+  /// The fields of accounts, orders, authorizations and challenges that are used here.
+  private struct Resource: Decodable {
+    var status, type, url, finalize, certificate: String?
+    var contact, authorizations: [String]?
+    var challenges: [Resource]?
+    var error: Problem?
+  }
+
+  /// A request is sent at most so often while the authority refuses its nonce.
+  private static let mostNonces = 10
+
+  private let order: ACMEJob.Order
+  private let directory: Directory
+  private let key: AccountKey
+  /// Polling ends early enough to report the cause before the agent kills the child.
+  private let deadline = Clock.monotonic + .seconds(ACMEProgram.longestSeconds - 90)
+  private var account: String?
+  private var nonce: String?
+
+  init(_ order: ACMEJob.Order, at directory: Directory) {
+    self.order = order
+    self.directory = directory
+    key = AccountKey(seed: order.seed)
+  }
+
+  /// Returns the chain as PEM text.
+  func run() throws(OrderFailure) -> String {
+    do { try signIn() } catch { throw OrderFailure(error.cause, isCounted: false, retryAfter: error.retryAfter) }
+    let answer = try place()
+    let placed: Resource = try answer.value("the order")
+    let url = try present(answer.fields["location"], "the order's URL")
+    for authorization in placed.authorizations ?? [] { try authorize(authorization) }
+    _ = try wait(for: "the order", at: url, toBe: "ready")
+    try post(present(placed.finalize, "a URL for the signing request"), #"{"csr":"\#(order.request)"}"#).require(
+      "the signing request")
+    let done = try wait(for: "the order", at: url, toBe: "valid")
+    let download = try read(present(done.certificate, "the certificate's URL"))
+    try download.require("the certificate")
+    return download.text
+  }
+
+  /// The authority returns the existing account for a known key, so no node has to keep its URL.
+  private func signIn() throws(OrderFailure) {
+    let contact = "mailto:\(order.contact)"
+    let answer = try post(directory.urls.newAccount, #"{"termsOfServiceAgreed":true,"contact":[\#(contact.asJSON)]}"#)
+    let known: Resource = try answer.value("the account")
+    let url = try present(answer.fields["location"], "the account's URL")
+    account = url
+    // An outdated contact is no reason to go without a certificate.
+    if let before = known.contact, before != [contact] { _ = try? post(url, #"{"contact":[\#(contact.asJSON)]}"#) }
+  }
+
+  private func place() throws(OrderFailure) -> HTTPClient.Answer {
+    let names = #""identifiers":[{"type":"dns","value":\#(order.name.asJSON)}]"#
+    if let replaces = order.replaces, directory.urls.renewalInfo != nil {
+      let answer = try post(directory.urls.newOrder, #"{\#(names),"replaces":"\#(replaces)"}"#)
+      // The certificate may be replaced already, or belong to the account of an earlier cluster key.
+      guard (400..<500).contains(answer.status), answer.status != 429 else { return answer }
+    }
+    return try post(directory.urls.newOrder, "{\(names)}")
+  }
+
+  private func authorize(_ url: String) throws(OrderFailure) {
+    let authorization: Resource = try read(url).value("the authorization")
+    if authorization.status == "valid" { return }
+    let challenge = try present(authorization.challenges?.first { $0.type == "http-01" }, "an http-01 challenge")
+    if challenge.status == "pending" {
+      try post(present(challenge.url, "the challenge's URL"), "{}").require("the challenge")
+    }
+    _ = try wait(for: "the challenge", at: url, toBe: "valid")
+  }
+
+  private func wait(for subject: String, at url: String, toBe wanted: String) throws(OrderFailure) -> Resource {
+    var pause = TimeSpan.milliseconds(500)
+    while true {
+      let answer = try read(url)
+      let resource: Resource = try answer.value(subject)
+      let status = resource.status ?? "unknown"
+      if status == wanted { return resource }
+      guard ["pending", "ready", "processing"].contains(status) else {
+        let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
+        throw OrderFailure("the authority finds \(subject) \(status): \(problem?.words ?? "it gives no cause")")
+      }
+      guard sleep(pause, retryAfter: answer.retryAfter) else {
+        throw OrderFailure("the authority has left \(subject) \(status) for too long", retryAfter: answer.retryAfter)
+      }
+      pause = min(.seconds(8), pause * 2)
+    }
+  }
+
+  /// False, at once, where the wait would pass the deadline.
+  private func sleep(_ least: TimeSpan, retryAfter: Seconds?) -> Bool {
+    let span = max(least, .seconds(min(ACMEProgram.longestSeconds, retryAfter ?? 0)))
+    guard Clock.monotonic + span < deadline else { return false }
+    Threads.sleep(span)
+    return true
+  }
+
+  /// POST-as-GET. It changes nothing, so it is repeated twice before a passing fault costs the whole order.
+  private func read(_ url: String) throws(OrderFailure) -> HTTPClient.Answer {
+    for _ in 0..<2 {
+      let answer = try? post(url, "")
+      if let answer, answer.status < 500 { return answer }
+      if !sleep(.seconds(1), retryAfter: answer?.retryAfter), let answer { return answer }
+    }
+    return try post(url, "")
+  }
+
+  private func post(_ url: String, _ payload: String) throws(OrderFailure) -> HTTPClient.Answer {
+    for _ in 0..<Self.mostNonces {
+      let fresh = if let kept = nonce.take() { kept } else { try directory.nonce() }
+      let answer = try directory.request(url, body: key.sign(payload, url: url, nonce: fresh, account: account))
+      nonce = answer.fields["replay-nonce"]
+      if answer.problem?.kind != "badNonce" { return answer }
+    }
+    throw OrderFailure("the authority has refused \(Self.mostNonces) of its own nonces in a row")
+  }
+
+  private func present<Value>(_ value: Value?, _ subject: String) throws(OrderFailure) -> Value {
+    guard let value else { throw OrderFailure("the authority's answer lacks \(subject)") }
+    return value
+  }
+}

@@ -1,0 +1,103 @@
+// The schedule's work as jobs for a child, and the child's results as outcomes. A thread waits for each child.
+
+internal import ACME
+internal import ACMEClient
+internal import Control
+internal import Kernel
+internal import Primitives
+
+extension ACMELoop {
+  /// A longer file of `acme.ca` fails the job.
+  private static let mostTrustedBytes = 1024 * 1024
+
+  mutating func start(_ work: Work, _ name: String) {
+    guard let entry = plan.names[name] else { preconditionFailure("the schedule has the plan's names") }
+    let (keeper, user, directory) = (keeper, plan.user, entry.settings.directory)
+    do {
+      let (job, key) = try makeJob(work, name, entry)
+      try Threads.start("acme-job") {
+        let result = ACMEProgram.perform(job, as: user)
+        keeper.post { $0.finish(work, name, result, directory: directory, key: key) }
+      }
+    } catch {
+      let failure = OrderFailure("\(error)", isCounted: false)
+      keeper.post { $0.finish(work, name, .failed(failure), directory: directory, key: nil) }
+    }
+  }
+
+  /// An order comes with the new certificate's key, which stays in the agent.
+  private mutating func makeJob(_ work: Work, _ name: String, _ entry: ACMEPlan.Name) throws -> (ACMEJob, key: String?)
+  {
+    switch work {
+    case .probe:
+      let addresses =
+        plan.vips.isEmpty
+        ? NetlinkConnection.ownAddresses().sorted() : plan.vips.flatMap { $0.addresses.map(\.address) }
+      let own = addresses.filter { entry.isServed(at: $0) && !$0.isLoopback && !$0.isLinkLocal }
+      return (.probe(name: name, thumbprints: accounts.map(\.thumbprint), own: own), nil)
+    case .askWindow:
+      guard let identifier = files[name]?.identifier else {
+        throw OrderFailure("the certificate names no authority key")
+      }
+      return (.askWindow(try authority(entry.settings), certificate: identifier), nil)
+    case .order:
+      try writeAttempts()
+      // While the cluster's key is being replaced, the VIP's holder may answer for this node's second key.
+      guard let account = accounts.first(where: { $0.thumbprint == answering[name] }) ?? accounts.first else {
+        throw OrderFailure("there is no account key")
+      }
+      let request = try SigningRequest(name: name)
+      let replaces = files[name].flatMap { $0.certificate.directory == entry.terms.directory ? $0.identifier : nil }
+      let order = ACMEJob.Order(
+        name: name, contact: entry.settings.contact, seed: account.seed, request: request.request, replaces: replaces)
+      return (.order(try authority(entry.settings), order), request.key)
+    }
+  }
+
+  private func authority(_ settings: ACMEConfiguration) throws -> ACMEJob.Authority {
+    let trusted = try settings.authorities.map {
+      String(decoding: try Files.read($0, limit: Self.mostTrustedBytes), as: UTF8.self)
+    }
+    guard trusted?.contains("-----BEGIN") ?? true else {
+      throw OrderFailure("the file of acme.ca holds no PEM certificate")
+    }
+    return ACMEJob.Authority(directory: settings.directory, trusted: trusted)
+  }
+
+  private mutating func finish(_ work: Work, _ name: String, _ result: ACMEJob.Result, directory: String, key: String?)
+  {
+    do throws(OrderFailure) {
+      switch (work, result, key) {
+      case (.probe, .answers(let thumbprint), _):
+        answering[name] = thumbprint
+        failedProbes[name] = nil
+        schedule.finish(name, .probed(fault: nil), now: Self.now)
+      case (.askWindow, .window(let window, let retryAfter), _):
+        schedule.finish(name, .window(window, retryAfter: retryAfter), now: Self.now)
+      case (.order, .chain(let chain), let key?):
+        let file = try IssuedFile(name: name, directory: directory, chain: chain, key: key)
+        schedule.finish(name, .issued(file.certificate), now: Self.now)
+        if schedule.certificate(of: name) == file.certificate {
+          keep(file, of: name, "certificate_issued", from: directory)
+        }
+      case (_, .failed(let failure), _): throw failure
+      default: throw OrderFailure("the ACME client's result does not fit its job")
+      }
+    } catch { fail(work, name, error) }
+    step()
+  }
+
+  private mutating func fail(_ work: Work, _ name: String, _ failure: OrderFailure) {
+    switch work {
+    case .probe:
+      // The first probe may come before the balancer or the VIP is ready, which deserves no event.
+      failedProbes[name, default: 0] += 1
+      if failedProbes[name] == 2 { warn("certificate_probe_failed", name, failure.cause) }
+      schedule.finish(name, .probed(fault: failure.cause), now: Self.now)
+    case .askWindow: schedule.finish(name, .window(nil, retryAfter: failure.retryAfter), now: Self.now)
+    case .order:
+      warn("certificate_order_failed", name, failure.cause)
+      schedule.finish(name, .failed(failure), now: Self.now)
+    }
+  }
+}

@@ -1,0 +1,123 @@
+#include "CCurl.h"
+
+#include <dlfcn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+// From curl.h; the numbers are part of the library's ABI.
+enum {
+  option_timeout = 13, option_no_signal = 99, option_protocols = 181, option_write_data = 10001, option_url = 10002,
+  option_proxy = 10004, option_error_buffer = 10010, option_post_fields = 10015, option_user_agent = 10018,
+  option_fields = 10023, option_header_data = 10029, option_ca_path = 10097, option_connect_to = 10243,
+  option_write_function = 20011, option_header_function = 20079, option_ca_blob = 40309,
+  info_status = 0x200002, info_system_error = 0x200019, protocol_http = 1, protocol_https = 2,
+};
+struct blob { const void *data; size_t count; unsigned copies; };
+struct list { const char *text; struct list *next; };
+
+static struct {
+  void *(*init)(void);
+  void (*cleanup)(void *);
+  void (*reset)(void *);
+  int (*set)(void *, int, ...);
+  int (*get)(void *, int, ...);
+  int (*perform)(void *);
+  const char *(*words)(int);
+  time_t (*date)(const char *, const time_t *);
+} curl;
+
+struct area {
+  size_t count;
+  uint8_t bytes[64 * 1024];
+};
+
+struct afloat_curl {
+  void *easy;
+  char error[256];
+  struct area head, body;
+};
+
+static const char *load(void) {
+  if (curl.date) return 0;
+  void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+  if (!library) return dlerror();
+  struct {
+    void **place;
+    const char *name;
+  } calls[] = {
+      {(void **)&curl.init, "curl_easy_init"},      {(void **)&curl.cleanup, "curl_easy_cleanup"},
+      {(void **)&curl.reset, "curl_easy_reset"},    {(void **)&curl.set, "curl_easy_setopt"},
+      {(void **)&curl.get, "curl_easy_getinfo"},    {(void **)&curl.perform, "curl_easy_perform"},
+      {(void **)&curl.words, "curl_easy_strerror"}, {(void **)&curl.date, "curl_getdate"},
+  };
+  for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++)
+    if (!(*calls[index].place = dlsym(library, calls[index].name))) return dlerror();
+  return 0;
+}
+
+afloat_curl *afloat_curl_open(const char **error) {
+  if ((*error = load())) return 0;
+  afloat_curl *handle = calloc(1, sizeof *handle);
+  if (handle && (handle->easy = curl.init())) return handle;
+  free(handle);
+  *error = "out of memory";
+  return 0;
+}
+
+void afloat_curl_close(afloat_curl *handle) {
+  curl.cleanup(handle->easy);
+  free(handle);
+}
+
+// libcurl always passes a size of 1.
+static size_t collect(char *bytes, size_t size, size_t count, void *target) {
+  struct area *area = target;
+  if (size != 1 || count > sizeof area->bytes - area->count) return 0;
+  memcpy(area->bytes + area->count, bytes, count);
+  area->count += count;
+  return count;
+}
+
+afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request request) {
+  struct list type = {"Content-Type: application/jose+json", 0}, target = {request.connect_to, 0};
+  struct blob authorities = {request.authorities, strlen(request.authorities), 1};
+  afloat_curl_answer answer = {.head = handle->head.bytes, .body = handle->body.bytes};
+  handle->head.count = handle->body.count = 0;
+  handle->error[0] = 0;
+#define SET(option, value) answer.code = answer.code ? answer.code : curl.set(handle->easy, option, value)
+  SET(option_url, request.url);
+  SET(option_protocols, (long)(strcmp(request.scheme, "http") == 0 ? protocol_http : protocol_https));
+  SET(option_user_agent, request.user_agent);
+  SET(option_timeout, request.timeout_seconds);
+  SET(option_no_signal, 1L);
+  SET(option_error_buffer, handle->error);
+  SET(option_header_function, collect);
+  SET(option_header_data, &handle->head);
+  SET(option_write_function, collect);
+  SET(option_write_data, &handle->body);
+  if (*request.body) {
+    SET(option_post_fields, request.body);
+    SET(option_fields, &type);
+  }
+  if (*request.authorities) {
+    SET(option_ca_blob, &authorities);
+    SET(option_ca_path, (char *)0);
+  }
+  if (*request.connect_to) {
+    SET(option_connect_to, &target);
+    SET(option_proxy, "");
+  }
+#undef SET
+  if (!answer.code) answer.code = curl.perform(handle->easy);
+  curl.get(handle->easy, info_status, &answer.status);
+  curl.get(handle->easy, info_system_error, &answer.system_error);
+  answer.error = handle->error[0] ? handle->error : curl.words(answer.code);
+  answer.head_count = handle->head.count;
+  answer.body_count = handle->body.count;
+  // The options point into this frame. The connection stays open.
+  curl.reset(handle->easy);
+  return answer;
+}
+
+int64_t afloat_curl_date(const char *text) { return curl.date(text, 0); }

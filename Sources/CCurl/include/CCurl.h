@@ -1,0 +1,37 @@
+// HTTP requests by libcurl. The library is loaded at first use, so only the process that talks to an authority maps it.
+#pragma once
+#include <stddef.h>
+#include <stdint.h>
+
+typedef struct afloat_curl afloat_curl;
+
+typedef struct {
+  const char *url;
+  // The one scheme that is allowed.
+  const char *scheme;
+  // The body of a POST, as application/jose+json; empty: GET.
+  const char *body;
+  // PEM text of the trusted authorities; empty: the system's.
+  const char *authorities;
+  // As curl's --connect-to, without any proxy; empty: the URL's host.
+  const char *connect_to;
+  const char *user_agent;
+  long timeout_seconds;
+} afloat_curl_request;
+
+// The pointers are valid until the handle's next request. A head or a body of more than 64 KiB is an error.
+typedef struct {
+  // CURLcode.
+  int code;
+  long status, system_error;
+  const char *error;
+  const uint8_t *head, *body;
+  size_t head_count, body_count;
+} afloat_curl_answer;
+
+// Null, with the cause in `error`, where the library is missing.
+afloat_curl *afloat_curl_open(const char **error);
+void afloat_curl_close(afloat_curl *handle);
+afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request request);
+// Unix time of an HTTP date, or -1. A handle must have been opened.
+int64_t afloat_curl_date(const char *text);

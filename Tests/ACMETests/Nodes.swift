@@ -1,0 +1,99 @@
+// Schedules of several nodes with a virtual clock, channel and authority.
+
+import ACME
+import Primitives
+
+let (hour, day): (Seconds, Seconds) = (3_600, 86_400)
+let site = "www.example.org"
+let begin: Seconds = 1_800_000_000
+
+struct Nodes {
+  let all: [NodeName]
+  var schedules: [NodeName: RenewalSchedule] = [:]
+  var now = begin
+  var terms = NameTerms(directory: 1, digest: 1)
+  var names = [site]
+  /// These nodes reach only each other.
+  var apart: Set<NodeName> = []
+  /// These nodes are connected and say nothing, as older versions do.
+  var mute: Set<NodeName> = []
+  var losesCertificates = false
+  var lifetime = 45 * day
+  var probeFault: String?
+  var window: ClosedRange<Seconds>?
+  var failure: (NodeName) -> OrderFailure? = { _ in nil }
+  var ordersHang = false
+  private(set) var orders: [(node: NodeName, at: Seconds)] = []
+
+  init(_ count: Int) {
+    all = (1...count).map { NodeName("n\($0)")! }
+    for node in all { boot(node) }
+  }
+
+  /// The pauses between the orders, rounded down.
+  func gaps(in unit: Seconds) -> [Seconds] { zip(orders, orders.dropFirst()).map { ($1.at - $0.at) / unit } }
+
+  /// The number of the order that each running node's certificate comes from.
+  var held: [UInt64?] { all.compactMap { schedules[$0] }.map { $0.certificate(of: site)?.fingerprint } }
+
+  /// Starts a node with an empty disk.
+  mutating func boot(_ node: NodeName) {
+    schedules[node] = RenewalSchedule(node: node, isStarting: true, now: now)
+    reload(node)
+  }
+
+  mutating func reload(_ node: NodeName) {
+    let wanted = Dictionary(uniqueKeysWithValues: names.map { ($0, terms) })
+    connect()
+    carryOut(schedules[node]!.configure(wanted, voters: Set(all)), of: node)
+  }
+
+  /// Steps are a second apart, or further in long runs. Each has several rounds, since messages and jobs take no time.
+  mutating func run(_ span: Seconds) {
+    let pace: Seconds = span > 5 * day ? hour : span > hour ? 120 : 1
+    for _ in 0..<span / pace {
+      connect()
+      for _ in 0..<3 {
+        for node in all { carryOut(schedules[node]?.step(now: now) ?? [], of: node) }
+      }
+      now += pace
+    }
+  }
+
+  private func peers(of node: NodeName) -> [NodeName] {
+    all.filter {
+      $0 != node && (schedules[$0] != nil || mute.contains($0)) && apart.contains($0) == apart.contains(node)
+    }
+  }
+
+  private mutating func connect() {
+    for node in all {
+      let peers = Set(peers(of: node))
+      schedules[node]?.setConnected(peers, now: now)
+    }
+  }
+
+  private mutating func carryOut(_ effects: [RenewalSchedule.Effect], of node: NodeName) {
+    for effect in effects {
+      switch effect {
+      case .send(.fetch(let name), let peer?):
+        guard !losesCertificates, let certificate = schedules[peer]?.certificate(of: name) else { continue }
+        if schedules[node]!.offer(certificate, for: name, now: now) { schedules[node]!.stored(name) }
+      case .send(let message, let target):
+        for peer in peers(of: node) where target ?? peer == peer {
+          carryOut(schedules[peer]?.receive(message, from: node, now: now) ?? [], of: peer)
+        }
+      case .start(.probe, let name): schedules[node]!.finish(name, .probed(fault: probeFault), now: now)
+      case .start(.askWindow, let name): schedules[node]!.finish(name, .window(window, retryAfter: nil), now: now)
+      case .start(.order, let name):
+        orders.append((node, now))
+        if ordersHang { continue }
+        let certificate = IssuedCertificate(
+          notBefore: now, notAfter: now + lifetime, fingerprint: UInt64(orders.count), directory: terms.directory)
+        let outcome: RenewalSchedule.Outcome = failure(node).map { .failed($0) } ?? .issued(certificate)
+        schedules[node]!.finish(name, outcome, now: now)
+        schedules[node]!.stored(name)
+      }
+    }
+  }
+}

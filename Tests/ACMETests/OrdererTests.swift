@@ -1,0 +1,103 @@
+// Which node orders, how the others get the result, and when a node is unfit for lack of it.
+
+import ACME
+import Primitives
+import Testing
+
+@Suite("The orderer") struct OrdererTests {
+  @Test("one node orders and all have the certificate", arguments: [1, 2, 3, 5]) func ordersOnce(count: Int) {
+    var nodes = Nodes(count)
+    nodes.run(100)
+    #expect(nodes.orders.count == 1 && nodes.held.allSatisfy { $0 == 1 })
+  }
+
+  @Test("names are spread over the nodes, and each node runs four orders at most") func spreads() {
+    var nodes = Nodes(3)
+    nodes.names = (0..<60).map { "site\($0).example.org" }
+    nodes.ordersHang = true
+    for node in nodes.all { nodes.reload(node) }
+    nodes.run(20)
+    for node in nodes.all { #expect(nodes.orders.count { $0.node == node } == 4) }
+  }
+
+  @Test("another node renews when the orderer is dead or of an older version", arguments: [false, true])
+  func takesOver(isOlder: Bool) {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    nodes.schedules[nodes.orders[0].node] = nil
+    if isOlder { nodes.mute = [nodes.orders[0].node] }
+    nodes.now += 31 * day
+    nodes.run(30)
+    #expect(nodes.held == [2, 2])
+  }
+
+  @Test("an order that dies with its node is repeated after an hour") func interrupted() {
+    var nodes = Nodes(3)
+    nodes.ordersHang = true
+    nodes.run(5)
+    nodes.schedules[nodes.orders[0].node] = nil
+    nodes.ordersHang = false
+    nodes.run(2 * hour)
+    #expect(nodes.gaps(in: hour) == [1])
+  }
+
+  @Test("a node that cannot reach the authority passes the turn on") func passesOn() {
+    for index in 0..<3 {
+      var nodes = Nodes(3)
+      let able = nodes.all[index]
+      nodes.failure = { $0 == able ? nil : OrderFailure("no route", isCounted: false) }
+      nodes.run(120)
+      #expect(nodes.orders.count <= 3 && !nodes.held.contains(nil))
+    }
+  }
+
+  @Test("a node without peers waits an hour, and after the split the later end wins") func split() {
+    var nodes = Nodes(3)
+    nodes.apart = [nodes.all[0]]
+    nodes.run(600)
+    #expect(nodes.held == [nil, 1, 1])
+    nodes.run(2 * hour)
+    #expect(nodes.held == [2, 1, 1] && nodes.orders[1].at >= begin + hour)
+    nodes.apart = []
+    nodes.run(70)
+    #expect(nodes.held == [2, 2, 2] && nodes.orders.count == 2)
+  }
+
+  @Test("an orderer that lost its disk orders nothing, and is unfit until it has the certificate") func lostDisk() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    let node = nodes.orders[0].node
+    nodes.losesCertificates = true
+    nodes.boot(node)
+    for _ in 0..<30 {
+      nodes.run(1)
+      #expect(nodes.schedules[node]?.lacking(now: nodes.now) == [site])
+    }
+    nodes.losesCertificates = false
+    nodes.run(5)
+    #expect(nodes.held == [1, 1, 1] && nodes.schedules[node]?.lacking(now: nodes.now) == [])
+  }
+
+  @Test("a certificate that nobody has, or that is on its way, makes no node unfit") func grace() {
+    var nodes = Nodes(3)
+    func unfit() -> Int { nodes.schedules.values.count { !$0.lacking(now: nodes.now).isEmpty } }
+    (nodes.probeFault, nodes.losesCertificates) = ("closed", true)
+    nodes.run(10)
+    #expect(unfit() == 0)
+    nodes.probeFault = nil
+    for node in nodes.all { nodes.reload(node) }
+    nodes.run(3)
+    #expect(nodes.orders.count == 1 && unfit() == 0)
+    nodes.run(5)
+    #expect(unfit() == 2)
+  }
+
+  @Test("a witness neither orders nor takes keys") func witness() {
+    var schedule = RenewalSchedule(node: NodeName("w")!, isStarting: true, now: begin)
+    _ = schedule.configure([site: NameTerms(directory: 1, digest: 1)], voters: [NodeName("n1")!])
+    let takes = schedule.offer(
+      .init(notBefore: begin, notAfter: begin + day, fingerprint: 1, directory: 1), for: site, now: begin)
+    let effects = schedule.step(now: begin) + schedule.step(now: begin + day)
+    #expect(!takes && effects.isEmpty)
+  }
+}

@@ -1,0 +1,112 @@
+// When orders are made: renewal, the authority's window, and the waits after failures.
+
+import ACME
+import Primitives
+import Testing
+
+@Suite("The timing of orders") struct TimingTests {
+  @Test("a certificate is renewed with a third of its life left", arguments: [6, 45, 90] as [Seconds]) func renews(
+    days: Seconds
+  ) {
+    var nodes = Nodes(1)
+    nodes.lifetime = days * day
+    nodes.run(days * day * 9 / 4)
+    let allowed = (days * 24 * 3 / 5)...(days * 16 + 1)
+    #expect(nodes.orders.count == 4 && nodes.gaps(in: hour).allSatisfy(allowed.contains))
+  }
+
+  @Test(
+    "the authority's window counts, but leaves a tenth of the life",
+    arguments: [(10, 10), (35, 35), (99, 40)] as [(Seconds, Seconds)])
+  func window(start: Seconds, renewed: Seconds) {
+    var nodes = Nodes(1)
+    nodes.window = (begin + start * day)...(begin + start * day + hour)
+    nodes.run(44 * day)
+    #expect(nodes.gaps(in: day).first == renewed)
+  }
+
+  @Test("a window that is always past causes one order in six hours") func pastWindow() {
+    var nodes = Nodes(1)
+    nodes.window = 0...1
+    nodes.run(13 * hour)
+    #expect(nodes.gaps(in: hour) == [6, 6])
+  }
+
+  @Test("an early replacement wins although it ends sooner") func shorter() {
+    var nodes = Nodes(3)
+    nodes.lifetime = 90 * day
+    nodes.run(5)
+    (nodes.lifetime, nodes.window) = (45 * day, 0...1)
+    nodes.run(7 * hour)
+    #expect(nodes.held == [2, 2, 2])
+  }
+
+  @Test("after failures the cluster waits one hour, four hours, and then days") func backsOff() {
+    var nodes = Nodes(3)
+    nodes.failure = { _ in OrderFailure("caa") }
+    nodes.run(54 * hour)
+    #expect(nodes.gaps(in: hour) == [1, 4, 24, 24])
+  }
+
+  @Test(
+    "Retry-After lengthens the wait, up to a week",
+    arguments: [(5, 1), (9 * hour, 9), (.max, 168), (.min, 1)] as [(Seconds, Seconds)])
+  func retryAfter(asked: Seconds, hours: Seconds) {
+    var nodes = Nodes(1)
+    nodes.failure = { _ in OrderFailure("rateLimited", retryAfter: asked) }
+    nodes.run(8 * day)
+    #expect(nodes.gaps(in: hour).first == hours)
+  }
+
+  @Test("an attempt on the disk counts after a crash") func crash() throws {
+    var nodes = Nodes(1)
+    let node = nodes.all[0]
+    nodes.ordersHang = true
+    nodes.run(2)
+    let attempt = try #require(nodes.schedules[node]?.attempts[site])
+    nodes.boot(node)
+    nodes.schedules[node]?.merge(attempt, of: site, now: begin + 2)
+    nodes.run(2 * hour)
+    #expect(nodes.gaps(in: hour) == [1])
+  }
+
+  @Test("a name that fails its probe is ordered daily, and within five minutes of its repair") func probeFails() {
+    var nodes = Nodes(1)
+    (nodes.probeFault, nodes.failure) = ("no address", { _ in OrderFailure("dns") })
+    nodes.run(100)
+    #expect(nodes.orders.isEmpty)
+    nodes.run(48 * hour + 1_800)
+    #expect(nodes.gaps(in: hour) == [24, 24])
+    (nodes.probeFault, nodes.failure) = (nil, { _ in nil })
+    nodes.run(301)
+    #expect(nodes.held == [4])
+  }
+
+  @Test("another directory gives one new certificate, also when the nodes reload one by one") func directory() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    (nodes.terms, nodes.lifetime) = (NameTerms(directory: 2, digest: 2), 6 * day)
+    for node in nodes.all {
+      nodes.reload(node)
+      nodes.run(30)
+    }
+    #expect(nodes.held == [2, 2, 2])
+  }
+
+  @Test("a certificate that has ended on arrival is a failure") func endedOnArrival() {
+    var nodes = Nodes(1)
+    nodes.lifetime = 0
+    nodes.run(6 * hour)
+    #expect(nodes.gaps(in: hour) == [1, 4] && nodes.held == [nil])
+  }
+
+  @Test("a failure under a clock that was years ahead holds nothing up") func clock() {
+    var nodes = Nodes(3)
+    nodes.now += 1_000 * day
+    nodes.failure = { _ in OrderFailure("expired") }
+    nodes.run(20)
+    (nodes.now, nodes.failure) = (begin, { _ in nil })
+    nodes.run(20)
+    #expect(nodes.held == [2, 2, 2])
+  }
+}
