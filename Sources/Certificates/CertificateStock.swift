@@ -59,10 +59,6 @@ package struct CertificateStock: Sendable {
   /// A patient look leaves a younger file alone, since its writer may not have finished.
   private static let settlingTime = TimeSpan.milliseconds(300)
 
-  /// Many new files are read by several threads, each of which gets at least `filesPerThread`.
-  private static let maximumThreads = 4
-  private static let filesPerThread = 500
-
   package var uses: [CertificateUse]
   private(set) var shelves: [CertificatePlace: Shelf] = [:]
 
@@ -106,8 +102,6 @@ package struct CertificateStock: Sendable {
       return
     }
     shelf.fault = nil
-    readTogether(
-      found.filter { shelf.entries[$0.path] == nil && !(look.isPatient && isBeingWritten($0)) }, into: &shelf, look)
     for source in found {
       let old = shelf.entries[source.path]
       if let old, old.source == source, look.now < old.retryAt, !old.wasMissed { continue }
@@ -125,21 +119,6 @@ package struct CertificateStock: Sendable {
       shelf.entries[path] = nil
       look.news.hasChanges = true
       if entry.good != nil { look.news.removed.append(path) }
-    }
-  }
-
-  /// Does nothing for few files or without threads; the caller then reads them one by one.
-  private static func readTogether(_ new: [CertificateSource], into shelf: inout Shelf, _ look: Look) {
-    guard new.count >= 2 * filesPerThread else { return }
-    let count = max(1, min(new.count / filesPerThread, maximumThreads, Threads.allowedCores().count))
-    let threads = try? Threads.begin("certificates", count: count) { [now = look.now] number in
-      let own = Look(now: now, isPatient: false, budget: .zero)
-      return stride(from: number, to: new.count, by: count).map { entry(new[$0], .served, replacing: nil, own) }
-    }
-    for entry in (threads?.wait() ?? []).joined() {
-      shelf.entries[entry.source.path] = entry
-      look.news.hasChanges = true
-      if entry.good != nil { look.news.loaded.append(entry.source.path) }
     }
   }
 
