@@ -90,12 +90,12 @@ def test_a_client_that_offers_only_h2_gets_an_alert(site, version):
 
 
 @pytest.mark.parametrize("port", [443, 445])
-def test_only_tls_1_3_resumes_and_does_so_again_and_again(site, version, port):
+def test_only_https_with_tls_1_3_resumes_and_does_so_again_and_again(site, version, port):
     context, session = client_context(version), None
     for visit in range(8):
         wire = site.prepare(port, context, session=session)
         assert is_served(wire)
-        assert wire.tls.session_reused == (version == "1.3" and visit > 0)
+        assert wire.tls.session_reused == (port == 443 and version == "1.3" and visit > 0)
         session = wire.tls.session
 
 

@@ -73,8 +73,8 @@ def test_a_proxy_header_may_come_first(site, cut):
 
 
 @pytest.mark.parametrize("data", [
-    b"SSH-2.0-OpenSSH_9.2\r\n", b"GET / HTTP/1.0\r\n\r\n", b"x", record(HANDSHAKE, b"\1\0\0\2\3\3"), bytes(50000),
-], ids=["ssh", "http", "one byte", "broken hello", "zeros"])
+    b"SSH-2.0-OpenSSH_9.2\r\n", b"GET / HTTP/1.0\r\n\r\n", b"x", bytes(50000),
+], ids=["ssh", "http", "one byte", "zeros"])
 @pytest.mark.parametrize("half_closes", [False, True])
 def test_other_bytes_go_to_the_default_pool(site, data, half_closes):
     client = site.connect(445)
@@ -85,6 +85,12 @@ def test_other_bytes_go_to_the_default_pool(site, data, half_closes):
     assert (server.rest() if half_closes else server.take(len(data))) == data
     server.send("heard")
     assert client.take(5) == b"heard"
+
+
+def test_a_malformed_client_hello_ends_the_connection(site):
+    client = site.connect(445)
+    client.send(record(HANDSHAKE, b"\1\0\0\2\3\3"))
+    assert client.rest() == b""
 
 
 def test_without_a_default_pool_an_unknown_name_is_turned_away(site):

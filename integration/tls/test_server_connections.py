@@ -33,9 +33,9 @@ def standing():
 
 
 def exchange(site, server=None, context=None):
-    """One request that cannot be repeated. It must come over `server`, or else over a new connection, which is returned."""
+    """One request. It must come over `server`, or else over a new connection, which is returned."""
     client = site.connect(80)
-    client.send(request(fields="Content-Length: 0\r\n", method="POST"))
+    client.send(request())
     server = server or SecureWire(site.accept(8443), context or server_context(WWW)).handshake()
     server.head()
     server.send(answer())

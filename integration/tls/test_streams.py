@@ -103,7 +103,8 @@ def read_to_end(wire):
 
 @each_sender
 def test_64_kib_of_records_arrive_byte_by_byte(site, sender):
-    assert Passage(site, "http", sender, sender).is_prompt(range(1, 66000), pause=1e-6)
+    # The first record must be whole within a second: after that, an upload gets a new connection to the server.
+    assert Passage(site, "http", sender, sender).is_prompt(range(1, 68000), record_size=1000, pause=1e-6)
 
 
 @each_mode
