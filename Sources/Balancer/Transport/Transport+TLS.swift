@@ -107,10 +107,14 @@ extension Transport {
   // MARK: Idle connections
 
   /// Whether a server has sent no content and no end. Late tickets are taken; after false the connection is of no more use.
-  mutating func isQuiet(_ pool: inout BufferPool) -> Bool {
+  mutating func hasNoContent(_ pool: inout BufferPool) -> Bool {
     guard let tls else { return !hasInput }
     let outcome = read(tls, into: tls.wire.area + Self.quietReadByteCount, room: Self.quietReadByteCount, &pool)
-    guard case .blocked = outcome else { return false }
-    return !tls.holdsPartOfRecord
+    return if case .blocked = outcome { true } else { false }
   }
+
+  /// Whether a request may be sent: the beginning of a record may be that of content.
+  mutating func isQuiet(_ pool: inout BufferPool) -> Bool { hasNoContent(&pool) && !holdsPartOfRecord }
+
+  var holdsPartOfRecord: Bool { tls?.holdsPartOfRecord ?? false }
 }

@@ -67,7 +67,7 @@ struct Transport {
   }
 
   /// Whether bytes, or the end, wait to be read. Nothing is taken.
-  var hasInput: Bool { tls?.holdsPartOfRecord == true || StreamSocket.hasInput(descriptor) }
+  var hasInput: Bool { holdsPartOfRecord || StreamSocket.hasInput(descriptor) }
   var isDelivered: Bool { StreamSocket.undelivered(descriptor) == 0 }
 
   /// Takes bytes and drops them, which costs no copy.

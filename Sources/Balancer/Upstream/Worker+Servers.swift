@@ -45,7 +45,8 @@ extension Worker {
       return .full
     }
     if !found.exists && reuse != .none {
-      if reuse == .any || hasFreshIdle(server) {
+      let next = idleHeads[server]
+      if reuse == .any && next.exists && !upstreams[next].pointee.stream.holdsPartOfRecord || hasFreshIdle(server) {
         found = idleHeads[server]
         if found.exists { unlinkIdle(found, upstreams[found]) }
       }
@@ -192,7 +193,8 @@ extension Worker {
   /// Whether content or an end has come on an idle connection. With TLS it may be late tickets only.
   private mutating func isSpoiled(_ upstream: Upstream, _ readiness: Readiness) -> Bool {
     if readiness.isOver { return true }
-    return readiness.isReadable && (upstream.pointee.stream.tls == nil || !upstream.pointee.stream.isQuiet(&buffers))
+    return readiness.isReadable
+      && (upstream.pointee.stream.tls == nil || !upstream.pointee.stream.hasNoContent(&buffers))
   }
 
   // MARK: Giving back
@@ -333,7 +335,7 @@ extension Worker {
   /// Whether nothing came behind the answer. A read that was filled to its end leaves that open.
   @inline(__always)
   mutating func isDrained(_ upstream: Upstream) -> Bool {
-    if !upstream.pointee.stream.mayRead { return upstream.pointee.stream.tls?.holdsPartOfRecord != true }
+    if !upstream.pointee.stream.mayRead { return !upstream.pointee.stream.holdsPartOfRecord }
     if !upstream.pointee.stream.isQuiet(&buffers) { return false }
     upstream.pointee.stream.mayRead = false
     return true
