@@ -69,7 +69,7 @@ final class ServiceLane: @unchecked Sendable {
   private var leaderSeen: Term?
   private var isStopped = false
   private let shown: Mutex<ServiceView>
-  private let handsOver = Atomic(false)
+  private let handsOver: Atomic<Bool>
 
   init(
     _ name: String, me: NodeName, setup: ServiceSetup, hooks: any ServiceHooks, isPaused: Bool, isDraining: Bool,
@@ -82,6 +82,8 @@ final class ServiceLane: @unchecked Sendable {
     queue = DispatchQueue(label: "service \(name)")
     hookQueue = DispatchQueue(label: "hooks of \(name)")
     store = try ServiceStore(directory: directory, service: name)
+    // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
+    handsOver = Atomic(false)
     node = ServiceNode(me, setup, voter: store.stored, isPaused: isPaused)
     wish = ServiceWish(service: name)
     shown = Mutex(ServiceView(name: name))
