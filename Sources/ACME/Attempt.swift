@@ -43,7 +43,7 @@ package struct Attempt: Codable, Equatable, Sendable {
   var failures: Int
   /// Attempts in a row that did not get as far as an order.
   var misses: Int
-  /// The orderer's place in the ranking. It advances when a node cannot order, since the next one may be able to.
+  /// The orderer's place in the ranking. It advances with every failure, since the fault may lie with the node.
   var turn: Int
   /// A name that fails its probe is not ordered before this time.
   var unprobedRetryAt: Seconds
@@ -55,7 +55,8 @@ package struct Attempt: Codable, Equatable, Sendable {
     startedAt = max(now, (last?.startedAt ?? 0) + 1)
     failures = min(Self.largestCount, (last?.failures ?? 0) + 1)
     misses = last?.misses ?? 0
-    turn = last?.turn ?? 0
+    // An interrupted order could not pass the turn on.
+    turn = ((last?.turn ?? 0) + (last?.outcome == .unknown ? 1 : 0)) % Self.largestCount
     retryAt = now + (failures == 1 ? .hour : failures == 2 ? 4 * .hour : .day)
     unprobedRetryAt = now + .day
   }
@@ -78,8 +79,8 @@ package struct Attempt: Codable, Equatable, Sendable {
       unprobedRetryAt = 0
       retryAt = now + min(.hour, 30 << min(misses, 7))
       misses = min(Self.largestCount, misses + 1)
-      turn = (turn + 1) % Self.largestCount
     }
+    turn = (turn + 1) % Self.largestCount
     retryAt = max(retryAt, now + max(0, min(Self.longestWait, failure.retryAfter ?? 0)))
   }
 

@@ -31,11 +31,15 @@ package struct IssuedCertificate: Codable, Equatable, Sendable {
 
   var lifetime: Seconds { max(1, notAfter - notBefore) }
 
+  /// The start may lie a day ahead, which allows for a clock that is set to the wrong time zone.
+  func isCurrent(now: Seconds) -> Bool { notBefore <= now + .day && now < notAfter }
+
   /// With equal lifetimes the later end wins. The start is compared first, because an authority may replace a certificate by a
   /// shorter one. A certificate of a staging directory never displaces a valid one of the configured `directory`.
   package func isBetter(than other: IssuedCertificate?, directory: UInt64, now: Seconds) -> Bool {
     func rank(_ one: IssuedCertificate) -> (Int, Int, Seconds, Seconds, UInt64) {
-      (one.notAfter > now ? 1 : 0, one.directory == directory ? 1 : 0, one.notBefore, one.notAfter, one.fingerprint)
+      let standing = one.isCurrent(now: now) ? 2 : one.notAfter > now ? 1 : 0
+      return (standing, one.directory == directory ? 1 : 0, one.notBefore, one.notAfter, one.fingerprint)
     }
     return other.map { rank(self) > rank($0) } ?? true
   }

@@ -42,6 +42,8 @@ struct NameState: Sendable {
   var certificate: IssuedCertificate?
   /// The certificate is on the disk, where the balancer gets it from.
   var isStored = false
+  /// The end of the certificate on the disk, which may be an earlier one.
+  var storedUntil: Seconds = 0
   var attempt: Attempt?
   var probe: Probe?
   var window: ClosedRange<Seconds>?
@@ -52,6 +54,8 @@ struct NameState: Sendable {
   var told: NameReport?
   var fetchAt: Seconds = 0
   var ordererSince: Seconds?
+  /// This node has seen `isDue` without a break since then.
+  var dueSince: Seconds?
   var lackingSince: Seconds?
 
   /// Nil: a certificate is needed at once.
@@ -78,11 +82,23 @@ struct NameState: Sendable {
     return best.peer
   }
 
-  /// The orderer's next work and the time from which it is due.
-  func nextWork(now: Seconds) -> (work: Work, at: Seconds) {
+  private var orderAt: Seconds {
     var at = renewAt ?? 0
     // The pause after a success does not apply once its certificate is lost.
     if let attempt, attempt.outcome != .issued || renewAt != nil { at = max(at, attempt.retryAt) }
+    return at
+  }
+
+  /// An order should have begun. If every certificate seems to have ended, this node's clock may be ahead, and it does not
+  /// judge: it would discard its own results and use up the authority's limits.
+  func isDue(now: Seconds) -> Bool {
+    let known = [certificate] + peers.values.map(\.report.certificate)
+    return orderAt <= now && now < known.compactMap { $0?.notAfter }.max() ?? .max
+  }
+
+  /// The orderer's next work and the time from which it is due.
+  func nextWork(now: Seconds) -> (work: Work, at: Seconds) {
+    let at = orderAt
     if let certificate, renewAt != nil, certificate.notAfter > now, askWindowAt <= max(at, now) {
       return (.askWindow, askWindowAt)
     }
@@ -105,6 +121,7 @@ struct NameState: Sendable {
     askWindowAt -= span
     fetchAt -= span
     ordererSince? -= span
+    dueSince? -= span
     lackingSince? -= span
     peers = peers.mapValues { ($0.report, $0.at - span) }
   }

@@ -34,6 +34,8 @@ package struct RenewalSchedule: Sendable {
   static let settling: Seconds = 10
   /// A node without any peer is probably cut off, and the others order meanwhile.
   static let solitude = Seconds.hour
+  /// While an order is overdue, one more node of the ranking acts after each such span.
+  static let patience = 2 * Seconds.hour
   /// A certificate may take this long from a peer to this node without moving a VIP.
   static let grace: Seconds = 5
   /// All reports are repeated at this interval, and count for three intervals.
@@ -67,7 +69,9 @@ package struct RenewalSchedule: Sendable {
     for name in removed { names[name] = nil }
     for (name, terms) in wanted {
       var state = names[name] ?? NameState(terms: terms)
-      if state.terms != terms { (state.terms, state.attempt, state.ordererSince) = (terms, nil, nil) }
+      if state.terms != terms {
+        (state.terms, state.attempt, state.ordererSince, state.dueSince) = (terms, nil, nil, nil)
+      }
       state.probe = nil
       names[name] = state
     }
@@ -115,7 +119,11 @@ package struct RenewalSchedule: Sendable {
     return true
   }
 
-  package mutating func stored(_ name: String) { names[name]?.isStored = true }
+  package mutating func stored(_ name: String) {
+    guard let certificate = certificate(of: name) else { return }
+    names[name]?.isStored = true
+    names[name]?.storedUntil = certificate.notAfter
+  }
 
   /// The peer's certificate is unusable here, so it must not keep this node from ordering.
   package mutating func reject(_ name: String, from peer: NodeName) {
@@ -140,10 +148,12 @@ package struct RenewalSchedule: Sendable {
       names[name]?.askWindowAt = now + max(.minute, min(.day, retryAfter ?? 6 * .hour))
     case .issued(let certificate):
       // A peer's certificate may have won meanwhile, which is no failure.
-      if certificate.notAfter > now, offer(certificate, for: name, now: now) || state.certificate != work.certificate {
+      if certificate.isCurrent(now: now),
+        offer(certificate, for: name, now: now) || state.certificate != work.certificate
+      {
         work.attempt?.succeed(with: certificate, now: now)
       } else {
-        let cause = "the new certificate has ended already, or is older than the present one (check this node's clock)"
+        let cause = "the new certificate is not valid now, or is older than the present one (check this node's clock)"
         work.attempt?.fail(OrderFailure(cause), wasProbed: true, now: now)
       }
     case .failed(let failure): work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)
@@ -163,7 +173,9 @@ package struct RenewalSchedule: Sendable {
       state.peers = state.peers.filter { now - $1.at <= 3 * Self.repetition && voters.contains($0) }
       if state.attempt?.isCredible(now: now) == false { state.attempt = nil }
       guard voters.contains(node) else { continue }
-      state.ordererSince = orderer(of: name, state) == node ? state.ordererSince ?? now : nil
+      state.dueSince = state.isDue(now: now) ? state.dueSince ?? now : nil
+      let acting = ranking(of: name, state).prefix(1 + Int((now - (state.dueSince ?? now)) / Self.patience))
+      state.ordererSince = acting.contains(node) ? state.ordererSince ?? now : nil
       state.lackingSince =
         lacks(state, now: now) ? state.lackingSince ?? (now < graceUntil ? now - Self.grace : now) : nil
       if let source = state.source(now: now) {
@@ -192,11 +204,12 @@ package struct RenewalSchedule: Sendable {
   }
 
   /// Only voters that report the name under the same terms are ranked, which leaves out agents of older versions.
-  private func orderer(of name: String, _ state: NameState) -> NodeName? {
+  /// The orderer comes first.
+  private func ranking(of name: String, _ state: NameState) -> [NodeName] {
     let able = state.peers.filter { $1.report.terms == state.terms.digest }.keys + (voters.contains(node) ? [node] : [])
     let hash = StableHash.hash(name)
     let ranking = able.map { (StableHash.combine(hash, StableHash.hash($0.text)), $0) }.sorted { $0 > $1 }
-    return ranking.isEmpty ? nil : ranking[(state.attempt?.turn ?? 0) % ranking.count].1
+    return ranking.indices.map { ranking[($0 + (state.attempt?.turn ?? 0)) % ranking.count].1 }
   }
 
   private func mayWork(on state: NameState, now: Seconds) -> Bool {
@@ -206,7 +219,7 @@ package struct RenewalSchedule: Sendable {
   }
 
   private func lacks(_ state: NameState, now: Seconds) -> Bool {
-    if state.isStored, state.certificate?.notAfter ?? 0 > now { return false }
+    if state.storedUntil > now { return false }
     if now < graceUntil, voters.count > 1, state.peers.isEmpty { return true }
     return state.peers.values.contains { $0.report.certificate?.notAfter ?? 0 > now }
   }
@@ -258,7 +271,7 @@ package struct RenewalSchedule: Sendable {
 
   /// The orderer of a name and its view of the name, for people.
   package func outlook(of name: String) -> (orderer: NodeName, report: NameReport)? {
-    guard let state = names[name], let orderer = orderer(of: name, state) else { return nil }
+    guard let state = names[name], let orderer = ranking(of: name, state).first else { return nil }
     var report = state.peers[orderer]?.report ?? state.report(name)
     report.attempt = state.attempt
     return (orderer, report)

@@ -35,6 +35,11 @@ final class OrderRun {
   func run() throws(OrderFailure) -> String {
     do { try signIn() } catch { throw OrderFailure(error.cause, isCounted: false, retryAfter: error.retryAfter) }
     let answer = try place()
+    do { try answer.require("the order") } catch {
+      // A busy or broken authority has validated nothing.
+      throw OrderFailure(
+        error.cause, isCounted: answer.status != 429 && answer.status < 500, retryAfter: error.retryAfter)
+    }
     let placed: Resource = try answer.value("the order")
     let url = try present(answer.fields["location"], "the order's URL")
     for authorization in placed.authorizations ?? [] { try authorize(authorization) }

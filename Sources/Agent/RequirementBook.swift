@@ -18,6 +18,7 @@ package struct RequirementAnswer: Equatable, Sendable {
 
 package struct RequirementBook: Sendable {
   private var vips: [VIPConfiguration] = []
+  private var listeners: [ListenerConfiguration] = []
   /// Nothing for what has not been looked at.
   private var answers: [Requirement.Kind: RequirementAnswer] = [:]
   private var told: [String: VIPStanding] = [:]
@@ -26,13 +27,16 @@ package struct RequirementBook: Sendable {
   private var trusted: Set<String> = []
   /// By VIP: names whose ACME certificates other nodes have and this one lacks.
   package var lackingCertificates: [String: [String]] = [:]
+  /// The listeners whose paths hold no usable certificate.
+  package var bareListeners: Set<String> = []
 
   package init() {}
 
   /// A new configuration: what it does not require any more is forgotten, but for the balancer, who is not asked.
-  package mutating func configure(_ vips: [VIPConfiguration]) {
+  package mutating func configure(_ vips: [VIPConfiguration], listeners: [ListenerConfiguration] = []) {
     trusted = Set(self.vips.filter { standing(of: $0).eligible }.map(\.name))
     self.vips = vips
+    self.listeners = listeners
     let kinds = Set(vips.flatMap { $0.requires.map(\.kind) })
     answers = answers.filter { kinds.contains($0.key) || $0.key == .balancer }
     let names = Set(vips.map(\.name))
@@ -119,7 +123,12 @@ package struct RequirementBook: Sendable {
   /// A VIP that depends on the balancer depends on its certificates too. The requirement appears only while it is unmet.
   private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
     let needsBalancer = vip.requires.contains { if case .pool = $0.kind { true } else { $0.kind == .balancer } }
-    guard needsBalancer, let names = lackingCertificates[vip.name], let first = names.first else { return [] }
+    let bare = listeners.filter { listener in
+      bareListeners.contains(listener.name)
+        && listener.bind.contains { bind in vip.addresses.contains { bind.address.receives(at: $0.address) } }
+    }
+    let names = bare.map { "listener \($0.name)" } + (lackingCertificates[vip.name] ?? [])
+    guard needsBalancer, let first = names.first else { return [] }
     let cause = "this node lacks the certificate of \(first)" + (names.count > 1 ? " and \(names.count - 1) more" : "")
     return [APIRequirement(requirement: "certificates", met: false, strict: false, cause: cause)]
   }
@@ -142,6 +151,13 @@ package struct RequirementBook: Sendable {
       shown[vip.name]? += certificates(of: vip)
     }
     return shown
+  }
+}
+
+extension IPAddress {
+  /// A listener that binds this address gets the clients of `address`.
+  func receives(at address: IPAddress) -> Bool {
+    self == address || (isUnspecified && (family == .v6 || address.family == .v4))
   }
 }
 

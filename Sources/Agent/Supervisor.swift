@@ -30,6 +30,8 @@ package final class Supervisor: NodeControls, Service {
     case requirement(Requirement.Kind, RequirementAnswer)
     /// By VIP: names whose certificates other nodes have and this one lacks.
     case lackingCertificates([String: [String]])
+    /// The listeners whose paths hold no usable certificate.
+    case bareListeners(Set<String>)
     case stop
   }
 

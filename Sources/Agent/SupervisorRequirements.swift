@@ -9,7 +9,7 @@ internal import Primitives
 extension SupervisorLoop {
   /// At the start, and when the configuration has changed.
   func configureRequirements() {
-    requirements.configure(plan.elector?.vips ?? [])
+    requirements.configure(plan.elector?.vips ?? [], listeners: plan.balancer?.listeners ?? [])
     let outside = requirements.outside
     if requirementWatch == nil, !outside.isEmpty {
       do {
@@ -32,6 +32,11 @@ extension SupervisorLoop {
 
   func certificatesLack(_ names: [String: [String]]) {
     requirements.lackingCertificates = names
+    tellStandings(isNews: true)
+  }
+
+  func listenersAreBare(_ names: Set<String>) {
+    requirements.bareListeners = names
     tellStandings(isNews: true)
   }
 

@@ -67,19 +67,31 @@ struct CertificateSource: Equatable, Sendable {
 
   // MARK: Folders
 
-  static func all(in folder: String) throws(CertificateFault) -> [CertificateSource] {
+  /// A path below which certificates may be hidden for a while, as by a failed mount.
+  struct Gap {
+    var fault: CertificateFault
+    /// The fault matters even if no certificate was ever seen there.
+    var isAlwaysTold = false
+  }
+
+  static func all(in folder: String, gaps: inout [String: Gap]) throws(CertificateFault) -> [CertificateSource] {
     var room = maximumEntries
-    let found = try all(in: folder, depth: 0, room: &room)
+    let found = all(in: folder, depth: 0, room: &room, gaps: &gaps)
     guard room >= 0 else { throw .init("\(folder) has more than \(maximumEntries) files", "is this the right folder?") }
     return found
   }
 
-  private static func all(in folder: String, depth: Int, room: inout Int) throws(CertificateFault)
+  private static func all(in folder: String, depth: Int, room: inout Int, gaps: inout [String: Gap])
     -> [CertificateSource]
   {
     var names: Set<String>
     do { names = Set(try Files.names(in: folder).filter { !$0.hasPrefix(".") }) } catch {
-      throw CertificateFault(error, path: folder)
+      gaps[folder] = Gap(fault: CertificateFault(error, path: folder), isAlwaysTold: true)
+      return []
+    }
+    if names.isEmpty {
+      gaps[folder] = Gap(
+        fault: .init("\(folder) has become empty", "mount it again, or put any file into it to confirm the removal"))
     }
     // Certbot keeps every earlier certificate in `archive`.
     if names.contains("live"), names.contains("archive") { names = ["live"] }
@@ -89,9 +101,10 @@ struct CertificateSource: Equatable, Sendable {
     var found: [CertificateSource] = []
     for name in names where room >= 0 && !name.hasSuffix(".key") && !isPart(name, of: fullChain) {
       let path = folder + "/" + name
-      let stamp = try? FileStamp(path: path)
+      var stamp: FileStamp?
+      do { stamp = try FileStamp(path: path) } catch { gaps[path] = Gap(fault: CertificateFault(error, path: path)) }
       if stamp?.isFolder == true {
-        if depth < maximumDepth { found += try all(in: path, depth: depth + 1, room: &room) }
+        if depth < maximumDepth { found += all(in: path, depth: depth + 1, room: &room, gaps: &gaps) }
       } else if let dot = name.lastIndex(of: "."), extensions.contains(name[dot...].lowercased().dropFirst()) {
         var source = CertificateSource(path: path, stamp: stamp)
         var own = keys.isEmpty ? [] : keyNames(for: name).filter(keys.contains)

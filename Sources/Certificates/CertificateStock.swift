@@ -1,6 +1,7 @@
 // The last good content of every file that the configuration names for TLS. A look reads the files whose stamps have changed, and a
 // replacement counts only after its checks. The stock is a value, so a reload tries its configuration on a copy.
 
+internal import Control
 internal import Kernel
 package import Primitives
 
@@ -21,6 +22,8 @@ package struct CertificateStock: Sendable {
     var entries: [String: Entry] = [:]
     /// The path itself cannot be read; its entries stay meanwhile.
     var fault: CertificateFault?
+    /// By path: folders that are unreadable or have become empty. Their good entries stay too.
+    var gaps: [String: CertificateFault] = [:]
   }
 
   /// The result of a look.
@@ -59,10 +62,27 @@ package struct CertificateStock: Sendable {
   /// A patient look leaves a younger file alone, since its writer may not have finished.
   private static let settlingTime = TimeSpan.milliseconds(300)
 
-  package var uses: [CertificateUse]
+  package private(set) var uses: [CertificateUse]
   private(set) var shelves: [CertificatePlace: Shelf] = [:]
+  /// By listener and path: the certificates that a listener had from files before it changed to ACME.
+  private(set) var inherited: [String: [String: Credential]] = [:]
 
   package init(uses: [CertificateUse]) { self.uses = uses }
+
+  /// Takes the paths of another configuration. A look must follow.
+  package mutating func change(to next: [CertificateUse]) {
+    let ordering = Set(next.filter { $0.orderedName != nil }.map(\.owner))
+    for use in uses where use.place.kind == .served && ordering.contains(use.owner) {
+      for (path, entry) in shelves[use.place]?.entries ?? [:] { inherited[use.owner, default: [:]][path] = entry.good }
+    }
+    uses = next
+  }
+
+  /// The ACME names of a listener that have no valid certificate of their own.
+  func waitingNames(of listener: String, now: Int64) -> [String] {
+    uses.filter { $0.owner == listener && shelves[$0.place]?.entries[$0.path]?.good?.facts.isValid(at: now) != true }
+      .compactMap(\.orderedName)
+  }
 
   /// - Parameters:
   ///   - now: Unix time in seconds.
@@ -75,33 +95,40 @@ package struct CertificateStock: Sendable {
     shelves = shelves.filter { places[$0.key] != nil }
     for (place, neighbours) in places { Self.refresh(&shelves[place, default: Shelf()], place, neighbours, look) }
     for place in places.keys { Self.checkRest(of: &shelves[place, default: Shelf()], look) }
+    inherited = inherited.filter { !waitingNames(of: $0.key, now: now).isEmpty }
     return look.news
   }
 
-  private static func sources(_ place: CertificatePlace, _ neighbours: [String]) throws(CertificateFault)
+  private static func sources(
+    _ place: CertificatePlace, _ neighbours: [String], gaps: inout [String: CertificateSource.Gap]
+  ) throws(CertificateFault)
     -> [CertificateSource]
   {
     let stamp: FileStamp
     do { stamp = try FileStamp(path: place.path) } catch {
-      if place.kind == .ordered, error.isNoSuchFile { return [] }
       throw CertificateFault(error, path: place.path)
     }
     switch place.kind {
-    case .served where stamp.isFolder: return try CertificateSource.all(in: place.path)
+    case .served where stamp.isFolder: return try CertificateSource.all(in: place.path, gaps: &gaps)
     case .served, .shown: return [CertificateSource(named: place.path, stamp: stamp, neighbours: neighbours)]
     case .ordered, .authorities, .revocations: return [CertificateSource(path: place.path, stamp: stamp)]
     }
   }
 
   private static func refresh(_ shelf: inout Shelf, _ place: CertificatePlace, _ neighbours: [String], _ look: Look) {
-    let faultBefore = shelf.fault
-    defer { if shelf.fault != faultBefore { look.news.hasChanges = true } }
+    let before = (shelf.fault, shelf.gaps)
+    defer { if (shelf.fault, shelf.gaps) != before { look.news.hasChanges = true } }
     let found: [CertificateSource]
-    do { found = try sources(place, neighbours) } catch {
-      shelf.fault = error
+    var gaps: [String: CertificateSource.Gap] = [:]
+    shelf.gaps = [:]
+    do { found = try sources(place, neighbours, gaps: &gaps) } catch {
+      let isUnissued = place.kind == .ordered && error.isAbsent && shelf.entries[place.path]?.good == nil
+      if isUnissued, shelf.entries.removeValue(forKey: place.path) != nil { look.news.hasChanges = true }
+      shelf.fault = isUnissued ? nil : error
       return
     }
     shelf.fault = nil
+    shelf.gaps = gaps.filter(\.value.isAlwaysTold).mapValues(\.fault)
     for source in found {
       let old = shelf.entries[source.path]
       if let old, old.source == source, look.now < old.retryAt, !old.wasMissed { continue }
@@ -114,6 +141,12 @@ package struct CertificateStock: Sendable {
     }
     let present = Set(found.map(\.path))
     for (path, entry) in shelf.entries.filter({ !present.contains($0.key) }) {
+      let folders = path.indices.filter { path[$0] == "/" }.map { String(path[..<$0]) }
+      if entry.good != nil, let folder = folders.first(where: { gaps[$0] != nil }) {
+        shelf.gaps[folder] = gaps[folder]?.fault
+        shelf.gaps[folder]?.cause += "; its earlier content stays in use"
+        continue
+      }
       shelf.entries[path]?.wasMissed = true
       if look.isPatient, !entry.wasMissed { continue }
       shelf.entries[path] = nil

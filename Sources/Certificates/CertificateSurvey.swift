@@ -38,6 +38,8 @@ package struct CertificateSurvey: Sendable {
   package private(set) var rows: [APICertificate] = []
   /// The worst come first.
   package private(set) var findings: [CertificateFinding] = []
+  /// The listeners whose paths hold no usable certificate.
+  package private(set) var bareListeners: Set<String> = []
   private let now: Int64
   private var nextChange = Int64.max
 
@@ -79,6 +81,7 @@ package struct CertificateSurvey: Sendable {
       if shelf.entries[use.place.path] == nil, shelf.fault != nil || use.orderedName != nil {
         items.append(Item(use: use, path: use.place.path, fault: shelf.fault))
       }
+      items += shelf.gaps.sorted { $0.key < $1.key }.map { Item(use: use, path: $0.key, fault: $0.value) }
       for path in shelf.entries.keys.sorted() {
         guard let entry = shelf.entries[path] else { continue }
         let fault = (path == use.place.path ? shelf.fault : nil) ?? entry.fault
@@ -124,10 +127,33 @@ package struct CertificateSurvey: Sendable {
       served[identifier] = ServedCertificate(
         identifier: identifier, names: names, isRSA: facts.isRSA, notAfter: facts.notAfter, pem: good.pem)
     }
+    addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
     if served.isEmpty, let use = uses.first, use.orderedName == nil {
       let fault = CertificateFault("there is no certificate to serve", "put one with its key into \(use.place.path)")
       findings.append(CertificateFinding(.bare, use, fault))
+      bareListeners.insert(name)
+    }
+  }
+
+  /// The balancer prefers the later end, so an inherited certificate is given only the names that still wait for ACME.
+  private mutating func addInherited(
+    of listener: String, _ stock: CertificateStock, to served: inout [String: ServedCertificate]
+  ) {
+    guard let inherited = stock.inherited[listener] else { return }
+    var waiting: [String: [String]] = [:]
+    for name in stock.waitingNames(of: listener, now: now) {
+      for form in APICertificate.names(covering: name) { waiting[form, default: []].append(name) }
+    }
+    for (path, good) in inherited.sorted(by: { $0.key < $1.key }) where good.facts.isValid(at: now) {
+      let names = Set(good.facts.names.flatMap { waiting[$0] ?? [] }).sorted()
+      if names.isEmpty { continue }
+      let use = CertificateUse(purpose: .listener, owner: listener, place: .init(path: path, kind: .served))
+      add(Item(use: use, path: path, good: good))
+      // This sorts after the valid certificates and before the others.
+      let identifier = "15000 \(path)"
+      served[identifier] = ServedCertificate(
+        identifier: identifier, names: names, isRSA: good.facts.isRSA, notAfter: good.facts.notAfter, pem: good.pem)
     }
   }
 
@@ -156,7 +182,8 @@ package struct CertificateSurvey: Sendable {
   {
     // Programs renew with a third of the lifetime left, so a fifth means that they have failed. People need some days.
     let isRenewedByProgram = item.use.place.kind == .ordered || item.use.place.kind == .revocations
-    let notice = max(isRenewedByProgram ? 0 : 10 * Self.day, min(30 * Self.day, (facts.notAfter - facts.notBefore) / 5))
+    let lifetime = facts.notAfter - facts.notBefore
+    let notice = max(isRenewedByProgram ? 0 : min(10 * Self.day, lifetime / 4), min(30 * Self.day, lifetime / 5))
     for moment in [facts.notBefore, facts.notAfter - notice, facts.notAfter] where moment > now {
       nextChange = min(nextChange, moment)
     }

@@ -40,8 +40,11 @@ final class CredentialReader {
 
   /// Returns nil for a file that only accompanies certificates: a key, a chain, parameters.
   func served(_ source: CertificateSource) throws(CertificateFault) -> Credential? {
+    try served(source, file: PEMFile(path: source.path))
+  }
+
+  func served(_ source: CertificateSource, file: PEMFile) throws(CertificateFault) -> Credential? {
     let path = source.path
-    let file = try PEMFile(path: path)
     let all = try certificates(in: file, path: path)
     let leaves = all.filter { !$0.facts.isAuthority && (all.count == 1 || !Self.issues($0, in: all)) }
     // `openssl req -x509` marks a self-signed server certificate as an authority.

@@ -17,8 +17,12 @@ struct Nodes {
   var apart: Set<NodeName> = []
   /// These nodes are connected and say nothing, as older versions do.
   var mute: Set<NodeName> = []
+  /// The clocks of these nodes are ahead by so much.
+  var skews: [NodeName: Seconds] = [:]
+  var disksAreFull = false
   var losesCertificates = false
   var lifetime = 45 * day
+  var startsAfter: Seconds = 0
   var probeFault: String?
   var window: ClosedRange<Seconds>?
   var failure: (NodeName) -> OrderFailure? = { _ in nil }
@@ -54,11 +58,16 @@ struct Nodes {
     for _ in 0..<span / pace {
       connect()
       for _ in 0..<3 {
-        for node in all { carryOut(schedules[node]?.step(now: now) ?? [], of: node) }
+        for node in all {
+          let now = time(at: node)
+          carryOut(schedules[node]?.step(now: now) ?? [], of: node)
+        }
       }
       now += pace
     }
   }
+
+  private func time(at node: NodeName) -> Seconds { now + (skews[node] ?? 0) }
 
   private func peers(of node: NodeName) -> [NodeName] {
     all.filter {
@@ -74,13 +83,15 @@ struct Nodes {
   }
 
   private mutating func carryOut(_ effects: [RenewalSchedule.Effect], of node: NodeName) {
+    let (now, start) = (time(at: node), self.now + startsAfter)
     for effect in effects {
       switch effect {
       case .send(.fetch(let name), let peer?):
         guard !losesCertificates, let certificate = schedules[peer]?.certificate(of: name) else { continue }
-        if schedules[node]!.offer(certificate, for: name, now: now) { schedules[node]!.stored(name) }
+        if schedules[node]!.offer(certificate, for: name, now: now), !disksAreFull { schedules[node]!.stored(name) }
       case .send(let message, let target):
         for peer in peers(of: node) where target ?? peer == peer {
+          let now = time(at: peer)
           carryOut(schedules[peer]?.receive(message, from: node, now: now) ?? [], of: peer)
         }
       case .start(.probe, let name): schedules[node]!.finish(name, .probed(fault: probeFault), now: now)
@@ -89,10 +100,10 @@ struct Nodes {
         orders.append((node, now))
         if ordersHang { continue }
         let certificate = IssuedCertificate(
-          notBefore: now, notAfter: now + lifetime, fingerprint: UInt64(orders.count), directory: terms.directory)
+          notBefore: start, notAfter: start + lifetime, fingerprint: UInt64(orders.count), directory: terms.directory)
         let outcome: RenewalSchedule.Outcome = failure(node).map { .failed($0) } ?? .issued(certificate)
         schedules[node]!.finish(name, outcome, now: now)
-        schedules[node]!.stored(name)
+        if !disksAreFull { schedules[node]!.stored(name) }
       }
     }
   }

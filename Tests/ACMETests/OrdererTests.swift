@@ -100,4 +100,44 @@ import Testing
     let effects = schedule.step(now: begin) + schedule.step(now: begin + day)
     #expect(!takes && effects.isEmpty)
   }
+
+  @Test("a failed order passes the turn on") func failedOrder() {
+    var nodes = Nodes(3)
+    nodes.failure = { _ in OrderFailure("cut off") }
+    nodes.run(6 * hour)
+    #expect(nodes.orders.map(\.node).sorted() == nodes.all)
+  }
+
+  @Test("the next node renews two hours after an orderer whose clock is behind") func overdue() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    nodes.skews[nodes.orders[0].node] = -10 * day
+    nodes.now += 31 * day
+    nodes.run(2 * hour)
+    #expect(nodes.orders.count == 1)
+    nodes.run(9 * hour)
+    #expect(nodes.orders.count == 2 && nodes.held.count { $0 == 2 } == 2)
+    nodes.skews = [:]
+    nodes.run(70)
+    #expect(nodes.held == [2, 2, 2])
+  }
+
+  @Test("a node whose clock is past the certificate's end does not step in") func farAhead() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    for node in nodes.all where node != nodes.orders[0].node { nodes.skews[node] = 60 * day }
+    nodes.run(9 * hour)
+    #expect(nodes.orders.count == 1)
+  }
+
+  @Test("a node that cannot store a renewal is fit until its old certificate ends") func fullDisk() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    nodes.disksAreFull = true
+    for (days, lacking) in [(31, []), (15, [site])] as [(Seconds, Set<String>)] {
+      nodes.now += days * day
+      nodes.run(30)
+      #expect(nodes.held == [2, 2, 2] && nodes.schedules[nodes.all[0]]?.lacking(now: nodes.now) == lacking)
+    }
+  }
 }

@@ -109,4 +109,13 @@ import Testing
     nodes.run(20)
     #expect(nodes.held == [2, 2, 2])
   }
+
+  @Test("a certificate that starts days ahead replaces nothing") func early() {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    nodes.now += 31 * day
+    nodes.startsAfter = 20 * day
+    nodes.run(2 * hour)
+    #expect(nodes.orders.count == 3 && nodes.held == [1, 1, 1])
+  }
 }

@@ -39,6 +39,14 @@ import Testing
     return CertificateSurvey(stock, now: now + day * Self.day)
   }
 
+  private func served() -> [[String]] {
+    look().material.listeners["web"]?.certificates.sorted { $0.key < $1.key }.map(\.value.names) ?? []
+  }
+
+  private func pem(_ files: String...) throws -> String {
+    try files.map { try String(contentsOfFile: "\(folder)/\($0)", encoding: .utf8) }.joined()
+  }
+
   @Test func `a certificate of 90 days is ending for its last 18`() throws {
     try issue("a")
     #expect([-1, 71, 72, 90].map { look(day: $0).rows[0].state } == [.early, .valid, .ending, .expired])
@@ -87,5 +95,53 @@ import Testing
     var both = before
     both.include(look().material)
     #expect(both.listeners["web"]?.certificates.count == 4)
+  }
+
+  @Test func `a certificate of 8 days is ending for its last 2`() throws {
+    try issue("a", days: 8)
+    #expect([0, 5, 6].map { look(day: $0).rows[0].state } == [.valid, .valid, .ending])
+  }
+
+  @Test func `an emptied folder keeps its certificates until it has a file again`() throws {
+    #expect(look().bareListeners == ["web"] && look().findings.count == 1)
+    try issue("a")
+    _ = look()
+    for file in ["/a.crt", "/a.key"] { try FileManager.default.removeItem(atPath: folder + file) }
+    #expect(served() == [["www.example.org"]] && look().findings.map(\.kind) == [.refused])
+    try Data().write(to: URL(fileURLWithPath: folder + "/README"))
+    #expect(look().findings.map(\.kind) == [.bare])
+  }
+
+  @Test func `an unreachable subfolder keeps its certificates and holds up no others`() throws {
+    let files = FileManager.default
+    try files.createDirectory(atPath: folder + "/.mount", withIntermediateDirectories: true)
+    try files.createSymbolicLink(atPath: folder + "/sub", withDestinationPath: ".mount")
+    try issue("sub/a")
+    _ = look()
+    try files.removeItem(atPath: folder + "/.mount")
+    try issue("b", name: "b.example.org")
+    #expect(served().count == 2 && look().findings.map(\.kind) == [.refused])
+    try files.removeItem(atPath: folder + "/sub")
+    #expect(served() == [["b.example.org"]] && look().findings.isEmpty)
+  }
+
+  @Test func `files serve each name until ACME does, whose deleted file stays in use`() throws {
+    let (one, two) = ("one.example.org", "two.example.org")
+    try issue("a", name: "*.example.org", days: 300)
+    _ = look()
+    let tls = "{certificates: acme, acme: {contact: a@example.org, names: [\(one), \(two)]}}"
+    let text = "listeners: {web: {bind: ['*:80', '*:443'], routes: [{respond: {}}], tls: \(tls)}}"
+    let listeners = try Configuration.parse(Array(text.utf8), file: "afloat.yaml").listeners
+    for _ in 0..<2 { stock.change(to: CertificateUse.all(listeners, [], stateDirectory: folder)) }
+    #expect(served() == [[one, two]] && look(day: 301).material.listeners["web"]?.certificates.count == 0)
+    try FileManager.default.createDirectory(atPath: folder + "/acme/certificates", withIntermediateDirectories: true)
+    for name in [one, two] {
+      try issue("b", name: name)
+      try pem("b.crt", "b.key").write(
+        toFile: "\(folder)/acme/certificates/\(name).pem", atomically: true, encoding: .utf8)
+      #expect(served() == [[one], [two]])
+    }
+    try FileManager.default.removeItem(atPath: folder + "/acme")
+    #expect(served() == [[one], [two]] && look().rows.map(\.acmeName) == [one, two])
   }
 }

@@ -42,6 +42,8 @@ class Authority:
         self.orders: list[dict[str, Any]] = []
         # It may answer a new order in pebble's place.
         self.on_order: Callable[[dict[str, Any]], Answer | None] = lambda _: None
+        # It may change an issued chain.
+        self.on_chain: Callable[[bytes], bytes] = lambda chain: chain
         # It gives start and end of the window for a certificate's identifier.
         self.window: Callable[[str], tuple[str, str]] | None = None
         folder = Path(self.host.directory)
@@ -108,7 +110,7 @@ class Authority:
         status, kept, text = self._ask(PEBBLE, path, body, fields)
         if self.window and path == "/dir":
             text = json.dumps({**json.loads(text), "renewalInfo": f"https://{self.host.address}/window"}).encode()
-        return status, kept, text
+        return status, kept, self.on_chain(text) if text.startswith(b"-----BEGIN") else text
 
     def _start_front(self, certificate: str) -> http.server.HTTPServer:
         answer = self._answer

@@ -50,7 +50,7 @@ def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, author
     obstacle.mkdir(parents=True)
     late.start()
     wait_until(lambda: str(obstacle) in late.afloat("certificates").stdout and late.server_states(), 20, "the disk's fault")
-    assert f"lacks the certificate of {NAME}" in late.afloat("vips").stdout
+    wait_until(lambda: f"lacks the certificate of {NAME}" in late.afloat("vips").stdout, 20, "the cause")
     assert late.name not in early[0].query("vips")[0]["eligible"]
     obstacle.rmdir()
     assert served_by_all(authority, cluster.agents) == certificate

@@ -1,6 +1,7 @@
 """`certificates: acme` on a lone balancer: explanations of faults, the authority's limits and windows, and the child's powers."""
 
 import base64
+import json
 import threading
 from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
@@ -145,3 +146,24 @@ def test_the_child_has_no_powers_and_ends_with_the_agent_whose_attempt_is_rememb
     released.set()
     agent.start()
     says(agent, "n1 began an order at")
+
+
+def test_a_busy_authority_costs_no_attempt_and_a_bad_chain_is_not_kept(site):
+    answers = {"busy.example.org": problem(429, "rateLimited", Retry_After="600"), "down.example.org": problem(503, "serverInternal")}
+
+    def with_wrong_intermediate(chain):
+        issuer = x509.load_pem_x509_certificate(chain).issuer.rfc4514_string().removeprefix("CN=")
+        return b"".join(chain.partition(b"-----END CERTIFICATE-----\n")[:2]) + pki.authority().intermediate(issuer).certificate_pem
+
+    def prepare(authority):
+        authority.on_order = lambda order: answers.get(order["identifiers"][0]["value"])
+        authority.on_chain = with_wrong_intermediate
+
+    agent, _ = site(NAME, *answers, prepare=prepare)
+    for words in ("rateLimited", "serverInternal", "did not sign the certificate"):
+        says(agent, words)
+    folder = Path(agent.directory, "state/acme")
+    assert not list(folder.rglob("*.pem"))
+    attempts = json.loads((folder / "attempts.json").read_text())
+    assert [attempts[name]["failures"] for name in (NAME, *answers)] == [1, 0, 0]
+    assert 600 <= attempts["busy.example.org"]["retryAt"] - attempts["busy.example.org"]["startedAt"] < 3600

@@ -36,6 +36,7 @@ def test_certbot_issues_renews_and_deletes(start, tmp_path):
     site = start(configuration(tmp_path))
     assert "no certificate to serve" in str(site.status()["reasons"])
     live.mkdir(parents=True)
+    (live.parent / "README").touch()
     for number in (1, 2):
         leaf = MIDDLE.issue(WWW)
         parts = {"cert": leaf.certificate_pem, "privkey": leaf.key_pem, "chain": MIDDLE.certificate_pem, "fullchain": leaf.chain_pem}
@@ -88,11 +89,11 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     site.wait_for_warning("is empty")
     assert (site.served(), bool(site.served(context=bob))) == (None, True)
     site.agent.stop()
-    assert site.agent.start().process.wait(20) == 2
+    assert site.agent.start().process.wait(20) == 1
 
 
 def test_ends_are_in_certificates_status_and_metrics(start, tmp_path):
-    leaf = MIDDLE.issue(WWW, "*.example.net", end=timedelta(days=3))
+    leaf = MIDDLE.issue(WWW, "*.example.net", start=timedelta(days=-87), end=timedelta(days=3))
     path = leaf.write(tmp_path / "www.pem")
     site = start(configuration(tmp_path))
     site.wait_for_warning("expires at")
@@ -106,3 +107,12 @@ def test_ends_are_in_certificates_status_and_metrics(start, tmp_path):
     assert f'afloat_certificate_expiry_timestamp_seconds{{listener="web",use="listener",name="{WWW}",file="{path}"}} ' in metrics
     MIDDLE.issue("brief.example.org", end=timedelta(seconds=3)).write(tmp_path / "brief.pem")
     wait_until(lambda: "brief.example.org expired at" in str(site.status()["reasons"]), 20, "a degraded verdict", every=0.2)
+
+
+def test_the_vip_goes_to_a_node_with_a_certificate_and_has_a_holder_without_any(stage):
+    cluster = stage.cluster(backends=1, heartbeat="100ms", start=False, listener='{bind: ["*:443"], pool: app, tls: {certificates: own}}')
+    bare = cluster.start().wait_for_holder()
+    wait_until(lambda: "lacks the certificate of listener web" in bare.afloat("vips").stdout, 20, "the cause")
+    other = next(agent for agent in reversed(cluster.agents) if agent is not bare)
+    MIDDLE.issue(WWW).write(f"{other.directory}/own/www.pem")
+    assert cluster.wait_for_holder(other_than=bare) is other

@@ -106,7 +106,7 @@ def test_check_refuses(check, words, files):
 DOUBTED = [
     ("missing an intermediate", {"a.pem": LEAF.certificate_pem + LEAF.key_pem}),
     ('the intermediate "Old"', {"a.pem": ROOT.intermediate("Old", end=PAST).issue(WWW).pem}),
-    ("expires at", {"a.pem": MIDDLE.issue(WWW, end=timedelta(days=3)).pem}),
+    ("expires at", {"a.pem": MIDDLE.issue(WWW, start=timedelta(days=-87), end=timedelta(days=3)).pem}),
     ("not valid before", {"a.pem": MIDDLE.issue(WWW, start=timedelta(days=3)).pem}),
     ("renew or remove it", {"a.pem": LEAF.pem, "b.pem": MIDDLE.issue(WWW, end=PAST).pem}),
     ("no certificate to serve", {"README": b""}),

@@ -2,13 +2,16 @@
 
 import os
 import shutil
+from pathlib import Path
 
 import pytest
 
 from lab import Agent, Cluster, wait_until
+from name_server import Names
 
 SAMPLES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "samples")
 RELEASES = sorted(os.listdir(SAMPLES))
+ACME_SAMPLES = Path(SAMPLES).with_name("acme_samples")
 
 
 def sample(release, name):
@@ -59,3 +62,23 @@ def test_a_lone_balancer_goes_on_as_it_was(stage, release):
         assert "Set-Cookie: AFLOAT=3a0b5330fd71e10e;" in answer
     finally:
         agent.stop()
+
+
+@pytest.mark.parametrize("release", sorted(os.listdir(ACME_SAMPLES)))
+def test_acme_keeps_its_certificate_its_account_and_its_attempts(stage, release):
+    folder = ACME_SAMPLES / release
+    lan = stage.lan(nodes=1)
+    names = Names(lan.nodes[0])
+    agent = Agent(lan.nodes[0], (folder / "lone.yaml").read_text())
+    shutil.copytree(folder / "acme", Path(agent.directory, "state/acme"))
+    agent.start()
+    try:
+        for words in ("renewal at", "rejectedIdentifier"):
+            wait_until(lambda words=words: words in agent.afloat("certificates").stdout, 20, words)
+        assert agent.query("certificates", "www.example.org")[0]["state"] == "valid"
+        answer = (folder / "challenge").read_text()
+        url = f"http://{agent.host.address}/.well-known/acme-challenge/{answer.split('.')[0]}"
+        wait_until(lambda: lan.client.run("curl", "-s", "--noproxy", "*", "-H", "Host: www.example.org", url).stdout == answer, 20)
+    finally:
+        agent.stop()
+        names.close()

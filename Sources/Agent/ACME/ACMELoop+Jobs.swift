@@ -75,7 +75,7 @@ extension ACMELoop {
       case (.askWindow, .window(let window, let retryAfter), _):
         schedule.finish(name, .window(window, retryAfter: retryAfter), now: Self.now)
       case (.order, .chain(let chain), let key?):
-        let file = try IssuedFile(name: name, directory: directory, chain: chain, key: key)
+        let file = try IssuedFile(name: name, directory: directory, chain: chain, key: key).checked()
         schedule.finish(name, .issued(file.certificate), now: Self.now)
         if schedule.certificate(of: name) == file.certificate {
           keep(file, of: name, "certificate_issued", from: directory)

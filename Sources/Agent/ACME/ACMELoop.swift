@@ -2,6 +2,7 @@
 
 internal import ACME
 internal import ACMEClient
+internal import Certificates
 internal import Kernel
 internal import Logging
 internal import Primitives
@@ -53,9 +54,11 @@ struct ACMELoop: Sendable {
     files = files.filter { next.names[$0.key] != nil }
     let effects = schedule.configure(next.names.mapValues(\.terms), voters: next.voters)
     for (name, attempt) in writtenAttempts { schedule.merge(attempt, of: name, now: Self.now) }
+    let check = ServingCheck()
     for name in next.names.keys where files[name] == nil {
       do {
-        guard let file = try store.certificate(of: name), schedule.offer(file.certificate, for: name, now: Self.now)
+        guard let file = try store.certificate(of: name)?.checked(by: check),
+          schedule.offer(file.certificate, for: name, now: Self.now)
         else { continue }
         files[name] = file
         schedule.stored(name)
@@ -74,7 +77,7 @@ struct ACMELoop: Sendable {
     case .certificate(let name, let text):
       guard plan.voters.contains(peer), plan.names[name] != nil else { return }
       do {
-        let file = try IssuedFile(name: name, text: text)
+        let file = try IssuedFile(name: name, text: text).checked()
         if schedule.offer(file.certificate, for: name, now: Self.now) {
           keep(file, of: name, "certificate_received", from: peer.text)
         }

@@ -18,7 +18,7 @@ struct ACMEPlan: Sendable {
     }
 
     func isServed(at address: IPAddress) -> Bool {
-      binds.contains { $0 == address || ($0.isUnspecified && ($0.family == .v6 || address.family == .v4)) }
+      binds.contains { $0.receives(at: address) }
     }
   }
 

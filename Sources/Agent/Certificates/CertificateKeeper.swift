@@ -30,6 +30,7 @@ final class CertificateKeeper: Sendable {
     var sentEpoch: Int64 = 0
     var thumbprints: [String: String] = [:]
     var told: Set<CertificateFinding> = []
+    var bareListeners: Set<String> = []
     var isLookPlanned = false
     lazy var loneSecret = SecureRandom.bytes(32)
   }
@@ -190,6 +191,8 @@ final class CertificateKeeper: Sendable {
 
   private func show(_ work: inout Work) {
     let survey = work.plan.survey
+    if survey.bareListeners != work.bareListeners { supervisor.post(.bareListeners(survey.bareListeners)) }
+    work.bareListeners = survey.bareListeners
     let new = survey.findings.filter { !work.told.contains($0) }
     work.told = Set(survey.findings)
     for (kind, findings) in Dictionary(grouping: new, by: \.kind).sorted(by: { $0.key < $1.key }) {

@@ -7,6 +7,11 @@ internal import Primitives
 internal import Settings
 
 struct CertificatePlan: Sendable {
+  /// This is no `SettingsError`, after which systemd would not start the agent again. The file's mount may only be late.
+  struct TrustFault: Error, CustomStringConvertible {
+    var description: String
+  }
+
   /// The time for checks of keys before the balancer starts, and before a reload is answered. The rest is checked afterwards.
   private static let startBudget = TimeSpan.milliseconds(100)
   private static let reloadBudget = TimeSpan.seconds(1)
@@ -21,14 +26,16 @@ struct CertificatePlan: Sendable {
   private(set) var warnings: [String] = []
 
   /// Only a file that decides about trust prevents a start. With a broken certificate the node still serves all others.
-  init(starting loaded: LoadedConfiguration, file: String, stateDirectory: String) throws(SettingsError) {
+  init(starting loaded: LoadedConfiguration, file: String, stateDirectory: String) throws(TrustFault) {
     let configuration = loaded.configuration
     secrets = loaded.keys
     stock = CertificateStock(
       uses: CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory))
     stock.look(now: Self.now, budget: Self.startBudget)
     survey = CertificateSurvey(stock, now: Self.now)
-    try configuration.refuse(survey.findings.filter { $0.kind == .lacking }, file: file)
+    do { try configuration.refuse(survey.findings.filter { $0.kind == .lacking }, file: file) } catch {
+      throw TrustFault(description: error.lines.joined(separator: "; "))
+    }
   }
 
   /// Refuses the faults that the new configuration brings. Faults that `present` has too must not block unrelated changes.
@@ -38,7 +45,7 @@ struct CertificatePlan: Sendable {
     let configuration = loaded.configuration
     secrets = loaded.keys
     stock = present.stock
-    stock.uses = CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory)
+    stock.change(to: CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory))
     stock.look(now: Self.now, budget: Self.reloadBudget)
     survey = CertificateSurvey(stock, now: Self.now)
     let known = Set(present.stock.uses.map(\.path))

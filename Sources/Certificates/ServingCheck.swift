@@ -1,0 +1,18 @@
+// The stock's checks of chain and key, for a certificate that is not in a file yet.
+
+package struct ServingCheck {
+  private let reader = CredentialReader()
+
+  package init() {}
+
+  /// Nil if the stock would take the PEM text, apart from its dates. `title` stands for the path in messages.
+  package func fault(of text: String, title: String) -> CertificateFault? {
+    do throws(CertificateFault) {
+      let file = try PEMFile(Array(text.utf8), path: title)
+      guard let credential = try reader.served(CertificateSource(path: title, stamp: nil), file: file) else {
+        return .init("\(title) holds no certificate for a server")
+      }
+      return reader.keyCheck.fault(of: credential, path: title)
+    } catch { return error }
+  }
+}
