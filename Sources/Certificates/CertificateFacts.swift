@@ -6,6 +6,7 @@ internal import Control
 struct CertificateFacts: Equatable, Sendable {
   /// Host names in lower case, and addresses.
   var names: [String] = []
+  var subject = ""
   var issuer: String
   var issuerHash: UInt
   var subjectHash: UInt?
@@ -15,6 +16,8 @@ struct CertificateFacts: Equatable, Sendable {
   var isAuthority = false
   /// True for a real authority. `openssl req -x509` marks server certificates as authorities too, but gives them no key usage.
   var onlyIssues = false
+  /// OpenSSL's numbers of the extended key usages; nil if the certificate does not restrict them.
+  var usages: [Int32]?
   /// Unix time in seconds.
   var notBefore: Int64
   var notAfter: Int64
@@ -30,6 +33,12 @@ struct CertificateFacts: Equatable, Sendable {
       "\(path) is not valid before \(APITime(unixSeconds: notBefore).minute)", "is this machine's clock right?")
   }
 
+  func faultOfUsage(_ path: String, asClient: Bool) -> CertificateFault? {
+    guard usages?.contains(asClient ? NID_client_auth : NID_server_auth) == false else { return nil }
+    let role = asClient ? "client" : "server"
+    return .init("\(path) is not a certificate for a \(role)", "use one whose extended key usage has \(role)Auth")
+  }
+
   init?(certificate: OpaquePointer) {
     guard let start = OpenSSLText.unixSeconds(X509_get0_notBefore(certificate)),
       let end = OpenSSLText.unixSeconds(X509_get0_notAfter(certificate))
@@ -38,6 +47,7 @@ struct CertificateFacts: Equatable, Sendable {
     let subject = X509_get_subject_name(certificate)
     issuer = OpenSSLText.title(of: X509_get_issuer_name(certificate))
     issuerHash = OpenSSLText.hash(of: X509_get_issuer_name(certificate))
+    self.subject = OpenSSLText.title(of: subject)
     subjectHash = OpenSSLText.hash(of: subject)
     serial = OpenSSLText.written { i2a_ASN1_INTEGER($0, X509_get0_serialNumber(certificate)) }
     keyKind = Self.keyKind(of: certificate)
@@ -48,6 +58,10 @@ struct CertificateFacts: Equatable, Sendable {
       let constraints = found.assumingMemoryBound(to: BASIC_CONSTRAINTS.self)
       isAuthority = constraints.pointee.ca != 0
       BASIC_CONSTRAINTS_free(constraints)
+    }
+    if let list = OpaquePointer(X509_get_ext_d2i(certificate, NID_ext_key_usage, nil, nil)) {
+      usages = (0..<OPENSSL_sk_num(list)).map { OBJ_obj2nid(OpaquePointer(OPENSSL_sk_value(list, $0))) }
+      EXTENDED_KEY_USAGE_free(list)
     }
     onlyIssues = isAuthority && !namesHosts && X509_get_ext_by_NID(certificate, NID_key_usage, -1) >= 0
   }

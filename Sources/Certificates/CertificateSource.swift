@@ -12,7 +12,7 @@ struct CertificateSource: Equatable, Sendable {
   private static let maximumKeys = 4
   /// Binary formats are included so that they get a message.
   private static let extensions: Set<Substring> = ["pem", "crt", "cer", "cert", "rsa", "ecdsa", "der", "p12", "pfx"]
-  private static let keyEndings = [".key", ".key.pem", "-key.pem", "_key.pem"]
+  private static let keyEndings = [".key", ".KEY", ".key.pem", "-key.pem", "_key.pem"]
   private static let certificateEndings = [".crt", ".cert", "-cert", "_cert", ".fullchain", "-fullchain", ".chained"]
   private static let generalStems = ["fullchain", "cert", "certificate"]
   private static let generalKeys = ["privkey.pem", "key.pem", "private.key"]
@@ -96,7 +96,7 @@ struct CertificateSource: Equatable, Sendable {
     // Certbot keeps every earlier certificate in `archive`.
     if names.contains("live"), names.contains("archive") { names = ["live"] }
     room -= names.count
-    let keys = names.filter { $0.hasSuffix(".key") || $0.hasSuffix("key.pem") }
+    let keys = names.filter { $0.hasSuffix(".key") || $0.hasSuffix(".KEY") || $0.hasSuffix("key.pem") }
     let fullChain = ["fullchain.pem", "fullchain.cer"].first(where: names.contains)
     var found: [CertificateSource] = []
     for name in names where room >= 0 && !name.hasSuffix(".key") && !isPart(name, of: fullChain) {

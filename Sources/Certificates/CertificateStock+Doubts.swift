@@ -1,4 +1,4 @@
-// Findings that may be intended, so only `check` and `reload` mention them: incomplete chains, and hosts without a certificate.
+// Findings that only `check` and `reload` mention: hosts without a certificate, and an unusable `acme.ca`.
 
 internal import COpenSSL
 package import Control
@@ -17,13 +17,11 @@ extension CertificateStock {
     // A listener whose files are at fault needs no second message.
     let explained = Set(survey.findings.filter(\.isError).map(\.subject))
     return survey.findings.filter { $0.kind != .bare || !explained.contains($0.subject) }
-      + stock.doubts(listeners, survey, now: now)
+      + stock.doubts(listeners, survey)
   }
 
-  package func doubts(_ listeners: [ListenerConfiguration], _ survey: CertificateSurvey, now: Int64)
-    -> [CertificateFinding]
-  {
-    listeners.flatMap { Self.uncoveredHosts(of: $0, survey) } + incompleteChains(survey, now: now)
+  package func doubts(_ listeners: [ListenerConfiguration], _ survey: CertificateSurvey) -> [CertificateFinding] {
+    listeners.flatMap { Self.uncoveredHosts(of: $0, survey) } + listeners.compactMap(Self.unusableAuthorities)
   }
 
   private static func uncoveredHosts(of listener: ListenerConfiguration, _ survey: CertificateSurvey)
@@ -46,30 +44,18 @@ extension CertificateStock {
     }
   }
 
-  private func incompleteChains(_ survey: CertificateSurvey, now: Int64) -> [CertificateFinding] {
-    lazy var roots = knownRoots()
-    let superseded = Set(survey.rows.filter { $0.state == .superseded }.map(\.file))
-    var findings: [CertificateFinding] = []
-    for use in uses where use.place.kind == .served {
-      for (path, entry) in shelves[use.place]?.entries ?? [:] where !superseded.contains(path) {
-        guard let good = entry.good, !good.facts.isSelfSigned else { continue }
-        let issuer = "\"\(good.facts.issuer)\""
-        if let end = good.issuerEnd, end <= now {
-          let cause = "the intermediate \(issuer) in \(path) expired at \(APITime(unixSeconds: end).minute)"
-          findings.append(CertificateFinding(.doubt, use, .init(cause, "get the present chain from the authority")))
-        } else if good.issuerEnd == nil, !roots.contains(good.facts.issuerHash) {
-          let cause =
-            "\(path) is missing an intermediate: its issuer \(issuer) is neither in the file nor a root known here"
-          findings.append(
-            CertificateFinding(.doubt, use, .init(cause, "append the issuer's certificate, as fullchain.pem does")))
-        }
-      }
+  private static func unusableAuthorities(of listener: ListenerConfiguration) -> CertificateFinding? {
+    guard let path = listener.tls?.acme?.authorities else { return nil }
+    do { _ = try CredentialReader().authorities(path) } catch {
+      let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: path, kind: .authorities))
+      return CertificateFinding(
+        .doubt, use, .init("acme.ca: " + error.cause, error.remedy ?? "correct the path, or every order fails"))
     }
-    return findings.sorted { $0.fault.cause < $1.fault.cause }
+    return nil
   }
 
   /// The system's roots, those of the configuration, and those that lie beside the certificates.
-  private func knownRoots() -> Set<UInt> {
+  func knownRoots() -> Set<UInt> {
     let reader = CredentialReader()
     let own = shelves.values.flatMap { $0.entries.filter { $0.value.good?.keyPath == nil }.keys }
     return Set((own + [String(cString: X509_get_default_cert_file())]).flatMap(reader.roots))

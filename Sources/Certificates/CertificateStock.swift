@@ -13,7 +13,7 @@ package struct CertificateStock: Sendable {
     var isChecked = true
     /// The reason why the present file is not `good`.
     var fault: CertificateFault?
-    /// The file was refused for its dates, and is judged again from this Unix time on.
+    /// The file was refused for its dates or its chain, and is judged again from this Unix time on.
     var retryAt = Int64.max
     var wasMissed = false
   }
@@ -137,6 +137,8 @@ package struct CertificateStock: Sendable {
       let new = entry(source, place.kind, replacing: old, look)
       if new.good?.pem != old?.good?.pem { look.news.loaded.append(source.path) }
       if new.good?.pem != old?.good?.pem || new.fault != old?.fault { look.news.hasChanges = true }
+      // A root beside the certificates may end a warning.
+      if new.good == nil, old?.source != source { look.news.hasChanges = true }
       shelf.entries[source.path] = new
     }
     let present = Set(found.map(\.path))
@@ -176,10 +178,19 @@ package struct CertificateStock: Sendable {
         if kind == .served, entry.good == nil { return entry }
         throw .init("\(source.path) holds no certificate with a key", "it needs the certificate, its chain and its key")
       }
-      if let good = entry.good?.facts, good.isValid(at: look.now),
-        let fault = new.facts.faultOfDates(source.path, at: look.now)
+      if new.keyPath != nil, let fault = new.facts.faultOfUsage(source.path, asClient: kind == .shown) { throw fault }
+      let dates = new.leadingFacts(at: look.now)
+      if let good = entry.good?.leadingFacts(at: look.now), good.isValid(at: look.now),
+        let fault = dates.faultOfDates(source.path, at: look.now)
       {
-        if look.now < new.facts.notBefore { entry.retryAt = min(new.facts.notBefore, good.notAfter) }
+        if look.now < dates.notBefore { entry.retryAt = min(dates.notBefore, good.notAfter) }
+        throw fault
+      }
+      if kind == .served || kind == .shown, let good = entry.good, good.facts.isValid(at: look.now),
+        look.now < good.end,
+        let fault = new.faultOfChain(source.path, replacing: good, at: look.now)
+      {
+        entry.retryAt = good.end
         throw fault
       }
       let mayWait = entry.good == nil && (kind == .served || kind == .ordered)

@@ -21,9 +21,11 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   /// The path as the configuration names it.
   package var path: String
   package var fault: CertificateFault
+  var purpose: APICertificate.Use
 
   init(_ kind: Kind, _ use: CertificateUse, _ fault: CertificateFault) {
     (self.kind, subject, path, self.fault) = (kind, use.subject, use.place.path, fault)
+    purpose = use.purpose
   }
 
   package var isError: Bool { kind == .lacking || kind == .expired || kind == .refused }
@@ -33,6 +35,8 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
 
 package struct CertificateSurvey: Sendable {
   private static let day: Int64 = 86_400
+  /// A row leaves out further warnings.
+  private static let maximumNotes = 3
 
   package private(set) var material = TLSMaterial()
   package private(set) var rows: [APICertificate] = []
@@ -42,6 +46,8 @@ package struct CertificateSurvey: Sendable {
   package private(set) var bareListeners: Set<String> = []
   private let now: Int64
   private var nextChange = Int64.max
+  /// Empty unless a certificate lacks its issuer.
+  private var roots: Set<UInt> = []
 
   private struct Item {
     var use: CertificateUse
@@ -50,6 +56,7 @@ package struct CertificateSurvey: Sendable {
     var path: String
     var good: Credential?
     var fault: CertificateFault?
+    var doubts: [CertificateFault] = []
   }
 
   package init(_ stock: CertificateStock, now: Int64) {
@@ -62,7 +69,14 @@ package struct CertificateSurvey: Sendable {
     for use in others.filter({ $0.place.kind == .shown }) + others.filter({ $0.place.kind != .shown }) {
       let shelf = stock.shelves[use.place]
       let entry = shelf?.entries[use.place.path]
-      add(Item(use: use, path: use.place.path, good: entry?.good, fault: shelf?.fault ?? entry?.fault))
+      var item = Item(use: use, path: use.place.path, good: entry?.good, fault: shelf?.fault ?? entry?.fault)
+      if use.purpose == .clientRevocations,
+        let trusted = others.first(where: { $0.owner == use.owner && $0.purpose == .clientAuthorities }),
+        let authorities = stock.shelves[trusted.place]?.entries[trusted.path]?.good
+      {
+        item.doubts = item.good?.misfits(use.path, with: authorities) ?? []
+      }
+      add(item)
       if let good = entry?.good, added.insert(use.place).inserted {
         material.files[use.place.path, default: ""] += good.pem
       }
@@ -105,7 +119,7 @@ package struct CertificateSurvey: Sendable {
       }
     }
     var served: [String: ServedCertificate] = [:]
-    for item in items {
+    for var item in items {
       guard let good = item.good else {
         add(item)
         continue
@@ -120,6 +134,10 @@ package struct CertificateSurvey: Sendable {
         good.issuerEnd == nil && chained.contains(facts.serial)
         && items.contains { $0.good?.issuerEnd != nil && $0.good?.facts == facts }
       let isOutlived = !facts.names.isEmpty && names.allSatisfy { ends[facts.isRSA]?[$0] ?? 0 > facts.notAfter }
+      if item.use.place.kind == .served, good.issuerEnd == nil, !isOutlived, !isChainlessCopy {
+        if roots.isEmpty { roots = stock.knownRoots() }
+        if !roots.contains(facts.issuerHash) { item.doubts = [good.missingIntermediate(item.path)] }
+      }
       add(item, isSuperseded: isOutlived || isChainlessCopy)
       if isChainlessCopy || isOutlived && !isValid { continue }
       // Clients without SNI get the first identifier: valid certificates sort first, then by the list, then by path.
@@ -170,35 +188,69 @@ package struct CertificateSurvey: Sendable {
         CertificateFinding(item.good == nil && use.purpose != .listener ? .lacking : .refused, use, fault))
       row.fault = fault.description
     }
-    if let facts = item.good?.facts {
+    if let facts = item.good?.leadingFacts(at: now) {
       (row.issuer, row.key, row.serial) = (facts.issuer, facts.keyKind, facts.serial)
       (row.notBefore, row.notAfter) = (APITime(unixSeconds: facts.notBefore), APITime(unixSeconds: facts.notAfter))
       row.state = judgeDates(facts, of: item, isSuperseded: isSuperseded)
     }
+    if row.state == .valid || row.state == .ending {
+      let doubts = item.doubts.map { CertificateFinding(.doubt, use, $0) } + judgeParts(of: item)
+      findings += doubts
+      if !doubts.isEmpty {
+        row.note = doubts.prefix(Self.maximumNotes).map(\.fault.description).joined(separator: "; ")
+      }
+    }
     rows.append(row)
   }
 
-  private mutating func judgeDates(_ facts: CertificateFacts, of item: Item, isSuperseded: Bool) -> APICertificate.State
-  {
+  /// Judges the dates of a file's intermediates or revocation lists.
+  private mutating func judgeParts(of item: Item) -> [CertificateFinding] {
+    guard let good = item.good else { return [] }
+    var found: [CertificateFinding] = []
+    for part in good.parts {
+      let start = warningStart(part, item.use)
+      if item.use.place.kind == .revocations {
+        guard let fault = part.faultOfDates("the list of \"\(part.issuer)\" in \(item.path)", at: now) else { continue }
+        found.append(
+          CertificateFinding(.doubt, item.use, .init(fault.cause + ", so its clients are refused", fault.remedy)))
+      } else if start <= now, part.notAfter < good.facts.notAfter {
+        let fault = Credential.ending(of: part.subject, in: item.path, end: part.notAfter, now: now)
+        found.append(CertificateFinding(now < part.notAfter ? .ending : .doubt, item.use, fault))
+      }
+    }
+    return found
+  }
+
+  /// Returns the time from which the end is warned of, and lets the survey hold only until the next of these dates.
+  private mutating func warningStart(_ facts: CertificateFacts, _ use: CertificateUse) -> Int64 {
     // Programs renew with a third of the lifetime left, so a fifth means that they have failed. People need some days.
-    let isRenewedByProgram = item.use.place.kind == .ordered || item.use.place.kind == .revocations
+    let isRenewedByProgram = use.place.kind == .ordered || use.place.kind == .revocations
     let lifetime = facts.notAfter - facts.notBefore
     let notice = max(isRenewedByProgram ? 0 : min(10 * Self.day, lifetime / 4), min(30 * Self.day, lifetime / 5))
     for moment in [facts.notBefore, facts.notAfter - notice, facts.notAfter] where moment > now {
       nextChange = min(nextChange, moment)
     }
-    if facts.isValid(at: now), isSuperseded || now < facts.notAfter - notice {
+    return facts.notAfter - notice
+  }
+
+  private mutating func judgeDates(_ facts: CertificateFacts, of item: Item, isSuperseded: Bool) -> APICertificate.State
+  {
+    let start = warningStart(facts, item.use)
+    if facts.isValid(at: now), isSuperseded || now < start {
       return isSuperseded ? .superseded : .valid
     }
     let title = item.path + (facts.names.first.map { " for \($0)" } ?? "")
+    let remedy = item.use.orderedName == nil ? "renew it" : "afloat certificates says why it is not renewed"
     guard var fault = facts.faultOfDates(title, at: now) else {
-      let remedy = item.use.orderedName == nil ? "renew it" : "afloat certificates says why it is not renewed"
       let fault = CertificateFault("\(title) expires at \(APITime(unixSeconds: facts.notAfter).minute)", remedy)
       findings.append(CertificateFinding(.ending, item.use, fault))
       return .ending
     }
     let isEarly = now < facts.notBefore
-    if isSuperseded, !isEarly { fault.remedy = "other certificates cover its names; renew or remove it" }
+    if !isEarly { fault.remedy = remedy }
+    if isSuperseded, !isEarly, item.use.orderedName == nil {
+      fault.remedy = "other certificates cover its names; renew or remove it"
+    }
     findings.append(CertificateFinding(isSuperseded || isEarly ? .doubt : .expired, item.use, fault))
     return isEarly ? .early : isSuperseded ? .superseded : .expired
   }

@@ -6,7 +6,8 @@ extension Configuration {
   package func refuse(_ findings: [CertificateFinding], file: String) throws(SettingsError) {
     let problems = findings.map {
       Problem(
-        tlsPositions[$0.path] ?? Position(line: 1, column: 1), "\($0.subject): \($0.fault.cause)", $0.fault.remedy)
+        tlsPositions[$0.path]?[$0.purpose] ?? Position(line: 1, column: 1), "\($0.subject): \($0.fault.cause)",
+        $0.fault.remedy)
     }
     if !problems.isEmpty { throw SettingsError(file: file, problems: problems) }
   }

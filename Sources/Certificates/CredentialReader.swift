@@ -12,6 +12,8 @@ struct Credential: Sendable {
   var keyPath: String?
   /// The end of the issuer's certificate; nil if the file lacks that certificate.
   var issuerEnd: Int64?
+  /// The intermediates, or the revocation lists: for each authority the one that ends last, in the order of their ends.
+  var parts: [CertificateFacts] = []
 }
 
 /// Lives for one look at the files.
@@ -56,10 +58,12 @@ final class CredentialReader {
     // An authority whose key lies beside it is not served, so that this key never reaches the balancer.
     if leaf.facts.onlyIssues || leaf.facts.isAuthority && source.isNamedLikeAuthority { return nil }
     let keys = file.keys.isEmpty ? try Self.keys(beside: source) : file.keys.map { ($0, path) }
-    let chain = Self.chain(from: leaf, in: all).map(\.text).joined()
+    let chain = Self.chain(from: leaf, in: all)
+    let text = chain.map(\.text).joined()
+    let parts = Self.latest(chain.dropFirst().map(\.facts))
     let issuerEnd = all.filter { $0.facts.subjectHash == leaf.facts.issuerHash }.map(\.facts.notAfter).max()
     let choices = keys.filter { !$0.block.isEncrypted }.map {
-      Credential(facts: leaf.facts, pem: chain + $0.block.text, keyPath: $0.path, issuerEnd: issuerEnd)
+      Credential(facts: leaf.facts, pem: text + $0.block.text, keyPath: $0.path, issuerEnd: issuerEnd, parts: parts)
     }
     guard let first = choices.first else {
       throw .init(
@@ -74,18 +78,19 @@ final class CredentialReader {
       throw .init("\(path) holds no certificate", "it needs the certificates of the authorities")
     }
     facts.notBefore = all.reduce(facts.notBefore) { min($0, $1.facts.notBefore) }
-    return Credential(facts: facts, pem: all.map(\.text).joined())
+    return Credential(
+      facts: facts, pem: all.map(\.text).joined(), parts: Self.latest(all.map(\.facts)).filter { !$0.isSelfSigned })
   }
 
   func revocations(_ path: String) throws(CertificateFault) -> Credential {
     let blocks = try PEMFile(path: path, limit: Self.maximumTrustByteCount).revocationLists
     let lists = blocks.compactMap { CertificateFacts(revocationList: $0) }
     guard lists.count == blocks.count else { throw .init("a revocation list in \(path) is damaged", "copy it again") }
-    let newest = Dictionary(lists.map { ($0.issuerHash, $0) }) { $0.notAfter < $1.notAfter ? $1 : $0 }
-    guard let facts = newest.values.min(by: { $0.notAfter < $1.notAfter }) else {
+    let newest = Self.latest(lists)
+    guard let facts = newest.first else {
       throw .init("\(path) holds no revocation list", "it needs a block -----BEGIN X509 CRL-----")
     }
-    return Credential(facts: facts, pem: blocks.map(\.text).joined())
+    return Credential(facts: facts, pem: blocks.map(\.text).joined(), parts: newest)
   }
 
   /// The subjects of the self-signed certificates in a file; none if it cannot be read.
@@ -120,6 +125,14 @@ final class CredentialReader {
     return parsed
   }
 
+  private static func latest(_ all: [CertificateFacts]) -> [CertificateFacts] {
+    var seen: Set<UInt> = []
+    let distinct = all.sorted { $0.notAfter > $1.notAfter }.filter {
+      seen.insert($0.subjectHash ?? $0.issuerHash).inserted
+    }
+    return distinct.reversed()
+  }
+
   private static func issues(_ one: Parsed, in all: [Parsed]) -> Bool {
     all.contains { $0.facts.issuerHash == one.facts.subjectHash && !$0.facts.isSelfSigned }
   }
@@ -144,7 +157,7 @@ final class CredentialReader {
     for path in source.keyPaths {
       do {
         let file = try PEMFile(path: path)
-        if file.certificates.isEmpty || path.hasSuffix(".key") { keys += file.keys.map { ($0, path) } }
+        if file.certificates.isEmpty || path.lowercased().hasSuffix(".key") { keys += file.keys.map { ($0, path) } }
       } catch { fault = fault ?? error }
     }
     guard keys.isEmpty else { return keys }

@@ -48,6 +48,9 @@ final class KeyCheck {
         "the key in \(keyPath) does not match the certificate\(keyPath == path ? "" : " in \(path)")",
         "use the key that the certificate was requested with")
     }
+    guard credential.facts.keyKind != "ecdsa" || Self.hasUsualCurve(key) else {
+      return .init("the key of \(path) is on a curve that TLS peers do not accept", "use P-256, P-384 or P-521")
+    }
     guard credential.facts.isRSA || Self.halvesAgree(key) else {
       return .init("the key in \(keyPath) is damaged", "copy it again")
     }
@@ -60,6 +63,12 @@ final class KeyCheck {
       .init(
         "\(path) is unfit for TLS: \($0)", "use ECDSA, or RSA with 2048 bits or more, signed with SHA-256 or better")
     }
+  }
+
+  private static func hasUsualCurve(_ key: OpaquePointer) -> Bool {
+    var name = [CChar](repeating: 0, count: 80)
+    guard EVP_PKEY_get_group_name(key, &name, name.count, nil) == 1 else { return false }
+    return [NID_X9_62_prime256v1, NID_secp384r1, NID_secp521r1].contains(OBJ_sn2nid(name))
   }
 
   /// A key file repeats the public half, so damage to the private half passes the comparison. For RSA this would take 100 ms.

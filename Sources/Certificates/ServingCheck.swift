@@ -12,7 +12,7 @@ package struct ServingCheck {
       guard let credential = try reader.served(CertificateSource(path: title, stamp: nil), file: file) else {
         return .init("\(title) holds no certificate for a server")
       }
-      return reader.keyCheck.fault(of: credential, path: title)
+      return credential.facts.faultOfUsage(title, asClient: false) ?? reader.keyCheck.fault(of: credential, path: title)
     } catch { return error }
   }
 }

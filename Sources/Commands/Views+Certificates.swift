@@ -23,7 +23,9 @@ extension Views {
         Cell(names(of: row)), Cell(user), state(of: row), Cell(end(row.notAfter)), Cell(row.key ?? "-"),
         Cell(row.issuer ?? "-"), Cell(row.renewer ?? "-"), Cell(row.acmeName == nil ? row.file : "acme"))
       if let fault = row.fault { notes += style.paint("warning:", .warning) + " \(Words.printable(fault))\n" }
-      if let note = row.note { notes += Words.printable("\(names(of: row)): \(note)") + "\n" }
+      if let note = row.note {
+        notes += Words.printable("\(row.acmeName == nil ? "warning" : names(of: row)): \(note)") + "\n"
+      }
     }
     var text = table.fitted(to: width, dispensable: ["KEY", "FILE", "ISSUER"]).text(style)
     if shown.count < rows.count {

@@ -77,7 +77,7 @@ package struct Configuration: Equatable, Sendable {
   package var pools: [PoolConfiguration] = []
   package var checkScripts: [CheckScript] = []
   /// The place where each path under a `tls:` is first named.
-  package var tlsPositions: [String: Position] = [:]
+  package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   package var log = Log()
   package var api = API()
   package var apiGroupPosition: Position?

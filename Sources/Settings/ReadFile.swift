@@ -53,6 +53,7 @@ extension Reader {
     {
       add(position, "node: \"\(node)\" is not among the members", nearestMember(node.text, references))
     }
+    remarkOnDoubleTLS(configuration.listeners, configuration.pools)
     configuration.tlsPositions = tlsPositions
     configuration.warnings += remarks
     for pool in references.pools where !references.usedPools.contains(pool) {

@@ -33,8 +33,9 @@ extension Reader {
     tls.clients = clients(fields)
     let plain = listener.bind.first { !tls.ports.contains($0.port) }
     if let plain, tls.clients?.isRequired == true, !tls.redirects {
+      let effect = listener.mode == .tcp ? "resets every connection" : "answers 403"
       remarks.append(
-        "listener \"\(listener.name)\" requires client certificates, but serves port \(plain.port) without TLS "
+        "listener \"\(listener.name)\" requires client certificates, so its plain port \(plain.port) \(effect) "
           + "(add it to tls.ports, or remove it from bind)")
     }
     return source == nil ? nil : tls
@@ -57,20 +58,49 @@ extension Reader {
     }
   }
 
+  func remarkOnDoubleTLS(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) {
+    for listener in listeners where listener.mode == .tcp && listener.tls == nil {
+      let routes = listener.routes.filter { $0.match.serverNames != nil }
+      for pool in pools where routes.contains(where: { $0.action == .pool(pool.name) }) {
+        guard pool.discovery?.tls != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
+        remarks.append(
+          "listener \"\(listener.name)\" passes TLS through to pool \"\(pool.name)\", which wraps it in TLS again "
+            + "(remove tls from the pool; check: tls still tests the handshake)")
+      }
+    }
+  }
+
   private func isNo(_ field: Field) -> Bool { ["no", "false", "off", "none"].contains(field.word?.lowercased()) }
 
   private func source(_ field: Field, _ fields: Fields) -> ListenerTLS.Source? {
     if field.text == "acme" { return required(fields, "acme", Self.acmeShape) { acme($0) }.map { .acme($0) } }
-    if let acme = fields["acme"] {
-      add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
-    }
     let paths = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) {
-      tlsPath($0, example: Self.folderExample)
+      certificatePath($0)
+    }
+    if paths != nil, let acme = fields["acme"] {
+      add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
     }
     return paths.map { .paths($0) }
   }
 
-  private func tlsPath(_ field: Field, example: String) -> String? {
+  private func certificatePath(_ field: Field) -> String? {
+    let text = field.text ?? ""
+    let name = text.split(separator: "/").last ?? ""
+    if text.lowercased() == "acme" {
+      add(
+        field.position, "\(field.path): acme must stand alone and in lower case",
+        "write certificates: acme, or ./\(text) for a folder")
+      return nil
+    }
+    // Tools name the files and folders of wildcard certificates like `*.example.org`.
+    if text.contains("/*/") || (name.contains("*") && name.split(separator: ".").count < 3) {
+      add(field.position, "\(field.path) takes no patterns", "name the folder, or list the files")
+      return nil
+    }
+    return tlsPath(field, for: .listener, example: Self.folderExample)
+  }
+
+  private func tlsPath(_ field: Field, for use: APICertificate.Use?, example: String) -> String? {
     guard let text = self.text(field, "a path", example: example) else { return nil }
     guard text.utf8.count < 4096, !text.utf8.contains(where: { $0 < 32 }), !text.contains("-----") else {
       // The text may be a pasted key, which must not appear in a message.
@@ -83,7 +113,7 @@ extension Reader {
     }
     var path = LoadedConfiguration.resolve(text, besides: file)
     while path.count > 1, path.hasSuffix("/") { path.removeLast() }
-    tlsPositions[path] = tlsPositions[path] ?? field.position
+    if let use, tlsPositions[path]?[use] == nil { tlsPositions[path, default: [:]][use] = field.position }
     return path
   }
 
@@ -151,9 +181,12 @@ extension Reader {
       }
       return nil
     }
-    var clients = ListenerTLS.Clients(authorities: tlsPath(authorities, example: "/etc/afloat/clients.pem") ?? "")
+    var clients = ListenerTLS.Clients(
+      authorities: tlsPath(authorities, for: .clientAuthorities, example: "/etc/afloat/clients.pem") ?? "")
     clients.isRequired = choice(fields["client_auth"], ["required": true, "optional": false]) ?? true
-    clients.revocations = fields["client_crl"].flatMap { tlsPath($0, example: "/etc/afloat/clients.crl") }
+    clients.revocations = fields["client_crl"].flatMap {
+      tlsPath($0, for: .clientRevocations, example: "/etc/afloat/clients.crl")
+    }
     return clients
   }
 
@@ -176,7 +209,7 @@ extension Reader {
       }
       acme.directory = url
     }
-    acme.authorities = fields["ca"].flatMap { tlsPath($0, example: "/etc/afloat/acme-ca.pem") }
+    acme.authorities = fields["ca"].flatMap { tlsPath($0, for: nil, example: "/etc/afloat/acme-ca.pem") }
     return contact == nil || names == nil ? nil : acme
   }
 
@@ -230,10 +263,13 @@ extension Reader {
       tls.name = Self.certifiedName(name)
     }
     if let field = fields["ca"] {
-      tls.authorities = field.word == "system" ? nil : tlsPath(field, example: "/etc/afloat/servers.pem")
+      tls.authorities =
+        field.word == "system" ? nil : tlsPath(field, for: .serverAuthorities, example: "/etc/afloat/servers.pem")
       if !tls.verifies { remarks.append("\(field.path) has no effect with verify: no") }
     }
-    if let field = fields["certificate"] { tls.certificate = tlsPath(field, example: "/etc/afloat/balancer.pem") }
+    if let field = fields["certificate"] {
+      tls.certificate = tlsPath(field, for: .serverCertificate, example: "/etc/afloat/balancer.pem")
+    }
     return tls
   }
 

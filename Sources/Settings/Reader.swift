@@ -46,7 +46,7 @@ final class Reader {
   private(set) var problems: [Problem]
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
-  var tlsPositions: [String: Position] = [:]
+  var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   /// The path of the configuration.
   let file: String
   /// The addresses of an interface of this machine, for advice.

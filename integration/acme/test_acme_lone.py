@@ -57,8 +57,14 @@ def test_wrong_dns_and_a_closed_port_are_explained_and_cost_no_order(site):
     says(agent, f"{NAME} leads to {agent.host.address}, but port 80 does not answer (open port 80 in the firewall")
     says(agent, "DNS has no address for typo.example.org", "status")
     assert authority.orders == []
+    says(agent, "ACME has brought no certificate", "status")
     site.host.run("nft", "delete table inet wall")
     served(agent, authority)
+    wait_until(lambda: "ACME has brought" not in agent.afloat("status").stdout, 10, "a better verdict")
+    file = Path(agent.directory, f"state/acme/certificates/{NAME}.pem")
+    content = file.read_text()
+    file.write_text("damaged")
+    wait_until(lambda: file.read_text() == content, 30, "the file's repair")
     assert authority.ordered() == [NAME]
 
 

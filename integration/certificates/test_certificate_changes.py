@@ -16,7 +16,10 @@ def test_a_bad_replacement_keeps_the_old_certificate_and_is_told_of(start, tmp_p
     site = start(configuration(tmp_path))
     site.wait_for(old)
     bad = {"cut off": new.pem[:-80], "does not match": new.chain_pem + old.key_pem, "holds no certificate": new.key_pem,
-           "expired at": MIDDLE.issue(WWW, end=timedelta(hours=-1)).pem, "not valid before": MIDDLE.issue(WWW, start=timedelta(days=1)).pem}
+           "missing an intermediate": new.certificate_pem + new.key_pem,
+           "present chain": ROOT.intermediate(end=timedelta(hours=-1)).issue(WWW).pem,
+           "www.pem expired at": MIDDLE.issue(WWW, end=timedelta(hours=-1)).pem,
+           "not valid before": MIDDLE.issue(WWW, start=timedelta(days=1)).pem}
     for words, content in bad.items():
         pki.replace(path, content)
         site.wait_for_warning(words)
@@ -83,7 +86,11 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     bob = client()
     bob.load_cert_chain(ROOT.client("bob").write(tmp_path / "bob"))
     wait_until(site.served, 20, "an answer for alice")
-    pki.replace(revoked, ROOT.revocations(alice))
+    pki.replace(revoked, pki.authority().revocations())
+    site.wait_for_warning("not signed by its key")
+    assert all("not signed by its key" in site.agent.afloat(command).stdout for command in ("certificates", "events"))
+    pki.replace(revoked, ROOT.revocations(alice) + pki.authority("Late").revocations(end=timedelta(hours=-1)))
+    site.wait_for_warning('the list of "Late"')
     wait_until(lambda: not site.served(), 20, "a refusal for alice")
     pki.replace(revoked, b"")
     site.wait_for_warning("is empty")

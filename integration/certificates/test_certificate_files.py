@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from certificate_site import MIDDLE, ROOT, WWW, client, configuration
-from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, NoEncryption, PrivateFormat, pkcs12
 from lab import pki
 from lab.agent import executables
@@ -27,6 +27,7 @@ LAYOUTS = {
     "one-line": lambda one: {"a.pem": one.pem.replace(b"\n", b" ")},
     "text": lambda one: {"a.pem": one.pem.replace(b"-----BEGIN", "Bag Attributes\n  name: Müller\n-------\n-----BEGIN".encode())},
     "pair": lambda one: {"a.crt": one.chain_pem, "a.key": one.key.private_bytes(Encoding.PEM, OLD_FORM, NoEncryption())},
+    "capitals": lambda one: {"W.CRT": one.chain_pem, "W.KEY": one.key_pem},
     "haproxy": lambda one: {"a.pem": one.chain_pem, "a.pem.key": one.key_pem, "a.pem.ocsp": b"\0", "a.pem.bak": b"old"},
     "mkcert": lambda one: {"a.pem": one.chain_pem, "a-key.pem": one.key_pem, "ca.pem": ROOT.certificate_pem, "ca-key.pem": ROOT.key_pem},
     "acme-sh": lambda one: {"fullchain.cer": one.chain_pem, "a.cer": one.certificate_pem, "a.key": one.key_pem},
@@ -42,9 +43,9 @@ def write(folder, files):
 
 @pytest.fixture
 def check(tmp_path):
-    def run(files, more="", routes=""):
+    def run(files, more="", routes="", text=None):
         write(tmp_path / "c", files)
-        (tmp_path / "afloat.yaml").write_text(configuration("c", more, routes))
+        (tmp_path / "afloat.yaml").write_text(text or configuration("c", more, routes))
         done = subprocess.run([os.path.join(executables(), "afloat"), "check", "afloat.yaml"], cwd=tmp_path, capture_output=True, text=True,
                               check=False)
         return done.returncode, done.stdout + done.stderr
@@ -82,6 +83,8 @@ REFUSED = [
     ("does not match", {"a.pem": LEAF.chain_pem + MIDDLE.issue(WWW, key="rsa").key_pem}),
     ("has no key", {"a.crt": LEAF.chain_pem}),
     ("expired at", {"a.pem": MIDDLE.issue(WWW, end=PAST).pem}),
+    ("serverAuth", {"a.pem": MIDDLE.client(WWW).pem}),
+    ("use P-256", {"a.pem": MIDDLE.issue(WWW, key=ec.generate_private_key(ec.SECP256K1())).pem}),
     ("is empty", {"a.pem": b""}),
     ("is not PEM", {"a.pem": b"<html>404</html>"}),
     ("cut off", {"a.pem": (LEAF.key_pem + LEAF.chain_pem)[:-100]}),
@@ -106,6 +109,7 @@ def test_check_refuses(check, words, files):
 DOUBTED = [
     ("missing an intermediate", {"a.pem": LEAF.certificate_pem + LEAF.key_pem}),
     ('the intermediate "Old"', {"a.pem": ROOT.intermediate("Old", end=PAST).issue(WWW).pem}),
+    ('the intermediate "Brief"', {"a.pem": ROOT.intermediate("Brief", start=timedelta(days=-900), end=timedelta(days=3)).issue(WWW).pem}),
     ("expires at", {"a.pem": MIDDLE.issue(WWW, start=timedelta(days=-87), end=timedelta(days=3)).pem}),
     ("not valid before", {"a.pem": MIDDLE.issue(WWW, start=timedelta(days=3)).pem}),
     ("renew or remove it", {"a.pem": LEAF.pem, "b.pem": MIDDLE.issue(WWW, end=PAST).pem}),
@@ -130,3 +134,37 @@ def test_check_finds_an_expired_revocation_list(check, tmp_path):
     write(tmp_path, {"ca": ROOT.certificate_pem, "crl": ROOT.revocations(end=PAST)})
     status, output = check({"a.pem": LEAF.pem}, f"client_ca: {tmp_path}/ca, client_crl: {tmp_path}/crl")
     assert (status, "crl expired at" in output) == (2, True), output
+
+
+MISFITS = [
+    ("is of an authority in client_ca", b"", pki.authority("Other").revocations()),
+    ("has no list of the intermediate", MIDDLE.certificate_pem, ROOT.revocations()),
+    ("ca expired at", (OLD := ROOT.intermediate("Old", end=PAST)).certificate_pem, OLD.revocations()),
+]
+
+
+@pytest.mark.parametrize("words, intermediate, lists", MISFITS, ids=[case[0] for case in MISFITS])
+def test_check_compares_lists_with_authorities(check, tmp_path, words, intermediate, lists):
+    write(tmp_path, {"ca": ROOT.certificate_pem + intermediate, "crl": lists})
+    status, output = check({"a.pem": LEAF.pem}, "client_ca: ca, client_crl: crl")
+    assert (status, words in output, output.count("warning")) == (0, True, 1), output
+
+
+POOL = "pools: {app: {servers: {s: 192.0.2.1:1}, tls: %s}}\n"
+MISTAKES = [
+    ("write certificates: acme", 2, configuration("ACME")),
+    ("must stand alone", 2, configuration("[acme, c]")),
+    ("name the folder", 2, configuration("c/*.pem")),
+    ("afloat.yaml:5:39: ", 2, configuration("c", "client_ca: c")),
+    ("clientAuth", 2, configuration("c") + POOL % "{certificate: c/a.pem}"),
+    ("port 80 answers 403", 0, configuration("c", "client_ca: c/a.pem, redirect: no")),
+    ("acme.ca: cannot read", 0,
+     configuration("acme", f"acme: {{contact: a@{WWW}, names: {WWW}, directory: 'https://192.0.2.1', ca: typo}}")),
+    ("in TLS again", 0, POOL % "yes" + "listeners: {web: {bind: '*:443', mode: tcp, routes: [{match: {sni: a.example}, pool: app}]}}"),
+]
+
+
+@pytest.mark.parametrize("words, expected, text", MISTAKES, ids=[case[0] for case in MISTAKES])
+def test_check_explains_a_mistake_in_the_configuration(check, words, expected, text):
+    status, output = check({"a.pem": LEAF.pem}, text=text)
+    assert (status, words in output) == (expected, True), output

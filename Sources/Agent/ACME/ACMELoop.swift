@@ -144,11 +144,11 @@ struct ACMELoop: Sendable {
     for listener in plan.listeners { outlets.certificates.setThumbprint(accounts[0].thumbprint, listener: listener) }
   }
 
-  /// Also puts back a file that was deleted. One file's fault does not hold up the others.
+  /// Also puts back a file that was deleted or damaged. One file's fault does not hold up the others.
   private mutating func writeCertificates() throws {
     var fault: (any Error)?
     var written: [String] = []
-    for (name, file) in files where unwritten.contains(name) || !Files.exists(store.path(of: name)) {
+    for (name, file) in files where unwritten.contains(name) || !store.holds(file, of: name) {
       do {
         try store.write(file, of: name)
         unwritten.remove(name)
@@ -181,7 +181,7 @@ struct ACMELoop: Sendable {
       notes[name] = note
     }
     if notes != self.notes {
-      outlets.certificates.setRenewals(notes.mapValues { ($0.renewer, $0.text) })
+      outlets.certificates.setRenewals(notes.mapValues { ($0.renewer, $0.text, $0.isTrouble) })
       keeper.warnings = RenewalNote.warnings(notes)
     }
     self.notes = notes

@@ -21,6 +21,10 @@ struct ACMEStore: Sendable {
     }
   }
 
+  func holds(_ file: IssuedFile, of name: String) -> Bool {
+    (try? Files.read(path(of: name), limit: IssuedFile.maximumByteCount)) == Array(file.text.utf8)
+  }
+
   func write(_ file: IssuedFile, of name: String) throws { try write(Array(file.text.utf8), to: path(of: name)) }
 
   func attempts() throws -> [String: Attempt] {

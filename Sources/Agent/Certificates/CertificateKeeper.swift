@@ -12,7 +12,7 @@ internal import Settings
 internal import Synchronization
 
 final class CertificateKeeper: Sendable {
-  typealias Renewal = (renewer: String?, note: String?)
+  typealias Renewal = (renewer: String?, note: String?, isTrouble: Bool)
 
   /// The pause between two looks is this many times the length of an idle look, within `pauses`.
   private static let pauseFactor: Int64 = 50
@@ -56,7 +56,12 @@ final class CertificateKeeper: Sendable {
     }
   }
 
-  var view: CertificateView { shown.withLock { $0 } }
+  var view: CertificateView {
+    var view = shown.withLock { $0 }
+    let renewals = renewals.withLock { $0 }
+    view.addReasons(failingNames: Set(renewals.filter { $0.value.isTrouble }.keys))
+    return view
+  }
 
   /// The answer to GET /v1/certificates.
   var rows: [APICertificate] {
@@ -64,7 +69,7 @@ final class CertificateKeeper: Sendable {
     return view.rows.map { row in
       guard let renewal = row.acmeName.flatMap({ renewals[$0] }) else { return row }
       var row = row
-      (row.renewer, row.note) = renewal
+      (row.renewer, row.note) = (renewal.renewer, renewal.note)
       return row
     }
   }
@@ -198,7 +203,8 @@ final class CertificateKeeper: Sendable {
     for (kind, findings) in Dictionary(grouping: new, by: \.kind).sorted(by: { $0.key < $1.key }) {
       let name =
         switch kind {
-        case .refused, .doubt: "certificate_refused"
+        case .refused: "certificate_refused"
+        case .doubt: "certificate_warning"
         case .lacking, .bare: "certificate_missing"
         case .ending: "certificate_ending"
         case .expired: "certificate_expired"

@@ -57,6 +57,6 @@ struct CertificatePlan: Sendable {
     }
     let emptied = survey.findings.filter { $0.kind == .bare && serving.contains($0.subject) }
     try configuration.refuse(errors.isEmpty ? emptied : errors, file: file)
-    warnings = (survey.findings + stock.doubts(configuration.listeners, survey, now: Self.now)).lines()
+    warnings = (survey.findings + stock.doubts(configuration.listeners, survey)).lines()
   }
 }

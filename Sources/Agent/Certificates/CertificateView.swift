@@ -21,4 +21,13 @@ struct CertificateView: Sendable {
     reasons = survey.findings.filter(\.failsClients).lines(limit: Self.maximumReasons)
     warnings = survey.findings.filter { !$0.failsClients }.lines()
   }
+
+  /// A listener without any certificate degrades the verdict once ACME fails for one of its names.
+  mutating func addReasons(failingNames: Set<String>) {
+    guard !failingNames.isEmpty else { return }
+    let failing = Set(rows.filter { failingNames.contains($0.acmeName ?? "") }.compactMap { $0.listener })
+    for name in failing.subtracting(summaries.map(\.listener)).sorted().prefix(Self.maximumReasons) {
+      reasons.append("listener \(name): ACME has brought no certificate to serve (afloat certificates says why)")
+    }
+  }
 }

@@ -1,0 +1,67 @@
+// Faults between certificates that are each sound: broken chains, and revocation lists that do not fit their authorities.
+
+internal import COpenSSL
+internal import Control
+
+extension Credential {
+  /// The end of the certificate or of its issuer, whichever comes first.
+  var end: Int64 { min(facts.notAfter, issuerEnd ?? .max) }
+
+  /// A file of revocation lists is judged by the current list that ends first, if it has one.
+  func leadingFacts(at now: Int64) -> CertificateFacts {
+    guard facts.subjectHash == nil else { return facts }
+    return parts.first { $0.isValid(at: now) } ?? parts.last ?? facts
+  }
+
+  static func ending(of intermediate: String, in path: String, end: Int64, now: Int64) -> CertificateFault {
+    let verb = now < end ? "expires" : "expired"
+    return .init(
+      "the intermediate \"\(intermediate)\" in \(path) \(verb) at \(APITime(unixSeconds: end).minute)",
+      "get the present chain from the authority")
+  }
+
+  func missingIntermediate(_ path: String) -> CertificateFault {
+    .init(
+      "\(path) is missing an intermediate: its issuer \"\(facts.issuer)\" is neither in the file nor a root known here",
+      "append the issuer's certificate, as fullchain.pem does")
+  }
+
+  func faultOfChain(_ path: String, replacing old: Credential, at now: Int64) -> CertificateFault? {
+    if let issuerEnd {
+      return now < issuerEnd ? nil : Self.ending(of: facts.issuer, in: path, end: issuerEnd, now: now)
+    }
+    return old.facts.issuerHash == facts.issuerHash && !old.parts.isEmpty ? missingIntermediate(path) : nil
+  }
+
+  /// Compares these revocation lists with the authorities of `client_ca`.
+  func misfits(_ path: String, with authorities: Credential) -> [CertificateFault] {
+    guard let file = try? PEMFile(Array((pem + authorities.pem).utf8), path: path) else { return [] }
+    let lists: [OpaquePointer] = file.revocationLists.compactMap { block in block.decoded { d2i_X509_CRL(nil, $0, $1) }
+    }
+    let signers: [OpaquePointer] = file.certificates.compactMap { block in block.decoded { d2i_X509(nil, $0, $1) } }
+    defer {
+      for list in lists { X509_CRL_free(list) }
+      for signer in signers { X509_free(signer) }
+      ERR_clear_error()
+    }
+    let remedy = "clients are refused without a list that their issuer signed; add that list"
+    let byName = Dictionary(grouping: signers) { OpenSSLText.hash(of: X509_get_subject_name($0)) }
+    guard parts.contains(where: { byName[$0.issuerHash] != nil }) else {
+      return [.init("no list in \(path) is of an authority in client_ca", remedy)]
+    }
+    var faults: [CertificateFault] = []
+    for list in lists {
+      let name = X509_CRL_get_issuer(list)
+      guard let named = byName[OpenSSLText.hash(of: name)],
+        !named.contains(where: { X509_CRL_verify(list, X509_get0_pubkey($0)) == 1 })
+      else { continue }
+      faults.append(
+        .init("the list of \"\(OpenSSLText.title(of: name))\" in \(path) is not signed by its key in client_ca", remedy)
+      )
+    }
+    for one in authorities.parts where !parts.contains(where: { $0.issuerHash == one.subjectHash }) {
+      faults.append(.init("\(path) has no list of the intermediate \"\(one.subject)\" in client_ca", remedy))
+    }
+    return faults
+  }
+}
