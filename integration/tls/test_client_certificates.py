@@ -134,3 +134,22 @@ def test_a_reload_with_the_same_terms_keeps_connections(site):
     assert is_served(wire)
     site.reload(CONFIGURATION.replace("s1: $b1:8081", "s2: $b1:8081"))
     assert is_served(wire) and is_served(wire)
+
+
+def test_lists_of_a_root_and_its_intermediates_revoke_on_both_levels(fresh):
+    good, fallen = CLIENTS.intermediate("Good"), CLIENTS.intermediate("Fallen")
+    revoked = good.client("mallory")
+    pki.replace(fresh.folder / "levels.crt", CLIENTS.certificate_pem + good.certificate_pem + fallen.certificate_pem)
+    pki.replace(fresh.folder / "levels.crl", CLIENTS.revocations(fallen) + good.revocations(revoked) + fallen.revocations())
+    fresh.serve(8080, plain())
+    fresh.start(CONFIGURATION.replace("clients.", "levels."))
+    clients = (good.client("carol"), revoked, fallen.client("dave"))
+    assert [is_served(fresh.prepare(443, client_context(identity=one))) for one in clients] == [True, False, False]
+
+
+def test_plain_ports_are_no_way_round_required_certificates(fresh):
+    text = CONFIGURATION.replace("redirect: no", "redirect: no, client_ca: $dir/clients.crt").replace('"*:446"', '"*:446", "*:82"')
+    start(fresh).reload(text)
+    assert get(fresh.connect(80))[0].status == 403
+    with pytest.raises(ConnectionError):
+        get(fresh.connect(82))

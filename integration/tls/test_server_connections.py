@@ -157,3 +157,16 @@ def test_a_changed_authority_file_ends_the_trust_in_a_kept_connection(fresh):
     assert get(fresh.start(configuration()).connect(80))[0].status == 200
     CLIENTS.write_certificate(fresh.folder / "root.crt")
     wait_until(lambda: get(fresh.connect(80))[0].status == 502, 15, "a refusal of the server", every=0.1)
+
+
+def test_a_connection_that_is_busy_while_the_authorities_change_is_not_reused(fresh):
+    fresh.listen(8443)
+    busy, client = exchange(fresh.start(configuration())), fresh.connect(80)
+    client.send(request())
+    busy.head()
+    idle = exchange(fresh)
+    with open(fresh.folder / "root.crt", "ab") as file:
+        file.write(CLIENTS.certificate_pem)
+    assert idle.rest() == b""
+    busy.send(answer())
+    assert client.response()[1] == b"ok" and busy.rest() == b""

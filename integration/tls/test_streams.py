@@ -190,6 +190,17 @@ def test_in_mode_tcp_a_bare_fin_is_a_cut(site, secure, sender):
         read_to_end(passage.sink)
 
 
+def test_in_mode_tcp_a_cut_comes_behind_the_last_byte(site):
+    passage = Passage(site, "tcp", "client", "client")
+    passage.source.send(bytes(300_000))
+    passage.source.connection.shutdown(socket.SHUT_WR)
+    time.sleep(0.2)
+    with pytest.raises(ConnectionResetError):
+        while passage.sink.more():
+            pass
+    assert len(passage.sink.buffer) == 300_000
+
+
 @each_side
 def test_in_mode_tcp_the_server_may_speak_first(site, version, secure):
     port = 2000 + SIDES[secure]
