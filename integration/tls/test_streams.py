@@ -4,6 +4,7 @@ The test plays both client and server. With TLS_EVERY_CUT=1 two-part messages ar
 """
 
 import os
+import signal
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -237,3 +238,29 @@ def test_an_answer_with_a_length_needs_no_close_notify(site, version, whole):
     passage.server.send(whole)
     passage.server.close()
     assert passage.client.response()[1] == BODY
+
+
+def test_a_large_batch_of_whole_and_partial_messages_is_served(fresh):
+    def in_one_batch(wires, message):
+        records = [wire.seal(message(number)[:9]) + wire.seal(message(number)[9:]) for number, wire in enumerate(wires)]
+        os.kill(balancer, signal.SIGSTOP)
+        try:
+            for number, wire in enumerate(wires):
+                wire.connection.sendall(records[number][:2 * number])
+        finally:
+            os.kill(balancer, signal.SIGCONT)
+        time.sleep(0.1)
+        for number, wire in enumerate(wires):
+            wire.connection.sendall(records[number][2 * number:])
+
+    fresh.listen(8443)
+    balancer, context = fresh.start(CONFIGURATION).agent.balancer, server_context(WWW)
+    clients, servers = [fresh.secure(1000 + SIDES["both"]) for _ in range(80)], []
+    for client in clients:
+        client.send(request())
+        servers.append(SecureWire(fresh.accept(8443), context).handshake())
+        servers[-1].head()
+    in_one_batch(servers, lambda number: answer(b"%d" % number))
+    assert [int(client.response()[1]) for client in clients] == list(range(80))
+    in_one_batch(clients, lambda _: request())
+    assert all(server.head() for server in servers)

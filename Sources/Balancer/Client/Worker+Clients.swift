@@ -259,7 +259,9 @@ extension Worker {
       if !client.pointee.file.waitsForDisk { sendFile(index, client) }
       return
     }
-    if !client.pointee.stream.mayRead { return }
+    if !client.pointee.stream.mayRead && !(client.pointee.phase == .head && client.pointee.stream.inputIsUntried) {
+      return
+    }
     switch client.pointee.phase {
     case .head, .proxyHeader: readClient(index, client)
     case .hello: readHello(index, client)

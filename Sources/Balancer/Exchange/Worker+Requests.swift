@@ -9,7 +9,7 @@ internal import TLS
 extension Worker {
   /// A request up to this length, head and body, is kept until its answer begins, so that it can be sent again.
   private static let heldByteCount = 16 * 1024
-  private static let requestHeadReadByteCount = 16 * 1024
+  static let requestHeadReadByteCount = 16 * 1024
 
   var receiveStart: UnsafeMutablePointer<UInt8> { receiveArea + Self.headroom }
 

@@ -49,6 +49,7 @@ extension Transport {
     // A broken socket shows at the next read.
     _ = sendRecords(session, &pool)
     if case .open = session.status { return count }
+    hasLeft = peerClosed
     // No event will tell of an end that has been received already.
     peerClosed = true
     mayRead = true

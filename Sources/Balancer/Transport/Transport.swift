@@ -38,6 +38,8 @@ struct Transport {
   var isBrokenOff = false
   /// The peer has closed its socket without close_notify, so its stream may be incomplete.
   var isCut = false
+  /// Its FIN came with its close_notify, so it waits for none in reply.
+  var hasLeft = false
   /// We have ended our direction.
   var hasShutDown = false
   /// Bytes that the kernel had still to bring to the peer when that was last noted.
@@ -60,6 +62,20 @@ struct Transport {
     return receive(destination, room)
   }
 
+  /// Reads into `input`. False if nothing came: an end or a failure shows again at the next read.
+  mutating func readAhead(area: UnsafeMutablePointer<UInt8>, room: Int, _ pool: inout BufferPool) -> Bool {
+    if !input.isEmpty || !output.isEmpty { return false }
+    mayRead = true
+    switch read(into: area, room: room, &pool) {
+    case .bytes(let count):
+      holdNext(area, count, &pool)
+      return true
+    case .failed: isBrokenOff = true
+    case .blocked, .ended: break
+    }
+    return false
+  }
+
   /// The socket's own bytes.
   @inline(__always)
   mutating func receive(_ destination: UnsafeMutablePointer<UInt8>, _ room: Int) -> ReadOutcome {
@@ -67,7 +83,7 @@ struct Transport {
   }
 
   /// Whether bytes, or the end, wait to be read. Nothing is taken.
-  var hasInput: Bool { holdsPartOfRecord || StreamSocket.hasInput(descriptor) }
+  var hasInput: Bool { inputIsUntried || holdsPartOfRecord || StreamSocket.hasInput(descriptor) }
   var isDelivered: Bool { StreamSocket.undelivered(descriptor) == 0 }
 
   /// Takes bytes and drops them, which costs no copy.
@@ -226,7 +242,7 @@ struct Transport {
   }
 
   mutating func close(_ pool: inout BufferPool, abortively: Bool) {
-    if !abortively && !isCut { announceEnd(&pool) }
+    if !abortively && !isCut && !hasLeft { announceEnd(&pool) }
     tls?.deallocate()
     tls = nil
     pool.give(&input)

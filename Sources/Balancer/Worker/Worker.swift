@@ -70,6 +70,8 @@ struct Worker: ~Copyable {
   let reports: ReportBox
   let peers: [PeerWorker]
   let poller: Poller
+  /// By place in the batch of events.
+  let wasReadAhead: UnsafeMutablePointer<Bool>
   var listening: [ListeningPlace] = []
 
   var clients: Slab<ClientConnection>
@@ -153,6 +155,8 @@ struct Worker: ~Copyable {
     mailbox = seed.mailbox
     reports = seed.reports
     peers = seed.peers
+    wasReadAhead = .allocate(capacity: poller.capacity)
+    wasReadAhead.initialize(repeating: false, count: poller.capacity)
     self.poller = poller
     start = Clock.monotonic
     now = start
@@ -215,11 +219,14 @@ struct Worker: ~Copyable {
       counters.turns.pointee.increase()
       readClock()
       if count > 1 { dropSpoiledConnections(count) }
+      if count >= Self.smallestBatchReadAhead { readAhead(count) }
       var position = 0
       while position < count {
         let event = poller.event(position)
+        let readiness = wasReadAhead[position] ? event.readiness.subtracting(.read) : event.readiness
+        wasReadAhead[position] = false
         position &+= 1
-        dispatch(EventToken(rawValue: event.token), event.readiness)
+        dispatch(EventToken(rawValue: event.token), readiness)
       }
       goOnWithDeferred()
       if handshakesWait { advanceHandshakes(eventCount: count) }
