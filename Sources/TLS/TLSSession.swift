@@ -159,22 +159,33 @@ package struct TLSSession {
 
   // MARK: The peer
 
-  /// Whether the handshake failed over the peer's certificate, or over the lack of one.
-  package var refusedCertificate: Bool {
-    SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE && SSL_get_verify_result(ssl) != X509_V_OK
-      || ERR_GET_REASON(state.pointee.errorCode) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE
+  package enum Refusal: Sendable { case missing, outOfDate, revoked, noRevocationList, untrusted }
+
+  /// Nil unless the handshake failed over the peer's certificate.
+  package var refusal: Refusal? {
+    if ERR_GET_REASON(state.pointee.errorCode) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE { return .missing }
+    if SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE { return nil }
+    return switch Int32(SSL_get_verify_result(ssl)) {
+    case X509_V_OK: nil
+    case X509_V_ERR_CERT_HAS_EXPIRED, X509_V_ERR_CERT_NOT_YET_VALID: .outOfDate
+    case X509_V_ERR_CERT_REVOKED: .revoked
+    case X509_V_ERR_UNABLE_TO_GET_CRL, X509_V_ERR_CRL_SIGNATURE_FAILURE, X509_V_ERR_CRL_HAS_EXPIRED,
+      X509_V_ERR_CRL_NOT_YET_VALID:
+      .noRevocationList
+    default: .untrusted
+    }
   }
 
   /// The cause of a failure with a server, for people.
   package var failure: String {
     if let abuse = state.pointee.abuse { return "\(abuse)" }
-    if refusedCertificate {
+    if refusal != nil {
       let result = SSL_get_verify_result(ssl)
       let remedy =
         switch Int32(result) {
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: " (it is not for \(name): set tls.name)"
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT...X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-          " (name its authority in tls.ca)"
+          " (tls.ca needs its authority, and the server has to send its intermediates)"
         default: ""
         }
       return "the certificate is refused: \(String(cString: X509_verify_cert_error_string(result)))\(remedy)"

@@ -153,3 +153,10 @@ def test_plain_ports_are_no_way_round_required_certificates(fresh):
     assert get(fresh.connect(80))[0].status == 403
     with pytest.raises(ConnectionError):
         get(fresh.connect(82))
+
+
+def test_the_log_says_why_a_certificate_was_refused(fresh):
+    start(fresh).reload(CONFIGURATION + "log: {access: {to: $dir/access.log, format: json}}\n")
+    for kind, words in ((None, "missing"), ("revoked", "revoked"), ("expired", "expired"), ("of another authority", "not trusted")):
+        assert not is_served(fresh.prepare(443, client_context(identity=UNFIT.get(kind))))
+        wait_until(lambda words=words: f"client certificate {words}" in (fresh.folder / "access.log").read_text(), 10, words)

@@ -93,7 +93,7 @@ extension Worker {
     if !snapshot.listeners[listener].isHTTP && !client.pointee.endsTLS
       && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true
     {
-      dropRefused(index, client, .certificateRefused)
+      dropRefused(index, client, .certificateMissing)
       return false
     }
     if client.pointee.endsTLS || snapshot.listeners[listener].routesByName {

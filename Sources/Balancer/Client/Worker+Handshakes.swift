@@ -85,7 +85,17 @@ extension Worker {
     guard let session = client.pointee.stream.tls else { return }
     switch client.pointee.stream.shakeHands(area: receiveStart, &buffers) {
     case .goesOn: break
-    case .failed: giveUpHandshake(index, client, session.refusedCertificate ? .certificateRefused : .handshakeFailed)
+    case .failed:
+      let ending: Ending =
+        switch session.refusal {
+        case nil: .handshakeFailed
+        case .missing: .certificateMissing
+        case .outOfDate: .certificateOutOfDate
+        case .revoked: .certificateRevoked
+        case .noRevocationList: .noRevocationList
+        case .untrusted: .certificateRefused
+        }
+      giveUpHandshake(index, client, ending)
     case .complete:
       let listener = Int(client.pointee.listener)
       if session.isResumed {

@@ -42,6 +42,10 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case handshakeFailed
   case handshakeLate
   case certificateRefused
+  case certificateMissing
+  case certificateOutOfDate
+  case certificateRevoked
+  case noRevocationList
   case noCertificate
   case termsChanged
   case serverHandshakeFailed
@@ -86,7 +90,11 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .tunnelServerReset: "server reset the tunnel"
     case .handshakeFailed: "TLS handshake with client failed"
     case .handshakeLate: "TLS handshake did not end in time"
-    case .certificateRefused: "client certificate missing or refused"
+    case .certificateRefused: "client certificate not trusted"
+    case .certificateMissing: "client certificate missing"
+    case .certificateOutOfDate: "client certificate expired or not yet valid"
+    case .certificateRevoked: "client certificate revoked"
+    case .noRevocationList: "client_crl has no valid list for client certificate"
     case .noCertificate: "listener has no usable certificate"
     case .termsChanged: "terms for client certificates changed"
     case .serverHandshakeFailed: "TLS handshake with server failed"
@@ -100,6 +108,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .none, .complete, .tunnelEnded: "--"
     case .answeredHere: "LR"
     case .malformed, .tooLarge, .refused, .denied, .connectionLimit, .handshakeFailed, .certificateRefused,
+      .noRevocationList, .certificateRevoked, .certificateOutOfDate, .certificateMissing,
       .noCertificate:
       "PR"
     case .headLate, .handshakeLate: "cR"
