@@ -41,6 +41,8 @@ struct LeaseHistory: ~Copyable {
   var packets: [Packet] = []
   /// Which nodes hear each other: those on the same side.
   var side = 31
+  /// In some histories one node has heartbeats, but no channel for documents.
+  let cutOff: Int?
 
   struct Outcome {
     /// Steps with a holder.
@@ -59,6 +61,7 @@ struct LeaseHistory: ~Copyable {
 
   private init(seed: UInt64, faults: QuorumFaults) {
     self.faults = faults
+    cutOff = seed % 4 == 0 ? 0 : nil
     random = SeededRandom(seed: seed)
     let first = AcceptedDocument(
       ballot: Ballot(counter: 1), document: VotersDocument(settled: (0..<3).map(Self.voter)))
@@ -139,6 +142,7 @@ struct LeaseHistory: ~Copyable {
   }
 
   private mutating func begin(_ node: Int) {
+    if node == cutOff { return }
     let ballot = disks[node].begin(proposer: UInt64(node + 1))
     rounds[node] = DocumentRound(ballot: ballot, faults: faults)
     let own = answer(of: node)
@@ -198,7 +202,7 @@ struct LeaseHistory: ~Copyable {
     let now = clock(node)
     switch message {
     case .prepare(let ballot):
-      if disks[node].prepare(ballot) { send(.answer(ballot, answer(of: node)), from: node, to: from) }
+      if node != cutOff, disks[node].prepare(ballot) { send(.answer(ballot, answer(of: node)), from: node, to: from) }
     case .answer(let ballot, let answer):
       if rounds[node]?.ballot == ballot { rounds[node]?.handle(answer) }
     case .accept(let proposal): accept(proposal, node)
@@ -218,7 +222,7 @@ struct LeaseHistory: ~Copyable {
 
   private mutating func accept(_ proposal: AcceptedDocument, _ node: Int) {
     let before = disks[node].accepted?.document
-    guard disks[node].accept(proposal) else { return }
+    guard node != cutOff, disks[node].accept(proposal) else { return }
     if before != proposal.document { outcome.documents += 1 }
     adopt(node)
   }

@@ -20,8 +20,8 @@ import Testing
 
   /// Rare ones are looked for from a seed that is known to show them.
   @Test(arguments: [
-    ("successor-of-unchosen", 580), ("settles-at-once", 2_170), ("release-frees-newer", 55), ("counts-released", 1),
-    ("outdated-document", 70), ("no-quiet-time", 115), ("counts-from-newest", 1), ("short-promise", 300),
+    ("successor-of-unchosen", 1), ("settles-at-once", 2_170), ("release-frees-newer", 55), ("counts-released", 1),
+    ("outdated-document", 630), ("no-quiet-time", 115), ("counts-from-newest", 1), ("short-promise", 300),
     ("half-is-enough", 1),
   ])
   func aPlantedFaultGivesTwoHolders(_ name: String, from first: UInt64) throws {
