@@ -1,6 +1,7 @@
 // Deadlines of connections, many set and few reached. A wheel of slots with lists through an array of nodes; putting a
 // deadline off is a single store: the node stays where it is, and is put in its right place when that slot comes up.
 
+internal import Glibc
 internal import Primitives
 
 /// Time since the worker's start in ticks of `TimerWheel.tickNanoseconds`. It never wraps: 32 bits would after 795 days.
@@ -13,12 +14,22 @@ struct TimerWheel {
   /// A deadline that is never reached.
   static let never = Tick.max
 
+  /// A node of zero bytes has no deadline, so unused nodes take no resident memory.
   private struct Node {
-    var deadline = TimerWheel.never
+    private var invertedDeadline: Tick
+    private var invertedLink: Tick
+    var next: Int32
+    var previous: Int32
+
+    var deadline: Tick {
+      get { ~invertedDeadline }
+      set { invertedDeadline = ~newValue }
+    }
     /// The tick whose slot the node is linked in; `never` when it is in none.
-    var linkedAt = TimerWheel.never
-    var next: Int32 = -1
-    var previous: Int32 = -1
+    var linkedAt: Tick {
+      get { ~invertedLink }
+      set { invertedLink = ~newValue }
+    }
   }
 
   private let nodes: UnsafeMutablePointer<Node>
@@ -32,8 +43,7 @@ struct TimerWheel {
   /// Timers are numbered from 0 up to `capacity`.
   init(capacity: Int) {
     self.capacity = capacity
-    nodes = .allocate(capacity: capacity)
-    nodes.initialize(repeating: Node(), count: capacity)
+    nodes = calloc(max(1, capacity), MemoryLayout<Node>.stride).bindMemory(to: Node.self, capacity: capacity)
     slots = .allocate(capacity: Self.slotCount)
     slots.initialize(repeating: -1, count: Self.slotCount)
     occupied = .allocate(capacity: Self.slotCount / 64)
@@ -41,7 +51,7 @@ struct TimerWheel {
   }
 
   func deallocate() {
-    nodes.deallocate()
+    free(nodes)
     slots.deallocate()
     occupied.deallocate()
   }
