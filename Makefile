@@ -53,6 +53,8 @@ prove: build  ## the long proofs, about four hours: simulated histories, models,
 	@$(PYTHON) integration/models/leases.py --seconds 600
 	@$(PYTHON) integration/models/record.py --seconds 600
 	@$(PYTHON) integration/run_all.py fuzz --seconds 120
+	fuzz/run hello 1800
+	TLS_EVERY_CUT=1 $(PYTHON) -m pytest integration/tls -k two_parts
 	@$(PYTHON) integration/benchmarks/bench_calm.py --nodes 2 --off 1 --heartbeat 10ms --minutes 5
 	@$(PYTHON) integration/benchmarks/bench_quorum.py --mixed 100
 	@$(PYTHON) integration/benchmarks/bench_postgresql.py
