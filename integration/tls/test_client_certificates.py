@@ -160,3 +160,13 @@ def test_the_log_says_why_a_certificate_was_refused(fresh):
     for kind, words in ((None, "missing"), ("revoked", "revoked"), ("expired", "expired"), ("of another authority", "not trusted")):
         assert not is_served(fresh.prepare(443, client_context(identity=UNFIT.get(kind))))
         wait_until(lambda words=words: f"client certificate {words}" in (fresh.folder / "access.log").read_text(), 10, words)
+
+
+def test_a_plain_tunnel_ends_when_its_listener_begins_to_require_certificates(fresh):
+    required = CONFIGURATION.replace('"*:446"', '"*:446", "*:82"')
+    start(fresh).reload(required.replace("ports: [446]", "ports: [446], client_auth: optional"))
+    tunnel = fresh.connect(82)
+    assert get(tunnel)[0].status == 200
+    fresh.reload(required)
+    with pytest.raises(ConnectionError):
+        get(tunnel)

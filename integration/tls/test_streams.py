@@ -10,6 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from lab import wait_until
 from tls_peers import CutError, SecureWire, answer, client_context, request, server_context
 from tls_records import pieces
 from tls_site import WWW, Site
@@ -200,6 +201,16 @@ def test_in_mode_tcp_a_cut_comes_behind_the_last_byte(site):
         while passage.sink.more():
             pass
     assert len(passage.sink.buffer) == 300_000
+
+
+def test_in_mode_tcp_a_cut_does_not_wait_for_a_server_that_has_gone(fresh):
+    fresh.listen(8080)
+    passage = Passage(fresh.start(CONFIGURATION), "tcp", "client", "client")
+    passage.server.close()
+    assert passage.client.rest() == b""
+    passage.client.send("QUIT")
+    passage.client.close()
+    wait_until(lambda: not any(one["connections"] for one in fresh.agent.query("listeners")), 10, "the tunnel's end")
 
 
 @each_side

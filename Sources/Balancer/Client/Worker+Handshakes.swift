@@ -140,15 +140,23 @@ extension Worker {
     }
     for index in clients.indices {
       let client = clients[index]
-      guard let session = client.pointee.stream.tls, session.clientPolicy != policies[Int(client.pointee.listener)]
-      else { continue }
+      guard client.pointee.isOpen else { continue }
+      let listener = Int(client.pointee.listener)
+      // Where certificates are required, a plain port passes nothing to a server.
+      let isOutdated =
+        client.pointee.stream.tls.map { $0.clientPolicy != policies[listener] }
+        ?? (client.pointee.exchange.pool.exists
+          && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true)
+      guard isOutdated else { continue }
       closeAfterAnswer(client)
       switch client.pointee.phase {
       case .head where !client.pointee.headHasBegun: finishClosing(index, client)
       case .head, .handshake: closeClient(index, client, abortively: false)
       case .body, .waiting, .tunnel:
         // A tunnel has no last answer.
-        guard client.pointee.phase == .tunnel || client.pointee.exchange.wantsUpgrade else { break }
+        guard
+          client.pointee.phase == .tunnel || client.pointee.exchange.wantsUpgrade && !client.pointee.exchange.headIsSent
+        else { break }
         client.pointee.exchange.notes.ending = .termsChanged
         closeClient(index, client, abortively: true)
       case .proxyHeader, .hello, .file, .closing, .lingering: break

@@ -197,7 +197,7 @@ extension Worker {
     if !sender.hasEnded { return .drained }
     let isCut = sender.isCut && tellsCuts
     // A plain receiver would take a FIN for the regular end.
-    if isCut && receiver.tls == nil { return receiver.isDelivered ? .senderFailed : .delivers }
+    if isCut && receiver.tls == nil { return receiver.isOver || receiver.isDelivered ? .senderFailed : .delivers }
     receiver.shutDown(&buffers, isWhole: !isCut)
     return receiver.output.isEmpty ? .finished : .waits
   }

@@ -402,7 +402,10 @@ extension Worker {
     case .awaitRest:
       upstream.pointee.phase = .answered
       return restOfRequestIsDue(place, client)
-    case .reuseUpstream: isReusable = !upstream.pointee.isOutdated
+    case .reuseUpstream:
+      // A sign-in has to end on the connection that it began on.
+      isReusable =
+        !upstream.pointee.isOutdated || client.pointee.exchange.signsIn && client.pointee.exchange.notes.status == 401
     case .closeUpstream: break
     case .closeBoth: client.pointee.keepsAlive = false
     }

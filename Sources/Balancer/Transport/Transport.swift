@@ -40,6 +40,8 @@ struct Transport {
   var isCut = false
   /// Its FIN came with its close_notify, so it waits for none in reply.
   var hasLeft = false
+  /// The socket has been reset or hung up, so it delivers nothing more.
+  var isOver = false
   /// We have ended our direction.
   var hasShutDown = false
   /// Bytes that the kernel had still to bring to the peer when that was last noted.

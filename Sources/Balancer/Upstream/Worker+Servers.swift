@@ -175,6 +175,7 @@ extension Worker {
       connectHasEnded(index, upstream, readiness)
       return
     case .tunnel:
+      if isOver { upstream.pointee.stream.isOver = true }
       let client = upstream.pointee.client
       if isOver || readiness.isReadable { upstream.pointee.stream.mayRead = true }
       relay(client, clients[client])
