@@ -46,7 +46,7 @@ struct Exchange: SlabItem {
   var pool = PoolSlot.nobody
   /// Of its listener's; -1: none.
   var route: Int32 = -1
-  /// What the pool's hash is taken of, where that is a header, a cookie or the URI.
+  /// The key for a pool that hashes a header, a cookie or the URI.
   var hashKey: UInt64 = 0
   /// Where the value of Host stands in `request`; looked for only where servers have a Host of their own.
   var host = ByteRange.empty

@@ -61,7 +61,7 @@ extension Worker {
     if upstream.pointee.generation == generation && upstream.pointee.stream.hasMore { readServer(index, upstream) }
   }
 
-  /// What a server is told of its client before anything else. False if it was not taken whole.
+  /// Tells the server of its client before any other byte. False if the socket did not take the whole header.
   private mutating func sendProxyHeader(_ version: ProxyHeaderVersion, _ client: Client, _ upstream: Upstream) -> Bool {
     let source = Endpoint(address: client.pointee.address, port: client.pointee.port)
     var destination = proxiedTo[upstream.pointee.client]
