@@ -71,6 +71,7 @@ let package = Package(
     room("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"]),
     room("Quorum", ["Primitives"], inlined: true),
     room("Intents", ["Primitives"]),
+    room("Zone", ["Primitives", "Intents"]),
     room("Services", ["Primitives"]),
     room("ACME", ["Primitives"]),
     room("Health", ["Primitives"]),
@@ -104,7 +105,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone",
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),

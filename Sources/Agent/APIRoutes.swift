@@ -7,6 +7,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import Kernel
 internal import NIOCore
+internal import Zone
 package import Primitives
 package import Settings
 
@@ -59,6 +60,10 @@ package struct APIEnvironment: Sendable {
     sources.clocksAhead = await requests.clocksAhead()
     sources.serviceViews = await requests.serviceViews()
     sources.certificates = certificates.view
+    sources.membership = await membership?.shown
+    if let core = requests as? ClusterRequests, core.zone.register.count > 0 {
+      sources.zone = await core.zoneView().summary
+    }
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     return sources
   }
@@ -146,6 +151,13 @@ struct APIRoutes: HTTPResponder {
       get("/v1/config/text") { request in try await e.reloads.text(of: Self.number(request)) },
       post("/v1/config/rollback") { (body: APIRollbackRequest) in (.ok, try await e.reloads.rollBack(body)) },
       post("/v1/undrain") { (body: APIUndrainRequest) in (.ok, try await e.requests.undrain(body)) },
+      get("/v1/zone") { request in try await Self.zone(request, e) },
+      post("/v1/invite") { (body: APIInviteRequest) in (.ok, try await e.core().invite(body)) },
+      post("/v1/label") { (body: APIZoneOrder) in (.ok, try await e.core().label(body)) },
+      post("/v1/forget") { (body: APIZoneOrder) in (.ok, try await e.core().forget(body)) },
+      get("/v1/membership") { _ in try await e.server().look() },
+      Route(method: .post, path: "/v1/join") { _, _ in try Self.json(await Self.join(e)) },
+      post("/v1/leave") { (body: APILeaveRequest) in (.ok, try await e.server().leave(body)) },
     ]
   }
 
@@ -309,7 +321,8 @@ struct APIRoutes: HTTPResponder {
       if let name = pool.discovery?.name {
         throw Refusal(404, "the servers of pool \(request.pool) are called by the addresses of \(name)")
       }
-      let known = pool.servers.map(\.name).joined(separator: ", ")
+      let names = pool.servers.map(\.name)
+      let known = pool.labelled == nil ? names.joined(separator: ", ") : PoolLoss.list(names)
       throw Refusal(404, "pool \(request.pool) has no server \(request.server) (it has \(known))")
     }
     guard request.state != nil || request.weight != nil else {

@@ -21,6 +21,9 @@ package struct Configuration: Equatable, Sendable {
     package var maximumDraining: Int
     /// In the order of the file.
     package var members: [MemberConfiguration]
+    /// By label: how many servers of the zone may be drained at once. `maximumDraining` holds for servers without such a label.
+    package var drainShares: [String: DrainShare] = [:]
+    package var zonePort = ZoneTerms.usualPort
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
   }
@@ -85,6 +88,10 @@ package struct Configuration: Equatable, Sendable {
   package var digest: UInt64
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
   package var warnings: [String] = []
+
+  /// A server of a zone needs no file.
+  package static var ofBareServer: Configuration { Configuration(digest: 0) }
+  package var isOfBareServer: Bool { cluster == nil && listeners.isEmpty && digest == 0 }
 
   /// The warnings without those of pools that are in use all the same, by a switch.
   package func warnings(besides inUse: Set<String>) -> [String] {

@@ -5,7 +5,7 @@ import Primitives
 
 extension Reader {
   static let maximumPools = 256
-  static let maximumServersPerPool = 1024
+  static let maximumServersPerPool = PoolConfiguration.maximumServerCount
   private static let poolKeys = Keys(
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
