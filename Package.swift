@@ -143,6 +143,7 @@ let package = Package(
     tests("ServicesTests", ["Services", "Primitives"]),
     tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
     tests("IntentsTests", ["Intents", "Primitives"]),
+    tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
     tests("ACMETests", ["ACME", "Primitives"]),
     tests("ACMEClientTests", ["ACMEClient", "ACME"]),
     tests("HealthTests", ["Health", "Primitives"]),
