@@ -89,6 +89,13 @@ package struct Configuration: Equatable, Sendable {
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
   package var warnings: [String] = []
 
+  /// The file has a key that only matters with servers of a zone.
+  package var expectsServers: Bool {
+    guard let cluster else { return false }
+    return cluster.zonePort != ZoneTerms.usualPort || !cluster.drainShares.isEmpty
+      || pools.contains { $0.labelled != nil }
+  }
+
   /// A server of a zone needs no file.
   package static var ofBareServer: Configuration { Configuration(digest: 0) }
   package var isOfBareServer: Bool { cluster == nil && listeners.isEmpty && digest == 0 }
@@ -181,6 +188,13 @@ package struct Configuration: Equatable, Sendable {
     BalancerConfiguration(
       node: node.text, threads: balancer.threads ?? max(1, cores), cookieKeys: cookieKeys,
       listeners: listeners, pools: pools, accessLog: log.access)
+  }
+}
+
+extension PoolConfiguration {
+  /// The source of its servers in words; nil if the file names them.
+  package var serverSource: String? {
+    discovery.map { "the addresses of \($0.name)" } ?? labelled.map { "the servers with label \($0.label)" }
   }
 }
 
