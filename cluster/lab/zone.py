@@ -51,6 +51,11 @@ def ask(agent: Agent, path: str) -> Any:
         connection.close()
 
 
+def wait_for_words(agent: Agent, words: str) -> None:
+    """Until the agent's status holds these words."""
+    wait_until(lambda: words in str(ask(agent, "status")), 20, f'"{words}" in the status of {agent.name}', every=0.1)
+
+
 def succeeded(done: subprocess.CompletedProcess[str]) -> str:
     """The output of a command that must have worked."""
     assert done.returncode == 0, f"{' '.join(done.args[3:])} gave {done.returncode}: {done.stdout}{done.stderr}"
@@ -196,9 +201,9 @@ class Zone(Cluster):
         _ip([f"netns add {host.namespace}"])
         _ip([f"link add {host.name} type veth peer name eth0 address {_mac(number)} netns {host.namespace}",
              f"link set {host.name} addrgenmode none", f"link set {host.name} master servers up",
-             f"neigh add {self.address(host)} lladdr {_mac(number)} dev servers nud permanent"], self.lan.switch)
+             f"neigh replace {self.address(host)} lladdr {_mac(number)} dev servers nud permanent"], self.lan.switch)
         _ip(["link set lo up", "link set eth0 addrgenmode none", self._assign(self.address(host), "eth0"), "link set eth0 up",
-             f"neigh add {self._router} lladdr {_mac(ROUTER)} dev eth0 nud permanent", f"route add default via {self._router}"],
+             f"neigh replace {self._router} lladdr {_mac(ROUTER)} dev eth0 nud permanent", f"route add default via {self._router}"],
             host.namespace)
         return host
 
@@ -238,6 +243,13 @@ class Zone(Cluster):
 
     def traffic(self, port: int = 80, rate: int = 200, **options: Any) -> Traffic:
         return Traffic(self.lan.client, self.vip, port, rate=rate, cookies=False, **options)
+
+    def wait_for_answers(self, servers: Iterable[Server], port: int = 80) -> None:
+        """Until exactly these servers answer a series of requests to the VIP."""
+        wanted = {server.name for server in servers}
+        command = ["curl", "-s", "-m", "1", "--fail-early", "--noproxy", "*", f"http://{self.vip}:{port}/[1-{20 * len(wanted)}]"]
+        wait_until(lambda: set(self.lan.client.run(*command, check=False).stdout.split()) == wanted, 20,
+                   f"answers of {', '.join(sorted(wanted))} alone", every=0.1)
 
     # The core's view
 
