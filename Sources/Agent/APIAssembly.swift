@@ -27,6 +27,7 @@ package struct APISources: Sendable {
   var certificates = CertificateView()
   package var zone: APIZoneSummary?
   package var membership: APIMembership?
+  package var rolling: APIRolling?
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -175,6 +176,7 @@ package struct APISources: Sendable {
     status.certificates = certificates.summaries
     status.zone = zone
     status.membership = membership
+    status.rolling = rolling
     return status
   }
 

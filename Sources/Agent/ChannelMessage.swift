@@ -73,6 +73,8 @@ package enum ChannelCommand: Codable, Equatable, Sendable {
   case moveService(APIMoveRequest)
   /// On the first start of a service the data of this node counts.
   case chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)
+  /// Restart your machine, if it is drained and still has this boot id.
+  case reboot(boot: String)
 }
 
 package enum ChannelAnswer: Codable, Equatable, Sendable {
@@ -138,6 +140,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var keyIDs: [UInt32]?
   /// Of its register of servers. Nil from versions that know no zone.
   package var zoneDigest: UInt64?
+  /// The kernel's boot id. Nil from versions that do not know `ChannelCommand.reboot`.
+  package var boot: String?
   /// Clients of the own balancer on the addresses of VIPs that this node holds.
   package var clientConnections: Int
   /// By draining node: connections that this node has reset because the deadline had passed. Nil: none, or an older version.

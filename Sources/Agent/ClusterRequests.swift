@@ -55,6 +55,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   var zoneRepairs = RepairSchedule()
   var serverReports = ServerReports()
   private let boot: DrainBoot
+  let bootID = DrainBoot.kernelBoot
   private var reported: NodeReport?
   /// The orders follow from these and from the plan. Making them walks every server of every pool.
   private var ordersMadeOf: (intents: UInt64, zone: UInt64, forced: Set<NodeName>)?
@@ -347,6 +348,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs
+    report.boot = bootID
     report.services = plan.services.isEmpty ? nil : services.views
     report.servers = uses.map { Array($0.prefix(NodeReport.maximumServerCount)) }
     if drains[plan.node] != nil, let balancer = plan.balancer {

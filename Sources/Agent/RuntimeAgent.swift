@@ -147,15 +147,18 @@ package enum AgentProgram {
       supervisor: supervisor, cluster: cluster,
       requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink)
     await reloader.keepFirst()
-    let environment = APIEnvironment(
+    var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
       events: events, accessLog: accessLog, certificates: certificates, acme: acme, stateDirectory: directories.state)
+    environment.rolling = cluster.map { RollingKeeper(core: $0, node: node, directory: directories.state) }
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
+    let rolling: [any Service] = environment.rolling.map { [$0] } ?? []
+    let workers: [any Service] = ofCluster + [supervisor] + rolling
     // Stopped from the last to the first: the supervisor hands over while the API still answers.
     let group = ServiceGroupConfiguration(
-      services: [api, HangupService(reloader: reloader), accessLog] + ofCluster + [supervisor],
+      services: [api, HangupService(reloader: reloader), accessLog] + workers,
       gracefulShutdownSignals: [.sigterm, .sigint],
       logger: quiet(logger))
     try await ServiceGroup(configuration: group).run()

@@ -21,6 +21,7 @@ package enum Verdict {
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
     judgeZone(sources, &critical, &degraded)
+    if let run = sources.rolling, run.state == .stopped { degraded.append(run.summary) }
     degraded += sources.addressDifferences.map(\.words)
     if !critical.isEmpty { return (.critical, critical + degraded) }
     return degraded.isEmpty ? (.ok, []) : (.degraded, degraded)

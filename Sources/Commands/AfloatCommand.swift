@@ -19,6 +19,7 @@ package struct AfloatCommand: ParsableCommand {
       Maintain:
         afloat drain n1               empty n1 and wait until it is
         afloat undrain n1             give it work again
+        afloat rolling --label app …  restart or reboot one server after another
         afloat move web n2            hand the virtual IP or service web to n2
         afloat pause db               leave a service alone while you work on it
         afloat resume db              and look after it again
@@ -43,7 +44,7 @@ package struct AfloatCommand: ParsableCommand {
       ListenersCommand.self, CertificatesCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
-      ReloadCommand.self,
+      ReloadCommand.self, RollingCommand.self,
       ConfigCommand.self,
       InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
       CheckCommand.self, DoctorCommand.self, RecoverCommand.self,

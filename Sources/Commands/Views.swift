@@ -40,6 +40,7 @@ package struct Views {
     if !status.certificates.isEmpty { text += "\n" + certificateSummary(status.certificates) }
     text += switches(status.listeners)
     if !status.drains.isEmpty { text += "\n" + drainSummary(status) }
+    if let run = status.rolling { text += "\n\(Words.printable(run.summary)) (see afloat rolling --status)\n" }
     for process in status.processes where process.state != "running" || process.restarts > 0 {
       let restarts = process.restarts > 0 ? ", restarted \(Words.count(process.restarts, "time"))" : ""
       text += "\nprocess \(Words.printable(process.name)): \(Words.printable(process.state))\(restarts)"

@@ -377,6 +377,8 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var zone: APIZoneSummary?
   /// On a server of a zone.
   package var membership: APIMembership?
+  /// This member's rolling run, until it is finished or cancelled.
+  package var rolling: APIRolling?
 
   package init(
     verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
@@ -403,7 +405,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings, certificates, zone, membership
+      processes, warnings, certificates, zone, membership, rolling
     case stateDirectory = "state_directory"
   }
 }
