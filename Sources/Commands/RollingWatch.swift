@@ -53,7 +53,8 @@ struct RollingWatch {
     let now = Clock.monotonic
     cursor = run.cursor
     for line in run.lines {
-      say(line.node + (line.output ? " | " : ": ") + line.text)
+      let text = String(line.text.map { $0 == "\t" ? " " : $0 })
+      say(line.node + (line.output ? " | " : ": ") + text)
       told[line.node] = (now, nil)
     }
     for node in run.nodes where !["done", "skipped", "failed"].contains(node.phase) {
