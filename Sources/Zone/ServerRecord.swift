@@ -49,7 +49,9 @@ package struct Stamped<Value: Codable & Equatable & Sendable>: Codable, Equatabl
 
   package mutating func set(_ new: Value, _ now: WriteStamp) {
     value = new
-    stamp = WriteStamp(time: max(now.time, min(stamp.time, .max - 1) + 1), author: now.author)
+    // An author may lose a write in a crash and write again. With a fixed step, two values would share a stamp and never merge.
+    let step = 1 + Int64(StableHash.mix(UInt64(bitPattern: now.time)) >> 40)
+    stamp = WriteStamp(time: now.time > stamp.time ? now.time : min(stamp.time, .max - step) + step, author: now.author)
   }
 
   mutating func merge(_ other: Self) { if other.stamp > stamp { self = other } }
@@ -101,8 +103,8 @@ package struct ServerRecord: Codable, Equatable, Sendable {
     self.serial = serial
     self.name = name
     joined = now.time
-    // A join that is repeated at another member must not undo later writes.
-    let first = WriteStamp(time: 0, author: now.author)
+    // A join that is repeated at another member must not undo later writes. Other labels get another stamp, so that they merge.
+    let first = WriteStamp(time: Int64(StableHash.hash(labels.joined(separator: ",")) >> 40), author: now.author)
     self.labels = Stamped(value: labels, stamp: first)
     self.address = Stamped(value: address, stamp: now)
     self.facts = Stamped(value: facts, stamp: now)

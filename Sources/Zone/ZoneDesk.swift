@@ -48,6 +48,7 @@ package struct ZoneDesk: Sendable {
   package var reserved: Reserved
   private var lines: [Serial: Line] = [:]
   private var writes: [Serial: Allowance] = [:]
+  private var rivals: [Serial: KeyRivals] = [:]
   private var effects: [Effect] = []
 
   package init(node: NodeName, register: ZoneRegister, reserved: Reserved, now: Instant) {
@@ -86,6 +87,7 @@ package struct ZoneDesk: Sendable {
     dismiss(serial, why)
     roster.remove(serial)
     writes[serial] = nil
+    rivals[serial] = nil
   }
 
   private mutating func dismiss(_ serial: Serial, _ why: Dismissal) {
@@ -132,6 +134,7 @@ package struct ZoneDesk: Sendable {
     try check(name, serial, address, facts)
     guard var record = register.records[serial], record.name == name else { throw .unknown }
     guard let presence = roster[serial] else { throw .nameTaken(name) }
+    if record.address.value != address { rivals[serial, default: KeyRivals()].note(address, now: now) }
     if let line = lines[serial], line.id != id, !presence.isSilent {
       effects.append(.twin(line.id, name, address))
       throw .twin(line.address)
@@ -141,6 +144,10 @@ package struct ZoneDesk: Sendable {
     if record.address.value != address {
       // A copy of the machine must not take the original's place just because it dials first.
       guard presence.isSilent || record.address.value == nil else { throw .moved }
+      if let own = record.address.value, rivals[serial]?.bars(address, lastHeard: presence.lastHeard, now: now) == true
+      {
+        throw .twin(own)
+      }
       displaced = try vacating(address, stamp)
       record.address.set(address, stamp)
     }
@@ -150,6 +157,7 @@ package struct ZoneDesk: Sendable {
     guard !hasChanged || mayWrite(serial, now: now) else { throw .tooFast }
     if lines[serial]?.id != id { dismiss(serial, .twin(address)) }
     if hasChanged { write(displaced + [record], now: now) }
+    rivals[serial]?.remove(address)
     lines[serial] = Line(id: id, address: address)
     hear(serial, on: id, now: now)
   }

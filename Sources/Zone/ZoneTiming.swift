@@ -18,6 +18,8 @@ package enum ZoneTiming {
   package static let dialSpread = TimeSpan.seconds(2)
   /// The time that a server has to connect after a core member's start, or after its own join.
   package static let arrival = greeting + dialSpread + report
+  /// A known copy of a machine takes the original's place only after the original has been silent for this long.
+  package static let copyWait = TimeSpan.seconds(600)
 }
 
 /// A bucket of tokens: `burst` at once, then one per `interval`.
