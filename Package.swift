@@ -80,7 +80,9 @@ let package = Package(
     room("ProxyProtocol", ["Primitives"]),
     room("Routing", ["Primitives", "HTTP1", "Patterns"]),
     room("Settings", ["Primitives", "Control", "Quorum", "Patterns", .product(name: "Yams", package: "Yams")]),
-    room("Simulator", ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"]),
+    room(
+      "Simulator",
+      ["Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"]),
 
     // Rooms that touch the system.
     room("Patterns", ["CPCRE2"]),
@@ -165,7 +167,7 @@ let package = Package(
     tests(
       "AgentTests",
       [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME",
+        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
         .product(name: "Logging", package: "swift-log"),
       ]),
     tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),

@@ -68,7 +68,9 @@ enum Repository {
     "Patterns": ["CPCRE2"],
     "Routing": ["Primitives", "HTTP1", "Patterns"],
     "Settings": ["Primitives", "Control", "Quorum", "Patterns"],
-    "Simulator": ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"],
+    "Simulator": [
+      "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+    ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
