@@ -25,9 +25,6 @@ package struct APISources: Sendable {
   package var clocksAhead: [NodeName: TimeSpan] = [:]
   package var serviceViews = ServiceViews()
   var certificates = CertificateView()
-  package var zone: APIZoneSummary?
-  package var membership: APIMembership?
-  package var rolling: APIRolling?
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -123,12 +120,11 @@ package struct APISources: Sendable {
   package var pools: [APIPool] {
     configuration.pools.map { pool in
       let status = view.balancer?.pools.first { $0.name == pool.name }
-      let byName = status?.byName ?? [:]
-      var shown = APIPool(
+      return APIPool(
         name: pool.name,
         // Those that the balancer has found, where the file names none.
         servers: (pool.discovery == nil ? pool.servers : status?.servers.map(\.configuration) ?? []).map { server in
-          guard let seen = byName[server.name] else {
+          guard let seen = status?.servers.first(where: { $0.name == server.name }) else {
             return APIServer(
               name: server.name, address: server.authority, hostName: server.hostName,
               state: balancerDown == nil ? .starting : .down,
@@ -143,8 +139,6 @@ package struct APISources: Sendable {
             connections: seen.connections, requests: seen.requests, failures: seen.failures, lastCheck: seen.lastCheck,
             member: server.member?.text, requestsPerSecond: (seen.requestsPerSecond * 100).rounded() / 100)
         })
-      shown.label = pool.labelled?.label
-      return shown
     }
   }
 
@@ -174,9 +168,6 @@ package struct APISources: Sendable {
       drains: drains,
       processes: view.processes, warnings: allWarnings)
     status.certificates = certificates.summaries
-    status.zone = zone
-    status.membership = membership
-    status.rolling = rolling
     return status
   }
 

@@ -5,23 +5,15 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-/// Used on one thread only.
+/// Used on the channel's thread only.
 final class ChannelConnection {
   enum Phase { case connecting, handshaking, awaitingHello, open }
 
-  struct Limits {
-    /// A peer that leaves more than this unread is disconnected, and merges anew when it comes back. Whole documents fit.
-    var outboundByteCount = 6 * 1024 * 1024
-    /// Records that are read in one turn, so that one peer cannot keep the thread.
-    var readsPerTurn = 16
-    var frameByteCount = ChannelFrame.maximumByteCount
-
-    /// Towards a server of the zone.
-    static let ofServer = Limits(
-      outboundByteCount: 128 * 1024, readsPerTurn: 1, frameByteCount: ZoneFrame.maximumServerByteCount)
-  }
-
-  /// A whole record of TLS fits.
+  /// What waits to be written may grow to this; a peer that does not read beyond it is disconnected, and merges anew when
+  /// it comes back. A whole document of intents fits.
+  static let maximumOutboundByteCount = 6 * 1024 * 1024
+  /// Read in one turn, so that one peer cannot keep the thread.
+  private static let maximumReadsPerTurn = 16
   static let readByteCount = 16 * 1024
 
   let token: UInt64
@@ -39,7 +31,6 @@ final class ChannelConnection {
   private(set) var hasMore = false
 
   private let descriptor: FileDescriptor
-  private let limits: Limits
   var session: ChannelSession?
   private var decoder = ChannelFrameDecoder()
   private var outbound: [UInt8] = []
@@ -48,9 +39,8 @@ final class ChannelConnection {
 
   init(
     token: UInt64, descriptor: consuming FileDescriptor, address: IPAddress, peer: NodeName?, isDialer: Bool,
-    now: Instant, limits: Limits = Limits()
+    now: Instant
   ) {
-    self.limits = limits
     self.token = token
     self.descriptor = descriptor
     self.address = address
@@ -75,7 +65,7 @@ final class ChannelConnection {
 
   /// False if the peer does not take what waits already.
   func enqueue(_ frame: [UInt8]) -> Bool {
-    guard outbound.count - outboundOffset + frame.count <= limits.outboundByteCount else { return false }
+    guard outbound.count - outboundOffset + frame.count <= Self.maximumOutboundByteCount else { return false }
     outbound += frame
     return true
   }
@@ -104,25 +94,14 @@ final class ChannelConnection {
   func receive(
     now: Instant, into buffer: UnsafeMutableRawBufferPointer, _ handle: (ChannelMessage) throws -> Void
   ) throws {
-    try read(now, buffer) { while let message = try decoder.next() { try handle(message) } }
-  }
-
-  /// As `receive`, for other messages than those between members.
-  func receiveFrames(
-    now: Instant, into buffer: UnsafeMutableRawBufferPointer, _ handle: (ArraySlice<UInt8>) throws -> Void
-  ) throws {
-    try read(now, buffer) { while let body = try decoder.nextBody(limit: limits.frameByteCount) { try handle(body) } }
-  }
-
-  private func read(_ now: Instant, _ buffer: UnsafeMutableRawBufferPointer, _ arrived: () throws -> Void) throws {
     guard isProved, let session else { return }
     hasMore = false
-    for _ in 0..<limits.readsPerTurn {
+    for _ in 0..<Self.maximumReadsPerTurn {
       switch session.read(into: buffer) {
       case .done(let count):
         lastReceived = now
         decoder.append(UnsafeRawBufferPointer(rebasing: buffer[..<count]))
-        try arrived()
+        while let message = try decoder.next() { try handle(message) }
       case .wantsRead: return
       case .wantsWrite:
         writeBlocked = true
@@ -154,16 +133,6 @@ final class ChannelConnection {
       }
     }
     dropWritten()
-  }
-
-  var isWaitingToWrite: Bool { writeBlocked || interest != .read }
-
-  /// Flushes, and has `poller` wait for the next step.
-  func flush(now: Instant, _ poller: borrowing Poller) throws {
-    try flush(now: now)
-    guard interest != wantedInterest else { return }
-    interest = wantedInterest
-    try poller.modify(raw, interest, token: token)
   }
 
   private func dropWritten() {

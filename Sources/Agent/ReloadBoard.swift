@@ -24,7 +24,5 @@ package final class ConfigurationBoard: Sendable {
     state.withLock { $0 = State(configuration: configuration) }
   }
 
-  func take(pools: [PoolConfiguration]) { state.withLock { $0.configuration.pools = pools } }
-
   package func refuse(_ why: String) { state.withLock { $0.refusal = why } }
 }

@@ -97,8 +97,7 @@ package enum FirewallLook {
     }
   }
 
-  /// `zonePort` is nil for a cluster without servers.
-  static func look(_ cluster: ElectorConfiguration, zonePort: UInt16?, silent: [IPAddress]) -> [Finding] {
+  static func look(_ cluster: ElectorConfiguration) -> [Finding] {
     var chains: [FirewallChain] = []
     var findings: [Finding] = []
     var seen: [String] = []
@@ -140,7 +139,6 @@ package enum FirewallLook {
           .firewall, .ok, "no rule of \(Spoken.list(seen)) stops heartbeats or the channel (\(count) rules read)"))
     }
     return findings + faults
-      + (zonePort.map { ZoneLook.judge(Firewall(chains), cluster, port: $0, silent: silent) } ?? [])
   }
 
   private static func tool(_ name: String) -> String? { places.map { $0 + name }.first(where: Files.isExecutable) }

@@ -136,7 +136,3 @@ package struct LoadedConfiguration: Sendable {
     return String(file[...slash]) + path
   }
 }
-
-extension LoadedConfiguration {
-  package static var ofBareServer: Self { LoadedConfiguration(configuration: .ofBareServer, keys: [], absentKeys: []) }
-}
