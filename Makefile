@@ -9,7 +9,7 @@ RELEASE_FLAGS = -c release --static-swift-stdlib
 PROGRAMS = afloat afloat-elector afloat-balancer
 
 .DEFAULT_GOAL := help
-.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-tls bench-failover bench-calm bench-postgresql fuzz sim install uninstall package clean test-upgrade prove
+.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -49,6 +49,8 @@ prove: build  ## the long proofs, about four hours: simulated histories, models,
 	$(RELEASE)/afloat-sim --seeds 30000 --quorum yes --seconds 5
 	$(RELEASE)/afloat-sim --seeds 30000 --service database
 	$(RELEASE)/afloat-sim --seeds 10000 --service unit
+	$(RELEASE)/afloat-sim --seeds 100 --zone 1000
+	$(RELEASE)/afloat-sim --seeds 3000 --zone 30
 	@$(PYTHON) integration/models/voters.py --seconds 600
 	@$(PYTHON) integration/models/leases.py --seconds 600
 	@$(PYTHON) integration/models/record.py --seconds 600
@@ -58,6 +60,7 @@ prove: build  ## the long proofs, about four hours: simulated histories, models,
 	@$(PYTHON) integration/benchmarks/bench_calm.py --nodes 2 --off 1 --heartbeat 10ms --minutes 5
 	@$(PYTHON) integration/benchmarks/bench_quorum.py --mixed 100
 	@$(PYTHON) integration/benchmarks/bench_postgresql.py
+	@$(PYTHON) integration/benchmarks/bench_zone.py
 
 lint:  ## style of Swift, Python and shell sources
 	@cluster/lab/install-dependencies lint
@@ -95,6 +98,9 @@ bench-calm: build  ## whether a calm cluster stays calm: ARGS="--minutes 2 --hea
 
 bench-postgresql: build  ## PostgreSQL with one leader under faults, Afloat against Debian's Patroni: ARGS="--faults power-cut --rounds 5"
 	@$(PYTHON) integration/benchmarks/bench_postgresql.py $(or $(ARGS),--beside patroni)
+
+bench-zone: build  ## 1,000 simulated servers and 200 real agents, each figure judged by its bar: ARGS="--only cost dead"
+	@$(PYTHON) integration/benchmarks/bench_zone.py $(ARGS)
 
 install: build  ## install under PREFIX (= /usr/local), below DESTDIR if that is set
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/libexec/afloat $(DESTDIR)$(PREFIX)/share/doc/afloat

@@ -71,6 +71,7 @@ let package = Package(
     room("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"]),
     room("Quorum", ["Primitives"], inlined: true),
     room("Intents", ["Primitives"]),
+    room("Zone", ["Primitives", "Intents"]),
     room("Services", ["Primitives"]),
     room("ACME", ["Primitives"]),
     room("Health", ["Primitives"]),
@@ -79,7 +80,9 @@ let package = Package(
     room("ProxyProtocol", ["Primitives"]),
     room("Routing", ["Primitives", "HTTP1", "Patterns"]),
     room("Settings", ["Primitives", "Control", "Quorum", "Patterns", .product(name: "Yams", package: "Yams")]),
-    room("Simulator", ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"]),
+    room(
+      "Simulator",
+      ["Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"]),
 
     // Rooms that touch the system.
     room("Patterns", ["CPCRE2"]),
@@ -104,7 +107,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone",
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
@@ -142,6 +145,7 @@ let package = Package(
     tests("ServicesTests", ["Services", "Primitives"]),
     tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
     tests("IntentsTests", ["Intents", "Primitives"]),
+    tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
     tests("ACMETests", ["ACME", "Primitives"]),
     tests("ACMEClientTests", ["ACMEClient", "ACME"]),
     tests("HealthTests", ["Health", "Primitives"]),
@@ -163,7 +167,7 @@ let package = Package(
     tests(
       "AgentTests",
       [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME",
+        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
         .product(name: "Logging", package: "swift-log"),
       ]),
     tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),

@@ -142,13 +142,19 @@ def release_build(tally):
 
 
 def simulation(tally, options):
+    simulate(tally, options, "simulation", "--seeds", str(options.seeds or SEEDS))
+    simulate(tally, options, "zone-1000", "--zone", "1000", "--seeds", "1")
+    simulate(tally, options, "zone-30", "--zone", "30", "--seeds", str(options.seeds or 30))
+
+
+def simulate(tally, options, name, *arguments):
     began = time.monotonic()
-    command = [os.path.join(ROOT, ".build", "release", "afloat-sim"), "--seeds", str(options.seeds or SEEDS)]
-    status, output = run("simulation", command, 3600 if options.seeds else 300)
+    command = [os.path.join(ROOT, ".build", "release", "afloat-sim"), *arguments]
+    status, output = run(name, command, 3600 if options.seeds else 300)
     # It runs seed after seed and stops at the first that breaks an invariant, naming it.
     found = re.search(r"^seeds +(\d+)", output, re.MULTILINE)
     passed = int(found.group(1)) if found and status == 0 else 0
-    tally.add("simulation", passed, 0 if passed else 1, began)
+    tally.add(name, passed, 0 if passed else 1, began)
 
 
 def fuzz(tally, options):

@@ -39,7 +39,7 @@ def spelling(argument: Command) -> str:
     """`\\-\\-node <name>`, as one types it."""
     value = f"<{argument['valueName']}>"
     if argument["kind"] == "positional":
-        return escaped(value)
+        return escaped(value) + (" ..." if argument["isRepeating"] else "")
     names = [("--" if name["kind"] == "long" else "-") + name["name"] for name in argument["names"]]
     return f"\\fB{escaped(', '.join(names))}\\fR" + (f" {escaped(value)}" if argument["kind"] == "option" else "")
 
@@ -89,8 +89,9 @@ def page(command: Command, name: str, version: str, also: list[str]) -> str:
         lines.append(".SH COMMANDS")
         for one in subcommands(command):
             lines += [".TP", f"\\fBafloat\\-{escaped(one['commandName'])}\\fR(1)", *prose(one["abstract"])]
-        lines += [".SH FILES", ".TP", "/etc/afloat/afloat.yaml", "The configuration.", ".TP", "/usr/share/doc/afloat",
-                  "The manual: every key of the configuration, how things work, samples."]
+        lines += [".SH FILES", ".TP", "/etc/afloat/afloat.yaml", "The configuration.",
+                  ".TP", "/var/lib/afloat/server.key", "The key of a server that has joined a zone. It needs no configuration.",
+                  ".TP", "/usr/share/doc/afloat", "The manual: every key of the configuration, how things work, samples."]
     lines += [".SH SEE ALSO", ",\n".join(f"\\fB{escaped(other)}\\fR(1)" for other in also)]
     return "\n".join(lines) + "\n"
 

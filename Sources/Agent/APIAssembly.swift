@@ -25,6 +25,9 @@ package struct APISources: Sendable {
   package var clocksAhead: [NodeName: TimeSpan] = [:]
   package var serviceViews = ServiceViews()
   var certificates = CertificateView()
+  package var zone: APIZoneSummary?
+  package var membership: APIMembership?
+  package var rolling: APIRolling?
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -120,11 +123,12 @@ package struct APISources: Sendable {
   package var pools: [APIPool] {
     configuration.pools.map { pool in
       let status = view.balancer?.pools.first { $0.name == pool.name }
-      return APIPool(
+      let byName = status?.byName ?? [:]
+      var shown = APIPool(
         name: pool.name,
         // Those that the balancer has found, where the file names none.
         servers: (pool.discovery == nil ? pool.servers : status?.servers.map(\.configuration) ?? []).map { server in
-          guard let seen = status?.servers.first(where: { $0.name == server.name }) else {
+          guard let seen = byName[server.name] else {
             return APIServer(
               name: server.name, address: server.authority, hostName: server.hostName,
               state: balancerDown == nil ? .starting : .down,
@@ -139,6 +143,8 @@ package struct APISources: Sendable {
             connections: seen.connections, requests: seen.requests, failures: seen.failures, lastCheck: seen.lastCheck,
             member: server.member?.text, requestsPerSecond: (seen.requestsPerSecond * 100).rounded() / 100)
         })
+      shown.label = pool.labelled?.label
+      return shown
     }
   }
 
@@ -168,6 +174,9 @@ package struct APISources: Sendable {
       drains: drains,
       processes: view.processes, warnings: allWarnings)
     status.certificates = certificates.summaries
+    status.zone = zone
+    status.membership = membership
+    status.rolling = rolling
     return status
   }
 

@@ -27,14 +27,20 @@ struct APICaller: InitializableFromSource {
     return order as? Body ?? body
   }
 
-  /// Nil where the kernel does not tell.
+  var isRoot: Bool { get async { await user() == 0 } }
+
   private func author(claimed: String?) async -> String? {
+    await user().map { OrderAuthor.name(Users.name($0), isRoot: $0 == 0, claimed: claimed) }
+  }
+
+  /// Nil where the kernel does not tell.
+  private func user() async -> UInt32? {
     guard let options = channel as? any SocketOptionProvider,
       let peer: Credentials = try? await options.unsafeGetSocketOption(
         level: .socket, name: .init(rawValue: Self.peerCredentials)
       ).get()
     else { return nil }
-    return OrderAuthor.name(Users.name(peer.user), isRoot: peer.user == 0, claimed: claimed)
+    return peer.user
   }
 }
 

@@ -7,6 +7,7 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import Kernel
 internal import NIOCore
+internal import Zone
 package import Primitives
 package import Settings
 
@@ -23,6 +24,8 @@ package struct APIEnvironment: Sendable {
   var certificates: CertificateKeeper
   var acme: ACMEKeeper
   var stateDirectory: String
+  /// Nil except on core members.
+  var rolling: RollingKeeper?
 
   init(
     node: NodeName, board: ConfigurationBoard, reloads: any ReloadRequests, started: APITime,
@@ -51,6 +54,7 @@ package struct APIEnvironment: Sendable {
     if let failure = events.failure { warnings.append(failure) }
     if let refusal = board.refusal { warnings.append(refusal) }
     if let failure = accessLog.failure { warnings.append(failure) }
+    if let failure = await rolling?.warning { warnings.append(failure) }
     var sources = APISources(
       node: node, version: Software.version, started: started, configuration: configuration, view: controls.view,
       drains: await requests.drains(), switches: await requests.switches(), warnings: warnings,
@@ -59,6 +63,11 @@ package struct APIEnvironment: Sendable {
     sources.clocksAhead = await requests.clocksAhead()
     sources.serviceViews = await requests.serviceViews()
     sources.certificates = certificates.view
+    sources.rolling = await rolling?.unfinished()
+    sources.membership = await membership?.shown
+    if let core = requests as? ClusterRequests, core.zone.register.count > 0 {
+      sources.zone = await core.zoneView().summary
+    }
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     return sources
   }
@@ -95,9 +104,13 @@ struct APIRoutes: HTTPResponder {
       Route(method: .get, path: path) { request, _ in try Self.json(await handler(request)) }
     }
     func post<Body: Decodable & SendableMetatype>(
-      _ path: String, _ handler: @escaping @Sendable (Body) async throws -> (HTTPResponse.Status, any Encodable)
+      _ path: String, needsRoot: Bool = false,
+      _ handler: @escaping @Sendable (Body) async throws -> (HTTPResponse.Status, any Encodable)
     ) -> Route {
       Route(method: .post, path: path) { request, caller in
+        if needsRoot, await !caller.isRoot {
+          throw Refusal(403, "only root may ask for this, since the agent carries it out as root (use sudo)")
+        }
         let body: Body = try await Self.body(of: request)
         let (status, value) = try await handler(await caller.sign(body))
         return try Self.json(value, status)
@@ -146,6 +159,20 @@ struct APIRoutes: HTTPResponder {
       get("/v1/config/text") { request in try await e.reloads.text(of: Self.number(request)) },
       post("/v1/config/rollback") { (body: APIRollbackRequest) in (.ok, try await e.reloads.rollBack(body)) },
       post("/v1/undrain") { (body: APIUndrainRequest) in (.ok, try await e.requests.undrain(body)) },
+      get("/v1/zone") { request in try await Self.zone(request, e) },
+      post("/v1/invite") { (body: APIInviteRequest) in (.ok, try await e.core().invite(body)) },
+      post("/v1/label") { (body: APIZoneOrder) in (.ok, try await e.core().label(body)) },
+      post("/v1/forget") { (body: APIZoneOrder) in (.ok, try await e.core().forget(body)) },
+      get("/v1/membership") { _ in try await e.server().look() },
+      Route(method: .post, path: "/v1/join") { _, _ in try Self.json(await Self.join(e)) },
+      post("/v1/leave") { (body: APILeaveRequest) in (.ok, try await e.server().leave(body)) },
+      Route(method: .get, path: "/v1/rolling") { try Self.json(await Self.rolling($0, $1, e)) },
+      post("/v1/rolling", needsRoot: true) { (body: APIRollingRequest) in (.ok, try await e.rollingKeeper().start(body))
+      },
+      post("/v1/rolling/resume", needsRoot: true) { (body: APIRollingOrder) in
+        (.ok, try await e.rollingKeeper().resume(body))
+      },
+      post("/v1/rolling/cancel") { (body: APIRollingOrder) in (.ok, try await e.rollingKeeper().cancel(body)) },
     ]
   }
 
@@ -309,7 +336,8 @@ struct APIRoutes: HTTPResponder {
       if let name = pool.discovery?.name {
         throw Refusal(404, "the servers of pool \(request.pool) are called by the addresses of \(name)")
       }
-      let known = pool.servers.map(\.name).joined(separator: ", ")
+      let names = pool.servers.map(\.name)
+      let known = pool.labelled == nil ? names.joined(separator: ", ") : PoolLoss.list(names)
       throw Refusal(404, "pool \(request.pool) has no server \(request.server) (it has \(known))")
     }
     guard request.state != nil || request.weight != nil else {

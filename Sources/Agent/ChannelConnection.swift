@@ -5,15 +5,23 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-/// Used on the channel's thread only.
+/// Used on one thread only.
 final class ChannelConnection {
   enum Phase { case connecting, handshaking, awaitingHello, open }
 
-  /// What waits to be written may grow to this; a peer that does not read beyond it is disconnected, and merges anew when
-  /// it comes back. A whole document of intents fits.
-  static let maximumOutboundByteCount = 6 * 1024 * 1024
-  /// Read in one turn, so that one peer cannot keep the thread.
-  private static let maximumReadsPerTurn = 16
+  struct Limits {
+    /// A peer that leaves more than this unread is disconnected, and merges anew when it comes back. Whole documents fit.
+    var outboundByteCount = 6 * 1024 * 1024
+    /// Records that are read in one turn, so that one peer cannot keep the thread.
+    var readsPerTurn = 16
+    var frameByteCount = ChannelFrame.maximumByteCount
+
+    /// Towards a server of the zone.
+    static let ofServer = Limits(
+      outboundByteCount: 128 * 1024, readsPerTurn: 1, frameByteCount: ZoneFrame.maximumServerByteCount)
+  }
+
+  /// A whole record of TLS fits.
   static let readByteCount = 16 * 1024
 
   let token: UInt64
@@ -31,6 +39,7 @@ final class ChannelConnection {
   private(set) var hasMore = false
 
   private let descriptor: FileDescriptor
+  private let limits: Limits
   var session: ChannelSession?
   private var decoder = ChannelFrameDecoder()
   private var outbound: [UInt8] = []
@@ -39,8 +48,9 @@ final class ChannelConnection {
 
   init(
     token: UInt64, descriptor: consuming FileDescriptor, address: IPAddress, peer: NodeName?, isDialer: Bool,
-    now: Instant
+    now: Instant, limits: Limits = Limits()
   ) {
+    self.limits = limits
     self.token = token
     self.descriptor = descriptor
     self.address = address
@@ -65,7 +75,7 @@ final class ChannelConnection {
 
   /// False if the peer does not take what waits already.
   func enqueue(_ frame: [UInt8]) -> Bool {
-    guard outbound.count - outboundOffset + frame.count <= Self.maximumOutboundByteCount else { return false }
+    guard outbound.count - outboundOffset + frame.count <= limits.outboundByteCount else { return false }
     outbound += frame
     return true
   }
@@ -94,14 +104,25 @@ final class ChannelConnection {
   func receive(
     now: Instant, into buffer: UnsafeMutableRawBufferPointer, _ handle: (ChannelMessage) throws -> Void
   ) throws {
+    try read(now, buffer) { while let message = try decoder.next() { try handle(message) } }
+  }
+
+  /// As `receive`, for other messages than those between members.
+  func receiveFrames(
+    now: Instant, into buffer: UnsafeMutableRawBufferPointer, _ handle: (ArraySlice<UInt8>) throws -> Void
+  ) throws {
+    try read(now, buffer) { while let body = try decoder.nextBody(limit: limits.frameByteCount) { try handle(body) } }
+  }
+
+  private func read(_ now: Instant, _ buffer: UnsafeMutableRawBufferPointer, _ arrived: () throws -> Void) throws {
     guard isProved, let session else { return }
     hasMore = false
-    for _ in 0..<Self.maximumReadsPerTurn {
+    for _ in 0..<limits.readsPerTurn {
       switch session.read(into: buffer) {
       case .done(let count):
         lastReceived = now
         decoder.append(UnsafeRawBufferPointer(rebasing: buffer[..<count]))
-        while let message = try decoder.next() { try handle(message) }
+        try arrived()
       case .wantsRead: return
       case .wantsWrite:
         writeBlocked = true
@@ -133,6 +154,16 @@ final class ChannelConnection {
       }
     }
     dropWritten()
+  }
+
+  var isWaitingToWrite: Bool { writeBlocked || interest != .read }
+
+  /// Flushes, and has `poller` wait for the next step.
+  func flush(now: Instant, _ poller: borrowing Poller) throws {
+    try flush(now: now)
+    guard interest != wantedInterest else { return }
+    interest = wantedInterest
+    try poller.modify(raw, interest, token: token)
   }
 
   private func dropWritten() {

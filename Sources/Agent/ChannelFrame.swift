@@ -12,7 +12,20 @@ package enum ChannelFrame {
   static let headerByteCount = 4
 
   /// Nil if the message is too long to be sent.
-  package static func encode(_ message: ChannelMessage) throws -> [UInt8]? {
+  package static func encode(_ message: ChannelMessage) throws -> [UInt8]? { try frame(of: message) }
+
+  /// Nil for a well-formed value of another shape, which is a message of a later version.
+  static func decode<Message: Decodable>(_ type: Message.Type, from body: ArraySlice<UInt8>) throws(ChannelFault)
+    -> Message?
+  {
+    do {
+      return try MessageCoding.decode(type, from: Array(body))
+    } catch let fault as MessageFault {
+      throw .notAMessage(fault.description)
+    } catch { return nil }
+  }
+
+  static func frame(of message: some Encodable) throws -> [UInt8]? {
     let bytes = try MessageCoding.encode(message)
     guard (1...maximumByteCount).contains(bytes.count) else { return nil }
     let count = UInt32(bytes.count)
@@ -54,21 +67,20 @@ package struct ChannelFrameDecoder: Sendable {
 
   /// The next whole message; nil when more bytes are needed. Throws when nothing after this can be trusted.
   package mutating func next() throws(ChannelFault) -> ChannelMessage? {
-    while buffer.count - offset >= ChannelFrame.headerByteCount {
-      let count = buffer[offset..<(offset + 4)].reduce(0) { $0 << 8 | Int($1) }
-      guard (1...ChannelFrame.maximumByteCount).contains(count) else { throw .frameLength(count) }
-      let start = offset + ChannelFrame.headerByteCount
-      guard buffer.count - start >= count else { return nil }
-      offset = start + count
-      do {
-        return try MessageCoding.decode(ChannelMessage.self, from: Array(buffer[start..<offset]))
-      } catch let fault as MessageFault {
-        throw .notAMessage(fault.description)
-      } catch {
-        // A well-formed value of another shape: a message of a later version.
-        unknownCount += 1
-      }
+    while let body = try nextBody(limit: ChannelFrame.maximumByteCount) {
+      if let message = try ChannelFrame.decode(ChannelMessage.self, from: body) { return message }
+      unknownCount += 1
     }
     return nil
+  }
+
+  mutating func nextBody(limit: Int) throws(ChannelFault) -> ArraySlice<UInt8>? {
+    guard buffer.count - offset >= ChannelFrame.headerByteCount else { return nil }
+    let count = buffer[offset..<(offset + 4)].reduce(0) { $0 << 8 | Int($1) }
+    guard (1...limit).contains(count) else { throw .frameLength(count) }
+    let start = offset + ChannelFrame.headerByteCount
+    guard buffer.count - start >= count else { return nil }
+    offset = start + count
+    return buffer[start..<offset]
   }
 }

@@ -213,7 +213,7 @@ final class ChannelLoop {
       let connection = ChannelConnection(
         token: nextToken, descriptor: socket, address: state.address, peer: name, isDialer: true, now: now)
       nextToken += 1
-      connection.session = try ChannelSession(tls, descriptor: connection.raw, identity: identity, key: key)
+      connection.session = try ChannelSession(tls, descriptor: connection.raw, identity: identity.text, key: key)
       try register(connection)
       peers[name]?.dialing = connection.token
     } catch {

@@ -7,6 +7,7 @@ package import Intents
 package import Primitives
 package import Quorum
 package import Services
+package import Zone
 
 package enum ChannelMessage: Codable, Equatable, Sendable {
   /// The first message of both sides.
@@ -26,6 +27,10 @@ package enum ChannelMessage: Codable, Equatable, Sendable {
   case service(String, ServiceMessage, VoteMark)
   /// About certificates by ACME.
   case acme(ACMEMessage)
+  /// A part of the register of servers, to be merged.
+  case zone(RegisterPart)
+  /// Each report concerns the drain of the one server in its `draining`.
+  case serverReports([NodeReport])
   /// Nothing else was said for a while.
   case keepAlive
 }
@@ -58,6 +63,8 @@ package struct ChannelHello: Codable, Equatable, Sendable {
 package enum ChannelCommand: Codable, Equatable, Sendable {
   /// Merge this and put it on the disk.
   case record(Intents)
+  /// The same for the register of servers.
+  case recordZone(RegisterPart)
   /// Hand over a VIP that you hold.
   case move(APIMoveRequest)
   /// Let the sender alone decide about drains until it says `endDrainTurn` with the same number.
@@ -66,6 +73,8 @@ package enum ChannelCommand: Codable, Equatable, Sendable {
   case moveService(APIMoveRequest)
   /// On the first start of a service the data of this node counts.
   case chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)
+  /// Restart your machine, if it is drained and still has this boot id.
+  case reboot(boot: String)
 }
 
 package enum ChannelAnswer: Codable, Equatable, Sendable {
@@ -89,6 +98,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
     package var connections: Int
     /// How long neither a connection nor a new request has been seen on it.
     package var quiet: TimeSpan
+    /// Its checks call it up, and the last one passed at most this long ago. Nil otherwise, and from versions that do not tell.
+    package var passedAgo: TimeSpan?
 
     package init(
       pool: String, server: String, member: NodeName, state: ServerState, connections: Int,
@@ -127,6 +138,10 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var services: [ServiceView]?
   /// The cluster's keys that this node accepts, as heartbeats call them. Nil from versions that do not tell.
   package var keyIDs: [UInt32]?
+  /// Of its register of servers. Nil from versions that know no zone.
+  package var zoneDigest: UInt64?
+  /// The kernel's boot id. Nil from versions that do not know `ChannelCommand.reboot`.
+  package var boot: String?
   /// Clients of the own balancer on the addresses of VIPs that this node holds.
   package var clientConnections: Int
   /// By draining node: connections that this node has reset because the deadline had passed. Nil: none, or an older version.

@@ -23,6 +23,8 @@ package final class ChannelTLS {
       SSL_CTX_ctrl(context, SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_OFF), nil)
       let modes = SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS
       SSL_CTX_ctrl(context, SSL_CTRL_MODE, Int(modes), nil)
+      // A read returns after each record without data, so a peer cannot keep the thread with a stream of them.
+      SSL_CTX_ctrl(context, SSL_CTRL_CLEAR_MODE, Int(SSL_MODE_AUTO_RETRY), nil)
     }
     // Nothing is trusted, so a server that shows a certificate instead of knowing the key is refused.
     SSL_CTX_set_verify(client, SSL_VERIFY_PEER, nil)
@@ -79,12 +81,11 @@ package final class ChannelSession {
   private let isClient: Bool
 
   /// The dialing side.
-  package init(_ tls: ChannelTLS, descriptor: Int32, identity: ChannelKeys.Identity, key: [UInt8]) throws(ChannelFault)
-  {
+  package init(_ tls: ChannelTLS, descriptor: Int32, identity: String, key: [UInt8]) throws(ChannelFault) {
     ssl = try Self.make(tls.client, descriptor)
     isClient = true
     self.key = key
-    let text = Array(identity.text.utf8)
+    let text = Array(identity.utf8)
     identityBytes = .allocate(capacity: text.count)
     _ = identityBytes.initialize(from: text)
     SSL_set_ex_data(ssl, 0, Unmanaged.passUnretained(self).toOpaque())

@@ -1,48 +1,14 @@
 // What operators ask of the cluster, on a node that is a member: keeps the intents, has this node act on them, tells the
 // other agents, and watches drains. Election and data plane never wait for anything here.
 
-package import Control
+internal import Control
 internal import Dispatch
 internal import Intents
 internal import Kernel
-package import Primitives
+internal import Primitives
 internal import Quorum
 internal import ServiceLifecycle
-
-/// What `ClusterRequests` needs of the configuration.
-package struct ClusterPlan: Equatable, Sendable {
-  package var cluster: ElectorConfiguration
-  /// Nil where this node has no listeners, and so no balancer.
-  package var balancer: BalancerConfiguration?
-  /// Drains without a deadline of their own.
-  package var drainTimeout: TimeSpan
-  package var maximumDraining: Int
-  package var services: [ServiceConfiguration]
-  package var version: String
-
-  package init(
-    cluster: ElectorConfiguration, balancer: BalancerConfiguration?, drainTimeout: TimeSpan, maximumDraining: Int = 1,
-    services: [ServiceConfiguration] = [], version: String
-  ) {
-    self.services = services
-    self.cluster = cluster
-    self.balancer = balancer
-    self.drainTimeout = drainTimeout
-    self.maximumDraining = maximumDraining
-    self.version = version
-  }
-
-  package var node: NodeName { cluster.node }
-
-  /// Nil if this node is not among the members.
-  var link: ClusterLink.Settings? {
-    guard let own = cluster.members.first(where: { $0.name == node }) else { return nil }
-    return ClusterLink.Settings(
-      node: node, address: own.address, port: cluster.group.port,
-      keys: ChannelKeys(cluster: cluster.clusterName, clusterKeys: cluster.keys),
-      peers: cluster.members.filter { $0.name != node }.map { .init(name: $0.name, address: $0.address) })
-  }
-}
+internal import Zone
 
 package actor ClusterRequests: OperatorRequests, Service {
   /// Between two reports, however much changes.
@@ -73,6 +39,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   nonisolated let voters: VotersKeeper?
   private nonisolated let votersFault: String?
   nonisolated let services: ServicesKeeper
+  nonisolated let zone: ZoneKeeper
   /// Yields when the others are to hear of a service soon.
   private let serviceChanges: AsyncStream<Void>
   private let linkEvents: AsyncStream<ClusterLink.Event>
@@ -85,9 +52,13 @@ package actor ClusterRequests: OperatorRequests, Service {
   var pending: [UInt64: Pending] = [:]
   var nextCommand: UInt64 = 1
   var drainTurn = DrainTurn()
+  var zoneRepairs = RepairSchedule()
+  var serverReports = ServerReports()
   private let boot: DrainBoot
+  let bootID = DrainBoot.kernelBoot
   private var reported: NodeReport?
-  private var ordersSent: [ServerOrder]?
+  /// The orders follow from these and from the plan. Making them walks every server of every pool.
+  private var ordersMadeOf: (intents: UInt64, zone: UInt64, forced: Set<NodeName>)?
   private var switchesSent: [RouteSwitch]?
   private var digestSent: UInt64?
   /// When each server of a draining member was last seen in use, by the count of its requests.
@@ -116,7 +87,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// Reads the intents and has this node act on them at once: call it before the elector and the balancer are started.
   /// Throws if this node is no member or the channel cannot be set up.
   package init(
-    plan: ClusterPlan, controls: any NodeControls, directory: String,
+    plan: ClusterPlan, controls: any NodeControls, directory: String, zoneStore: ZoneStore? = nil,
     hooks: @escaping ServicesKeeper.MakeHooks = { _, _ in NoHooks() }
   ) throws {
     guard let settings = plan.link else {
@@ -135,6 +106,10 @@ package actor ClusterRequests: OperatorRequests, Service {
     }
     let link = try ClusterLink(settings, hello: hello) { continuation.yield($0) }
     self.link = link
+    let zone = ZoneKeeper(
+      ZonePlan(plan), store: zoneStore ?? ZoneStore(directory: directory), wake: try WakeUp(),
+      .init(spread: { link.send(.zone($0), to: nil) }, record: { controls.record($0, subject: $1, cause: $2) }))
+    self.zone = zone
     let (changes, changed) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
     serviceChanges = changes
     let services = ServicesKeeper(
@@ -165,14 +140,23 @@ package actor ClusterRequests: OperatorRequests, Service {
     boot = DrainBoot(directory: directory)
     Self.endDrainUntilReboot(plan.node, store, controls, boot)
     let intents = store.intents
-    drainsSeen = intents.drains
-    drainClock.follow(intents.drains, now: Clock.monotonic, unixNow: Clock.unixNanoseconds)
+    let drains = intents.drains.merging(zone.state.drains) { $1 }
+    drainsSeen = drains
+    drainClock.follow(drains, now: Clock.monotonic, unixNow: Clock.unixNanoseconds)
     controls.setDraining(intents.drain(of: plan.node) != nil)
     services.setDraining(intents.drain(of: plan.node) != nil)
     services.setPaused(Set(intents.pauses.keys))
     controls.setIntentsDigest(intents.digest)
-    controls.setOrders(DrainOrders.orders(intents, pools: plan.balancer?.pools ?? []))
+    controls.setOrders(Self.orders(plan, intents, drains, zone.state, forced: []))
     controls.setSwitches(DrainOrders.switches(intents))
+  }
+
+  private static func orders(
+    _ plan: ClusterPlan, _ intents: Intents, _ drains: [NodeName: DrainIntent], _ zone: ZoneState, forced: Set<NodeName>
+  ) -> [ServerOrder] {
+    let pools = plan.balancer?.pools ?? []
+    return ZonePools.orders(
+      besides: DrainOrders.orders(intents, drains: drains, pools: pools, forced: forced), pools: pools, zone)
   }
 
   /// A drain `--until-reboot` that is older than this machine's start is over.
@@ -208,6 +192,14 @@ package actor ClusterRequests: OperatorRequests, Service {
     if let settings = next.link { link.update(settings) }
     voters?.take(.init(next.cluster))
     services.take(.init(next))
+    zone.take(ZonePlan(next))
+    take(pools: next.balancer?.pools ?? [])
+  }
+
+  /// The balancer has other servers in its pools.
+  func take(pools: [PoolConfiguration]) {
+    plan.balancer?.pools = pools
+    ordersMadeOf = nil
     step()
   }
 
@@ -216,6 +208,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     try link.start()
     voters?.start()
     services.start()
+    zone.start { await self.answer($1, of: $0) }
     let changes = controls.changes()
     await cancelWhenGracefulShutdown {
       await withTaskGroup(of: Void.self) { group in
@@ -233,6 +226,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     services.stop()
     voters?.stop()
     link.stop()
+    await zone.stop()
   }
 
   nonisolated var votersWarnings: [String] { (voters?.warnings ?? []) + [votersFault].compactMap { $0 } }
@@ -243,17 +237,21 @@ package actor ClusterRequests: OperatorRequests, Service {
     let intents = store.intents
     noteDisputes(now)
     noteLeaders(now)
-    act(on: intents, now)
-    endWhatIsLeft(intents, now)
+    let state = zone.state
+    let drains = allDrains
+    act(on: intents, drains, state, now)
+    endWhatIsLeft(drains, now)
     writeAgain(now)
-    let report = makeReport(intents)
+    let uses = plan.balancer == nil ? [] : controls.view.balancer.map { servers(in: $0, of: drains) }
+    reportOnServers(uses, now)
+    let report = makeReport(intents, uses?.filter { state.drains[$0.member] == nil })
     let since = reports[plan.node].map { now - $0.at } ?? Self.longestReportInterval
     if since >= (report == reported ? Self.longestReportInterval : Self.shortestReportInterval) {
       link.send(.report(timed(report)), to: nil)
       reported = report
       reports[plan.node] = .init(report: report, at: now)
     }
-    noteDrained(intents)
+    noteDrained(drains)
     endDrainsOfFormerMembers(intents, now)
     // Heartbeats tell of a difference too, sooner than the next report of a busy agent.
     for member in controls.view.elector?.members ?? [] where member.name != plan.node && member.state == .alive {
@@ -275,25 +273,23 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// With what depends on the moment at which it is sent.
   func timed(_ report: NodeReport) -> NodeReport {
     var report = report
-    report.clock = .init(unixNanoseconds: Clock.unixNanoseconds, drains: drainClock.ages(now: Clock.monotonic))
+    let ages = drainClock.ages(now: Clock.monotonic).filter { report.draining.contains($0.node) }
+    report.clock = .init(unixNanoseconds: Clock.unixNanoseconds, drains: ages)
     return report
   }
 
-  private func act(on intents: Intents, _ now: Instant) {
-    let drains = intents.drains
+  private func act(on intents: Intents, _ drains: [NodeName: DrainIntent], _ state: ZoneState, _ now: Instant) {
     drainClock.follow(drains, now: now)
-    let orders = DrainOrders.orders(
-      intents, pools: plan.balancer?.pools ?? [], forced: drainClock.forced(drains, now: now))
-    if orders != ordersSent {
-      ordersSent = orders
-      controls.setOrders(orders)
+    let (digest, forced) = (intents.digest, drainClock.forced(drains, now: now))
+    if ordersMadeOf.map({ $0 != (digest, state.revision, forced) }) ?? true {
+      ordersMadeOf = (digest, state.revision, forced)
+      controls.setOrders(Self.orders(plan, intents, drains, state, forced: forced))
     }
     let switches = DrainOrders.switches(intents)
     if switches != switchesSent {
       switchesSent = switches
       controls.setSwitches(switches)
     }
-    let digest = intents.digest
     if digest != digestSent {
       services.setPaused(Set(intents.pauses.keys))
       digestSent = digest
@@ -313,16 +309,16 @@ package actor ClusterRequests: OperatorRequests, Service {
     }
     for node in before.keys.sorted() where drains[node] == nil {
       drained.remove(node)
-      let isMember = plan.cluster.members.contains { $0.name == node }
+      serverReports.received[node] = nil
+      let isMember = plan.cluster.members.contains { $0.name == node } || isServer(node)
       let by = undrainedBy.removeValue(forKey: node) ?? "an operator"
       controls.record(
         "undrained", subject: node.text, cause: isMember ? "asked by \(by)" : "it is no member any more")
     }
   }
 
-  func noteDrained(_ intents: Intents) {
-    let progress = progress()
-    for node in intents.drains.keys.sorted() where !drained.contains(node) && progress.blockers(of: node).isEmpty {
+  func noteDrained(_ drains: [NodeName: DrainIntent]) {
+    for node in drains.keys.sorted() where !drained.contains(node) && progress(of: node).blockers(of: node).isEmpty {
       drained.insert(node)
       controls.record("drained", subject: node.text, cause: "no VIP and no connection is left")
     }
@@ -340,24 +336,21 @@ package actor ClusterRequests: OperatorRequests, Service {
     }
   }
 
-  func progress() -> DrainProgress { DrainProgress(members: members, reports: reports, now: Clock.monotonic) }
-
-  private func makeReport(_ intents: Intents) -> NodeReport {
+  private func makeReport(_ intents: Intents, _ uses: [NodeReport.Server]?) -> NodeReport {
     let view = controls.view
     let drains = intents.drains
     var report = NodeReport(node: plan.node, intentsDigest: intents.digest, draining: drains.keys.sorted())
-    report.ended = ending.counts.isEmpty ? nil : ending.counts
+    let ended = ending.counts.filter { count in drains.contains { $0.key.text == count.key } }
+    report.ended = ended.isEmpty ? nil : ended
+    report.zoneDigest = zone.register.digest
     report.vipsHeld = view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
     report.rivals = rivals(view)
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs
+    report.boot = bootID
     report.services = plan.services.isEmpty ? nil : services.views
-    if plan.balancer == nil {
-      report.servers = []
-    } else if let status = view.balancer {
-      report.servers = servers(in: status, of: drains)
-    }
+    report.servers = uses.map { Array($0.prefix(NodeReport.maximumServerCount)) }
     if drains[plan.node] != nil, let balancer = plan.balancer {
       // Connections at addresses that stay behind the shut gate are served here. Once an address has left, nothing can arrive
       // on its connections: what the kernel still lists then are remains whose clients are elsewhere by now (their FIN went to
@@ -377,11 +370,13 @@ package actor ClusterRequests: OperatorRequests, Service {
     var before = uses
     uses = [:]
     var servers: [NodeReport.Server] = []
-    for pool in plan.balancer?.pools ?? [] {
-      guard let seen = status.pools.first(where: { $0.name == pool.name }) else { continue }
-      for server in pool.servers {
+    for pool in plan.balancer?.pools ?? [] where !drains.isEmpty {
+      guard let seen = status.pools.first(where: { $0.name == pool.name })?.servers else { continue }
+      for (place, server) in pool.servers.enumerated() {
+        // Both lists have one order, except for a moment after a change.
         guard let member = server.member, drains[member] != nil,
-          let now = seen.servers.first(where: { $0.name == server.name })
+          let now = seen.dropFirst(place).first(where: { $0.name == server.name })
+            ?? seen.first(where: { $0.name == server.name })
         else { continue }
         let name = ServerName(pool: pool.name, server: server.name)
         var use = before.removeValue(forKey: name) ?? Use(requests: now.requests, at: clock)
@@ -393,10 +388,16 @@ package actor ClusterRequests: OperatorRequests, Service {
           .init(
             pool: pool.name, server: server.name, member: member, state: now.state, connections: now.connections,
             quiet: quiet))
+        servers[servers.count - 1].passedAgo = now.passedAt.map {
+          .milliseconds(((clock - $0).milliseconds / 250 + 1) * 250)
+        }
       }
     }
-    servers.sort { $0.connections > $1.connections }
-    return Array(servers.prefix(NodeReport.maximumServerCount))
+    // Reports keep the first ones, so the busy and the unhealthy come first.
+    let never = TimeSpan.nanoseconds(.max)
+    return servers.sorted {
+      ($0.connections, $1.quiet, $0.passedAgo ?? never) > ($1.connections, $0.quiet, $1.passedAgo ?? never)
+    }
   }
 
   // MARK: the document

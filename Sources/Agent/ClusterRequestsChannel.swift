@@ -5,6 +5,7 @@ internal import Control
 internal import Intents
 internal import Kernel
 internal import Primitives
+internal import Zone
 
 extension ClusterRequests {
   /// Call before `run`.
@@ -15,6 +16,7 @@ extension ClusterRequests {
     case .connected(let peer, let hello):
       lastPush[peer] = nil
       push(to: peer, ifOtherThan: hello.intentsDigest)
+      zoneRepairs.connected(peer)
       voters?.connected(peer)
       acme?.connected(peer)
       if let own = reports[plan.node] { link.send(.report(timed(own.report)), to: peer) }
@@ -39,7 +41,22 @@ extension ClusterRequests {
     case .acme(let message): acme?.receive(message, from: peer)
     case .endDrainTurn(let turn): drainTurn.end(turn)
     case .command(let id, .beginDrainTurn(let turn)):
-      link.send(.answer(id: id, .drainTurn(grantTurn(turn))), to: peer)
+      let drains = grantTurn(turn)
+      // The drains of servers go first, so the asker has them when it decides.
+      let state = zone.state
+      if drains != nil { send(RegisterPart(records: state.drains.keys.compactMap { state.register[$0] }), to: peer) }
+      link.send(.answer(id: id, .drainTurn(drains)), to: peer)
+    case .zone(let part): zone.merge(part)
+    case .serverReports(let reports): receive(serverReports: reports, from: peer)
+    case .command(let id, .recordZone(let part)):
+      zone.merge(part)
+      step()
+      Task {
+        let refusal = await zone.write().map {
+          ChannelAnswer.refused(status: Self.unwrittenStatus, APIError(error: $0))
+        }
+        link.send(.answer(id: id, refusal ?? .recorded(digest: zone.register.digest)), to: peer)
+      }
     case .intents(let part): _ = await admit(part, from: peer)
     case .report(let report):
       // A report speaks for its sender only.
@@ -51,7 +68,10 @@ extension ClusterRequests {
       }
       reports[peer] = .init(report: report, at: now)
       push(to: peer, ifOtherThan: report.intentsDigest)
-      noteDrained(store.intents)
+      if let digest = report.zoneDigest, zoneRepairs.isDue(peer, differs: digest != zone.register.digest, now: now) {
+        send(zone.register.whole, to: peer)
+      }
+      noteDrained(allDrains)
     case .command(let id, .record(let part)):
       let answer = await admit(part, from: peer)
       link.send(.answer(id: id, answer), to: peer)
@@ -62,6 +82,8 @@ extension ClusterRequests {
     case .command(let id, .chooseCopy(let service, let node, let acceptsLoss)):
       services.choose(node, for: service, acceptsLoss: acceptsLoss)
       link.send(.answer(id: id, .recorded(digest: 0)), to: peer)
+    case .command(let id, .reboot(let boot)):
+      Task { link.send(.answer(id: id, await reboot(from: boot, for: peer)), to: peer) }
     case .answer(let id, let answer):
       guard let waiting = pending[id], waiting.peer == peer else { return }
       pending[id] = nil
@@ -146,12 +168,17 @@ extension ClusterRequests {
 
   /// Has every other member record these registers. Returns the ones that have not, this one too if its disk refuses.
   func spread(_ part: Intents) async -> [Unconfirmed] {
-    let peers = plan.cluster.members.map(\.name).filter { $0 != plan.node }
-    var missing = store.unwritten.map { [Unconfirmed(node: plan.node, fault: $0)] } ?? []
+    let own = store.unwritten.map { [Unconfirmed(node: plan.node, fault: $0)] } ?? []
+    return await (own + spread(.record(part))).sorted { $0.node < $1.node }
+  }
+
+  func spread(_ command: ChannelCommand, except: [NodeName] = []) async -> [Unconfirmed] {
+    let peers = plan.cluster.members.map(\.name).filter { $0 != plan.node && !except.contains($0) }
+    var missing: [Unconfirmed] = []
     await withTaskGroup(of: Unconfirmed?.self) { group in
       for peer in peers {
         group.addTask {
-          switch await self.request(.record(part), of: peer, timeout: .seconds(5)) {
+          switch await self.request(command, of: peer, timeout: .seconds(5)) {
           case .recorded: nil
           case .refused(status: Self.unwrittenStatus, let error): Unconfirmed(node: peer, fault: error.error)
           default: Unconfirmed(node: peer)

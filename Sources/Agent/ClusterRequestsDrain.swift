@@ -4,10 +4,12 @@ package import Control
 internal import Intents
 internal import Kernel
 package import Primitives
+internal import Zone
 
 extension ClusterRequests {
   package func warnings() -> [String] {
     var warnings = link.warnings + (store.warning.map { [$0] } ?? []) + clockSkews.warnings + votersWarnings
+    warnings += zone.warnings
     if let fault = store.unwritten {
       warnings.append(
         "what operators asked for is in memory only, and a restart of the agent may forget it: \(fault) "
@@ -25,16 +27,18 @@ extension ClusterRequests {
     }
   }
 
-  package func drains() -> [APIDrain] {
-    let progress = progress()
+  package func drains() -> [APIDrain] { drains(only: nil) }
+
+  func drains(only: NodeName?) -> [APIDrain] {
     let now = Clock.monotonic
-    return store.intents.drains.sorted { $0.key < $1.key }.map { node, intent in
+    return allDrains.filter { $0.key == only ?? $0.key }.sorted { $0.key < $1.key }.map { node, intent in
+      let progress = progress(of: node)
       let blockers = progress.blockers(of: node)
       // A forced drain ends the remaining connections a moment after its deadline.
       let late = drainClock.isOver(
         node, intent, for: intent.onDeadline == .force ? EndingOfConnections.time : .zero, now: now)
       let since = localTime(of: node, intent, now)
-      let ended = reports.values.reduce(0) { $0 + ($1.report.ended?[node.text] ?? 0) }
+      let ended = progress.reports.values.reduce(0) { $0 + ($1.report.ended?[node.text] ?? 0) }
       return APIDrain(
         node: node.text, phase: blockers.isEmpty ? .drained : late ? .deadlinePassed : .draining, by: intent.by,
         reason: intent.reason, since: APITime(unixNanoseconds: since),
@@ -52,43 +56,49 @@ extension ClusterRequests {
     return overflow || abs(difference) >= ClockSkews.limit.nanoseconds ? here : intent.sinceUnixNanoseconds
   }
 
-  func decideDrain(_ request: APIDrainRequest) async throws -> APIDrainAnswer {
+  /// `origin`: the node on which it was typed.
+  func decideDrain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
     let node = try member(request.node)
-    let intents = store.intents
-    let existing = intents.drain(of: node)
-    let intent = try makeIntent(request, node: node, existing: existing)
-    if existing == nil, request.force != true {
-      let admission = DrainAdmission(
-        members: members, drains: intents.drains, maximumDraining: plan.maximumDraining, losses: losses(of: node))
-      if let why = admission.refusal(of: node) { throw Refusal(409, why, override: DrainAdmission.override) }
-    }
+    let existing = allDrains[node]
+    let intent = try makeIntent(request, node: node, existing: existing, origin: origin)
+    if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
     var steps = existing == nil ? [] : ["\(node) is being drained already, since \(time(existing))"]
-    steps += expectedSteps(of: node)
+    steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
-    if intent != existing {
-      steps += recorded(
-        missing: try await record(.drain(of: node)) { [author = plan.node] in
-          try $0.setDrain(intent, of: node, author: author)
-        })
-    }
-    return APIDrainAnswer(
-      node: node.text, recorded: true, steps: steps, drain: drains().first { $0.node == node.text })
+    if intent != existing { steps += recorded(missing: try await record(drain: intent, of: node)) }
+    return APIDrainAnswer(node: node.text, recorded: true, steps: steps, drain: drains(only: node).first)
+  }
+
+  func admitDrain(of node: NodeName, from origin: NodeName) throws {
+    let losses = losses(of: node, for: origin)
+    let ofCore = plan.drainShares[ZoneTerms.coreLabel]?.limit(of: plan.cluster.members.count) ?? plan.maximumDraining
+    let why =
+      isServer(node)
+      ? ServerAdmission(
+        register: zone.register, shares: plan.drainShares, usualLimit: plan.maximumDraining, losses: losses,
+        isOwnRequest: origin == node
+      ).refusal(of: node)
+      : DrainAdmission(members: members, drains: store.intents.drains, maximumDraining: ofCore, losses: losses).refusal(
+        of: node)
+    if let why { throw Refusal(409, why, override: DrainAdmission.override) }
   }
 
   package func undrain(_ request: APIUndrainRequest) async throws -> APIUndrainAnswer {
+    try await undrain(request, from: plan.node)
+  }
+
+  func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer {
     let node = try member(request.node)
     if request.rebalance == true {
       throw Refusal(
         400, "undrain --rebalance is not supported yet: undrain, then move each VIP with afloat move VIP \(node)")
     }
-    guard store.intents.drain(of: node) != nil else {
+    guard allDrains[node] != nil else {
       return APIUndrainAnswer(node: node.text, changed: false, down: serversDown(of: node).words)
     }
-    undrainedBy[node] = request.by.map { "\($0)@\(plan.node)" }
+    undrainedBy[node] = request.by.map { "\($0)@\(origin)" }
     defer { undrainedBy[node] = nil }
-    let missing = try await record(.drain(of: node)) { [author = plan.node] in
-      try $0.setDrain(nil, of: node, author: author)
-    }
+    let missing = try await record(drain: nil, of: node)
     let down = await serversDownAfterDrain(of: node)
     return APIUndrainAnswer(node: node.text, changed: true, down: down, unwritten: missing.compactMap(\.words))
   }
@@ -107,22 +117,26 @@ extension ClusterRequests {
 
   private func member(_ name: String?) throws -> NodeName {
     guard let name else { return plan.node }
+    if let server = NodeName(name), isServer(server) { return server }
     guard let member = plan.cluster.members.first(where: { $0.name.text == name }) else {
       let known = plan.cluster.members.map(\.name.text).joined(separator: ", ")
-      throw Refusal(404, "there is no node \(name) (members are \(known))")
+      let servers = zone.register.count == 0 ? "" : "; afloat members --all lists the servers"
+      throw Refusal(404, "there is no node \(name) (members are \(known)\(servers))")
     }
     return member.name
   }
 
   /// A repeated request keeps when the drain began, and what it does not name.
-  private func makeIntent(_ request: APIDrainRequest, node: NodeName, existing: DrainIntent?) throws -> DrainIntent {
+  private func makeIntent(_ request: APIDrainRequest, node: NodeName, existing: DrainIntent?, origin: NodeName) throws
+    -> DrainIntent
+  {
     let now = Clock.unixNanoseconds
     var intent =
       existing
       ?? DrainIntent(
         reason: "", sinceUnixNanoseconds: now, deadlineUnixNanoseconds: now + plan.drainTimeout.nanoseconds,
         by: plan.node.text)
-    if existing == nil, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(plan.node)" }
+    if existing == nil, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
       let longest: Int64 = 366 * 24 * 3_600_000
@@ -143,12 +157,17 @@ extension ClusterRequests {
   }
 
   /// Empty where this node has no balancer that could tell.
-  private func losses(of node: NodeName) -> [PoolLoss] {
+  private func losses(of node: NodeName, for origin: NodeName) -> [PoolLoss] {
     guard let balancer = plan.balancer, let status = controls.view.balancer else { return [] }
-    return PoolLoss.losses(of: node, balancer, status, intents: store.intents)
+    return PoolLoss.losses(of: node, balancer, status, intents: store.intents, drains: allDrains).map { loss in
+      var loss = loss
+      // A server learns nothing of other servers.
+      if origin != plan.node, !loss.missing.isEmpty { loss.missing = ["\(loss.missing.count) down or drained"] }
+      return loss
+    }
   }
 
-  private func expectedSteps(of node: NodeName) -> [String] {
+  private func expectedSteps(of node: NodeName, for origin: NodeName) -> [String] {
     var steps: [String] = []
     for vip in controls.view.elector?.vips ?? [] where vip.holder == node {
       steps.append("\(node) hands VIP \(vip.name) over")
@@ -160,7 +179,7 @@ extension ClusterRequests {
       steps.append(
         "\(own.map { "\(pool.name)/\($0.name)" }.joined(separator: ", ")) takes no new clients, on every node")
     }
-    steps += losses(of: node).compactMap(\.warning)
+    steps += losses(of: node, for: origin).compactMap(\.warning)
     if members.contains(where: { $0.name == node && !$0.alive }) {
       steps.append("\(node) is dead: it drains itself when it comes back (--detach does not wait for that)")
     }

@@ -31,8 +31,7 @@ extension ClusterRequests {
     var servers: [ConnectionReset.End] = []
   }
 
-  func endWhatIsLeft(_ intents: Intents, _ now: Instant) {
-    let drains = intents.drains
+  func endWhatIsLeft(_ drains: [NodeName: DrainIntent], _ now: Instant) {
     ending.counts = ending.counts.filter { count in drains.contains { $0.key.text == count.key } }
     let forced = drainClock.forced(drains, now: now)
     guard !forced.isEmpty, !ending.isUnderWay, now >= ending.next else { return }

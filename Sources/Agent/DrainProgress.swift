@@ -122,10 +122,10 @@ package enum DrainOrders {
   /// The balancer's orders: what was asked of single servers, and `drain` for servers of draining members (`maint`, which
   /// waits for nobody, for those of `forced`: the deadline of their drain has passed). Sorted; the stricter of two wins.
   package static func orders(
-    _ intents: Intents, pools: [PoolConfiguration], forced: Set<NodeName> = []
+    _ intents: Intents, drains: [NodeName: DrainIntent]? = nil, pools: [PoolConfiguration], forced: Set<NodeName> = []
   ) -> [ServerOrder] {
     let asked = intents.servers
-    let drains = intents.drains
+    let drains = drains ?? intents.drains
     let weights = intents.weights
     var orders: [ServerOrder] = []
     for pool in pools {

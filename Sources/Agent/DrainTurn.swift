@@ -34,13 +34,22 @@ extension ClusterRequests {
   private static let answerTime = Duration.seconds(1)
 
   package func drain(_ request: APIDrainRequest) async throws -> APIDrainAnswer {
+    try await drain(request, from: plan.node)
+  }
+
+  func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
     // A drain that is only checked, or forced, or recorded already, needs no turn.
-    let isThere = request.node.flatMap { NodeName($0) }.map { store.intents.drain(of: $0) != nil } ?? false
-    guard request.check != true, request.force != true, !isThere else { return try await decideDrain(request) }
+    let node = request.node.flatMap { NodeName($0) }
+    let isThere = node.map { allDrains[$0] != nil } ?? false
+    guard request.check != true, request.force != true, !isThere else {
+      return try await decideDrain(request, from: origin)
+    }
     let voters = plan.cluster.members.filter { $0.role != .observer }.map(\.name)
-    guard voters.count >= 3 else { return try await decideDrain(request) }
+    guard voters.count >= 3 else { return try await decideDrain(request, from: origin) }
     let deadline = Clock.monotonic + Self.patience
     while true {
+      // Hundreds of servers may ask at once. Most are refused here, and do not compete for the turn.
+      if let node, isServer(node), allDrains[node] == nil { try admitDrain(of: node, from: origin) }
       let id = UInt64.random(in: 1 ... .max)
       let votes = await beginTurn(id, voters)
       defer { endTurn(id, voters) }
@@ -48,7 +57,7 @@ extension ClusterRequests {
       // Where no majority answers, each side decides for itself.
       if 2 * known.count > voters.count || 2 * votes.count <= voters.count {
         for part in known { _ = try await update { _ = try $0.admit(part) } }
-        return try await decideDrain(request)
+        return try await decideDrain(request, from: origin)
       }
       guard Clock.monotonic < deadline else {
         throw Refusal(503, "another drain is being decided, and takes long: try again")

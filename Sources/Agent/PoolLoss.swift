@@ -28,16 +28,17 @@ package struct PoolLoss: Equatable, Sendable {
 
   /// By pool in the order of the configuration; only pools in use that the node has a working server of.
   package static func losses(
-    of node: NodeName, _ balancer: BalancerConfiguration, _ status: BalancerStatus, intents: Intents
+    of node: NodeName, _ balancer: BalancerConfiguration, _ status: BalancerStatus, intents: Intents,
+    drains: [NodeName: DrainIntent]? = nil
   ) -> [PoolLoss] {
-    let drains = intents.drains
+    let drains = drains ?? intents.drains
     let listeners = DrainOrders.switches(intents).applied(to: balancer.listeners, balancer.pools)
     let used = Set(listeners.flatMap(\.pools))
-    let seen = Dictionary(status.pools.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
+    let seen = Dictionary(status.pools.map { ($0.name, $0.byName) }, uniquingKeysWith: { first, _ in first })
     /// Nil while it takes new clients, else why not. One of a node that is drained takes none soon.
     func obstacle(_ server: ServerConfiguration, in pool: String) -> String? {
       if let member = server.member, drains[member] != nil { return "\(server.name) is drained" }
-      guard let known = seen[pool]?.servers.first(where: { $0.name == server.name }) else {
+      guard let known = seen[pool]?[server.name] else {
         return "\(server.name) is not known yet"
       }
       if known.state.takesNewClients(weight: known.weight) { return nil }

@@ -24,5 +24,7 @@ package final class ConfigurationBoard: Sendable {
     state.withLock { $0 = State(configuration: configuration) }
   }
 
+  func take(pools: [PoolConfiguration]) { state.withLock { $0.configuration.pools = pools } }
+
   package func refuse(_ why: String) { state.withLock { $0.refusal = why } }
 }

@@ -32,10 +32,16 @@ package actor Reloader: ReloadRequests {
   private let log: LogSink
   /// The one in force.
   private var plan: SupervisorPlan
+  /// The pools as the file in force says them, without the zone's servers.
+  private var written: [PoolConfiguration]
   private var isBusy = false
+  /// A change of the zone's servers that is on its way to the balancer.
+  private var following: Task<Bool, Never>?
+  private var followingFault: String?
 
   init(
-    options: AgentOptions, directories: Directories, plan: SupervisorPlan, board: ConfigurationBoard,
+    options: AgentOptions, directories: Directories, plan: SupervisorPlan, written: [PoolConfiguration],
+    board: ConfigurationBoard,
     supervisor: Supervisor, cluster: ClusterRequests?, requests: any OperatorRequests, events: EventLog,
     accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink
   ) {
@@ -47,6 +53,7 @@ package actor Reloader: ReloadRequests {
     self.options = options
     self.directories = directories
     self.plan = plan
+    self.written = written
     self.board = board
     self.supervisor = supervisor
     self.cluster = cluster
@@ -76,8 +83,12 @@ package actor Reloader: ReloadRequests {
   // MARK: Reload
 
   package func reload(_ request: APIReloadRequest) async throws -> APIReloadAnswer {
-    try begin()
+    try await begin()
     defer { isBusy = false }
+    if board.configuration.isOfBareServer, !Files.exists(options.configurationFile) {
+      return APIReloadAnswer(
+        applied: request.check != true, changes: [], warnings: [], configuration: APISources.hexadecimal(0))
+    }
     do {
       return try await take(try contents(), check: request.check ?? false, by: request.by)
     } catch let late as LateReload {
@@ -88,9 +99,10 @@ package actor Reloader: ReloadRequests {
     }
   }
 
-  private func begin() throws {
+  private func begin() async throws {
     guard !isBusy else { throw Refusal(503, "another reload is under way") }
     isBusy = true
+    _ = await following?.value
   }
 
   private func contents() throws -> FileContents {
@@ -111,14 +123,20 @@ package actor Reloader: ReloadRequests {
   }
 
   private func take(_ file: FileContents, check: Bool, by: String?) async throws -> APIReloadAnswer {
-    let (loaded, next, nextCertificates) = try await prepare(file)
-    let configuration = AgentProgram.noting(next, in: loaded.configuration)
-    let before = board.configuration
+    let (loaded, prepared, nextCertificates) = try await prepare(file)
+    var next = prepared
+    var configuration = AgentProgram.noting(next, in: loaded.configuration)
+    var before = board.configuration
+    before.pools = written
+    let differences = before.changes(to: configuration)
+    before = board.configuration
+    configuration.pools = ZonePools.fill(configuration.pools, from: cluster?.zone.register, next.elector)
+    if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
     let switches = await requests.switches()
     let obstacles = SwitchNotes.obstacles(switches, before, configuration)
     guard obstacles.isEmpty else { throw Refusal(409, obstacles.joined(separator: "; ")) }
     let changes =
-      before.changes(to: configuration)
+      differences
       + (plan.elector?.keys == next.elector?.keys ? [] : ["cluster: other keys"])
       + SwitchNotes.changes(switches, await requests.serverOrders(), before, configuration)
     let inUse = Set(switches.applied(to: configuration.listeners, configuration.pools).flatMap(\.pools))
@@ -138,7 +156,7 @@ package actor Reloader: ReloadRequests {
     }
     let opened = try openLog(configuration)
     let listening = try sockets(next)
-    let complaint = try await certificates.change(to: nextCertificates) { [supervisor] in
+    let complaint = try await certificates.change(to: nextCertificates) { [supervisor, next] in
       try await supervisor.reload(next, sockets: listening)
     }
     accessLog.adopt(configuration.log.access?.target, opened)
@@ -147,6 +165,7 @@ package actor Reloader: ReloadRequests {
       try? LocalAPI.grant(directories.socketPath, to: configuration.api.group)
     }
     plan = next
+    written = loaded.configuration.pools
     acme.take(next)
     board.accept(configuration)
     if let clusterPlan = AgentProgram.clusterPlan(next, configuration) { await cluster?.take(clusterPlan) }
@@ -242,6 +261,34 @@ package actor Reloader: ReloadRequests {
     }
   }
 
+  // MARK: The zone's servers
+
+  /// False if it has to be tried again.
+  func followZone() async -> Bool {
+    guard !isBusy else { return false }
+    let pools = ZonePools.fill(written, from: cluster?.zone.register, plan.elector)
+    guard pools != board.configuration.pools else { return true }
+    let task = Task { await take(pools: pools) }
+    following = task
+    return await task.value
+  }
+
+  private func take(pools: [PoolConfiguration]) async -> Bool {
+    var next = plan
+    next.balancer?.pools = pools
+    do { try await supervisor.changeServers(next) } catch {
+      if exchange(&followingFault, with: "\(error)") != "\(error)" {
+        events.record(
+          "warning", subject: "zone", cause: "the pools do not follow the register: \(error)", level: .warning)
+      }
+      return false
+    }
+    (plan, followingFault) = (next, nil)
+    board.take(pools: pools)
+    await cluster?.take(pools: pools)
+    return true
+  }
+
   // MARK: What was accepted
 
   package func accepted() throws -> [APIAcceptedConfiguration] {
@@ -267,7 +314,7 @@ package actor Reloader: ReloadRequests {
 
   /// Validates before the file is touched; what the children refuse after that puts the file back.
   package func rollBack(_ request: APIRollbackRequest) async throws -> APIReloadAnswer {
-    try begin()
+    try await begin()
     defer { isBusy = false }
     let before = try contents()
     let entries = try history.entries()

@@ -48,7 +48,11 @@ package enum AgentProgram {
         for line in try Leftovers.remove(runDirectory: options.runDirectory) { sink.write(line) }
         return 0
       }
-      let loaded = try ConfigurationFiles.load(options.configurationFile)
+      var options = options
+      let hasJoined = Files.exists(ServerCredentials.path(in: options.stateDirectory))
+      let isBare = hasJoined && !Files.exists(options.configurationFile)
+      let loaded = isBare ? LoadedConfiguration.ofBareServer : try ConfigurationFiles.load(options.configurationFile)
+      if isBare { options.node = ServerCredentials.name(in: options.stateDirectory)?.text ?? options.node }
       let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
       if options.checkOnly {
         try loaded.configuration.refuseUnusable(
@@ -92,8 +96,11 @@ package enum AgentProgram {
     sink.style = LogStyle(loaded.configuration.log)
     let logger = Logger(label: "agent") { LineLogHandler(label: $0, sink: sink) }
     let directories = try Directories(run: options.runDirectory, state: options.stateDirectory)
-    let plan = try makePlan(loaded, node: node, directories: directories)
-    let configuration = noting(plan, in: loaded.configuration)
+    var plan = try makePlan(loaded, node: node, directories: directories)
+    var configuration = noting(plan, in: loaded.configuration)
+    let zoneStore = plan.elector.map { _ in ZoneStore(directory: directories.state) }
+    configuration.pools = ZonePools.fill(configuration.pools, from: zoneStore?.first, plan.elector)
+    plan.balancer?.pools = configuration.pools
     let firstCertificates = try CertificatePlan(
       starting: loaded, file: options.configurationFile, stateDirectory: directories.state)
     let events = EventLog(directory: directories.state, node: node.text, logger: logger)
@@ -115,10 +122,11 @@ package enum AgentProgram {
       plan: plan, sockets: sockets.take(), events: events, manager: manager, logger: logger, gate: gate)
     let certificates = CertificateKeeper(
       plan: consume firstCertificates, supervisor: supervisor, stateDirectory: directories.state)
-    let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories, logger)
+    let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories, zoneStore, logger)
     let requests: any OperatorRequests =
       try cluster ?? LoneRequests(controls: supervisor, directory: directories.state)
     for warning in SwitchNotes.warnings(await requests.switches(), configuration) { logger.warning("\(warning)") }
+    await (requests as? LoneRequests)?.membership.begin()
     try directories.notePorts(shut: false)
     if let cluster {
       supervisor.beforeStop {
@@ -135,17 +143,22 @@ package enum AgentProgram {
     let accessLog = AccessLogKeeper(logger: logger) { supervisor.post(.accessLog($0)) }
     accessLog.begin(configuration.log.access?.target)
     let reloader = Reloader(
-      options: options, directories: directories, plan: plan, board: board, supervisor: supervisor, cluster: cluster,
+      options: options, directories: directories, plan: plan, written: loaded.configuration.pools, board: board,
+      supervisor: supervisor, cluster: cluster,
       requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink)
     await reloader.keepFirst()
-    let environment = APIEnvironment(
+    var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
       events: events, accessLog: accessLog, certificates: certificates, acme: acme, stateDirectory: directories.state)
+    environment.rolling = cluster.map { RollingKeeper(core: $0, node: node, directory: directories.state) }
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
+    let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
+    let rolling: [any Service] = environment.rolling.map { [$0] } ?? []
+    let workers: [any Service] = ofCluster + [supervisor] + rolling
     // Stopped from the last to the first: the supervisor hands over while the API still answers.
     let group = ServiceGroupConfiguration(
-      services: [api, HangupService(reloader: reloader), accessLog] + (cluster.map { [$0] } ?? []) + [supervisor],
+      services: [api, HangupService(reloader: reloader), accessLog] + workers,
       gracefulShutdownSignals: [.sigterm, .sigint],
       logger: quiet(logger))
     try await ServiceGroup(configuration: group).run()
@@ -157,10 +170,11 @@ package enum AgentProgram {
   /// Nil for a lone balancer.
   private static func makeClusterRequests(
     _ plan: SupervisorPlan, _ configuration: Configuration, controls: any NodeControls,
-    _ directories: Directories, _ logger: Logger
+    _ directories: Directories, _ zoneStore: ZoneStore?, _ logger: Logger
   ) throws -> ClusterRequests? {
     try clusterPlan(plan, configuration).map {
-      try ClusterRequests(plan: $0, controls: controls, directory: directories.state) { service, members in
+      try ClusterRequests(plan: $0, controls: controls, directory: directories.state, zoneStore: zoneStore) {
+        service, members in
         LoggedHooks(service: service.name, hooks: try makeHooks(service, members, plan, directories), logger: logger)
       }
     }
@@ -184,10 +198,13 @@ package enum AgentProgram {
 
   static func clusterPlan(_ plan: SupervisorPlan, _ configuration: Configuration) -> ClusterPlan? {
     plan.elector.map {
-      ClusterPlan(
+      var cluster = ClusterPlan(
         cluster: $0, balancer: plan.balancer, drainTimeout: configuration.balancer.drainTimeout,
         maximumDraining: configuration.cluster?.maximumDraining ?? 1, services: configuration.services,
         version: Software.version)
+      cluster.drainShares = configuration.cluster?.drainShares ?? [:]
+      cluster.zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort
+      return cluster
     }
   }
 

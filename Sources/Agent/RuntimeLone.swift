@@ -7,6 +7,7 @@ package import Primitives
 
 package actor LoneRequests: OperatorRequests {
   private let controls: any NodeControls
+  nonisolated let membership: ZoneMembership
   private let file: String
   private let switchFile: String
   private var orders: [ServerOrder]
@@ -15,6 +16,7 @@ package actor LoneRequests: OperatorRequests {
   /// Reads what is kept in `directory` and has it carried out. Throws if it is there and cannot be read.
   package init(controls: any NodeControls, directory: String) throws {
     self.controls = controls
+    membership = ZoneMembership(directory: directory, controls: controls)
     file = directory + "/servers.json"
     orders =
       try Files.readIfThere(file).map { try JSONDecoder().decode([ServerOrder].self, from: Data($0)) } ?? []
@@ -25,15 +27,17 @@ package actor LoneRequests: OperatorRequests {
     controls.setSwitches(routes)
   }
 
-  package func drains() -> [APIDrain] { [] }
-  package func warnings() -> [String] { [] }
+  package func drains() async -> [APIDrain] { await membership.drains() }
+  package func warnings() async -> [String] { await membership.warnings }
   package func electorsRunElsewhere() -> Bool { false }
 
-  package func drain(_ request: APIDrainRequest) throws -> APIDrainAnswer {
+  package func drain(_ request: APIDrainRequest) async throws -> APIDrainAnswer {
+    if await membership.shown != nil { return try await membership.drain(request) }
     throw Refusal(409, "this is a lone balancer: there is no node to drain to (take servers out with afloat server)")
   }
 
-  package func undrain(_ request: APIUndrainRequest) throws -> APIUndrainAnswer {
+  package func undrain(_ request: APIUndrainRequest) async throws -> APIUndrainAnswer {
+    if await membership.shown != nil { return try await membership.undrain(request) }
     throw Refusal(409, "this is a lone balancer: it is not drained")
   }
 

@@ -20,6 +20,8 @@ package enum Verdict {
     degraded += sources.certificates.reasons
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
+    judgeZone(sources, &critical, &degraded)
+    if let run = sources.rolling, run.state == .stopped { degraded.append(run.summary) }
     degraded += sources.addressDifferences.map(\.words)
     if !critical.isEmpty { return (.critical, critical + degraded) }
     return degraded.isEmpty ? (.ok, []) : (.degraded, degraded)
@@ -101,7 +103,14 @@ package enum Verdict {
       case .passing(let words)?: degraded.append(words)
       case .lasting(let words)?: critical.append(words)
       }
-      for server in pool.servers where server.state == .down {
+      let down = pool.servers.filter { $0.state == .down }
+      if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
+        degraded.append(
+          "\(down.count) of \(pool.servers.count) servers of pool \(pool.name) are down: \(PoolLoss.list(down.map(\.name)))"
+        )
+        continue
+      }
+      for server in down {
         let why = server.lastCheck.isEmpty ? "" : " (\(server.lastCheck))"
         degraded.append("server \(pool.name)/\(server.name) is down\(why)")
       }
@@ -126,6 +135,8 @@ package enum Verdict {
     let why =
       if pool.servers.contains(where: { $0.state == .up || $0.state == .backup }) {
         "takes no new clients: its servers that are up have weight 0"
+      } else if pool.servers.isEmpty, let label = pool.label {
+        "has no server: none has the label \(label) (afloat invite --label \(label))"
       } else if !pool.servers.isEmpty, pool.servers.allSatisfy({ $0.state == .drain || $0.state == .maint }) {
         "takes no new clients: all its servers are drained or in maintenance"
       } else {

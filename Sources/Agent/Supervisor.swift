@@ -20,6 +20,7 @@ package final class Supervisor: NodeControls, Service {
     case service(ServiceWish)
     case move(APIMoveRequest, CheckedContinuation<APIMoveAnswer, any Error>)
     case reload(SupervisorPlan, ListeningSockets?, CheckedContinuation<Refusal?, any Error>)
+    case servers(SupervisorPlan, CheckedContinuation<Refusal?, any Error>)
     case gateChanged(GateView)
     case electorGone(GuardianReport)
     case warning(String)
@@ -51,6 +52,7 @@ package final class Supervisor: NodeControls, Service {
   private let firstTLS = Mutex<[TLSUpdate]>([])
   private let farewell = Mutex<(@Sendable () async -> Bool)?>(nil)
   private let keepsPorts = Mutex(false)
+  private let isStopping = Mutex(false)
   private let leaseHandler = Mutex<(@Sendable (String, UInt64) -> Void)?>(nil)
   /// For announcements. Kept open here, since closing the last descriptor of one would delay the end of a dead elector,
   /// and with it the guardian, by 5 to 15 ms.
@@ -101,6 +103,7 @@ package final class Supervisor: NodeControls, Service {
       let farewell = self.farewell.withLock { $0 }
       Task {
         if let farewell, await !farewell() { self.keepsPorts.withLock { $0 = true } }
+        self.isStopping.withLock { $0 = true }
         self.post(.stop)
       }
     }
@@ -163,6 +166,19 @@ package final class Supervisor: NodeControls, Service {
   package func reload(_ plan: SupervisorPlan, sockets: ListeningSockets?) async throws -> Refusal? {
     if let elector = plan.elector { gate?.guardVIPs(of: elector) }
     return try await withCheckedThrowingContinuation { continuation in post(.reload(plan, sockets, continuation)) }
+  }
+
+  /// As `reload`, for a plan that differs in the servers of its pools alone. The elector and the gate hear nothing of it.
+  func changeServers(_ plan: SupervisorPlan) async throws {
+    _ = try await withCheckedThrowingContinuation { continuation in
+      // Nobody reads the mailbox after the stop.
+      let isOpen = mailbox.withLock { commands in
+        guard !isStopping.withLock({ $0 }) else { return false }
+        commands.append(.servers(plan, continuation))
+        return true
+      }
+      if isOpen { wakeUp.signal() } else { continuation.resume(returning: nil) }
+    }
   }
 
   package func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {

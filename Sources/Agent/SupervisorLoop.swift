@@ -7,6 +7,7 @@ internal import Kernel
 internal import Logging
 internal import Primitives
 internal import Quorum
+internal import Zone
 
 final class SupervisorLoop {
   enum Phase: Equatable {
@@ -41,6 +42,8 @@ final class SupervisorLoop {
   var switches: [RouteSwitch] = []
   /// As the balancer has reported them last, this one or the one before it.
   var knownPools: [PoolStatus] = []
+  /// Of the servers in pools by label.
+  var serverEvents = EventSummary<ServerEvent>()
   var draining = false
   /// 0 until it is known.
   var intentsDigest: UInt64 = 0
@@ -163,6 +166,7 @@ final class SupervisorLoop {
       tellElector(.service(wish))
     case .move(let request, let reply): startMove(PendingMove(request: request, reply: reply))
     case .reload(let plan, let sockets, let reply): startReload(plan, sockets, reply)
+    case .servers(let plan, let reply): startReload(plan, supervisor.sockets, reply, onlyServers: true)
     case .figures(let reply): askForFigures(reply)
     case .accessLog(let opened):
       accessLog = opened

@@ -22,6 +22,8 @@ struct PendingReload {
   /// Of the message that is to be answered.
   var revision: UInt64 = 0
   var step = Step.check
+  /// Only the servers of pools change.
+  var onlyServers = false
   let plan: SupervisorPlan
   let sockets: ListeningSockets?
   let reply: CheckedContinuation<Refusal?, any Error>
@@ -36,12 +38,14 @@ struct PendingReload {
 
 extension SupervisorLoop {
   func startReload(
-    _ next: SupervisorPlan, _ sockets: ListeningSockets?, _ reply: CheckedContinuation<Refusal?, any Error>
+    _ next: SupervisorPlan, _ sockets: ListeningSockets?, _ reply: CheckedContinuation<Refusal?, any Error>,
+    onlyServers: Bool = false
   ) {
     guard phase == .running else { return reply.resume(throwing: Refusal(503, "the agent is stopping")) }
     guard reload == nil else { return reply.resume(throwing: Refusal(503, "another reload is under way")) }
-    let pending = PendingReload(plan: next, sockets: sockets, reply: reply)
-    guard let configuration = next.elector, elector.isRunning else { return tellBalancer(of: pending) }
+    var pending = PendingReload(plan: next, sockets: sockets, reply: reply)
+    pending.onlyServers = onlyServers
+    guard !onlyServers, let configuration = next.elector, elector.isRunning else { return tellBalancer(of: pending) }
     let revision = expectAnswer(pending, .check)
     tellElector(.reconfigure(configuration, revision: revision, onlyCheck: true))
   }
@@ -60,10 +64,11 @@ extension SupervisorLoop {
       return adopt(pending)
     }
     let revision = expectAnswer(pending, .balancer)
+    let opened = pending.onlyServers ? [] : sockets.opened
     Privileges.atNormalPriority {
       tellBalancer(
-        .reconfigure(configuration, revision: revision, opened: sockets.opened.map(\.endpoint)),
-        descriptors: sockets.opened.flatMap(\.raws), owner: sockets)
+        .reconfigure(configuration, revision: revision, opened: opened.map(\.endpoint)),
+        descriptors: opened.flatMap(\.raws), owner: sockets)
     }
   }
 
@@ -130,6 +135,7 @@ extension SupervisorLoop {
     for name in heldVIPs.keys { if let vip = vip(name) { heldVIPs[name] = vip } }
     // The one before goes, and may be large.
     Privileges.atNormalPriority { plan = pending.plan }
+    if pending.onlyServers { return finish(pending, complaint) }
     supervisor.listen(on: pending.sockets)
     // Before the elector takes it over, so that what VIPs require anew does not count as missing for a moment.
     configureRequirements()
@@ -148,7 +154,7 @@ extension SupervisorLoop {
   private func finish(_ pending: PendingReload, _ complaint: Refusal? = nil) {
     reload = nil
     pending.reply.resume(returning: complaint)
-    settleGate()
+    if pending.onlyServers { tellGateSlots() } else { settleGate() }
   }
 
   func refuse(_ pending: PendingReload, _ why: String, status: Int = 409) {

@@ -4,6 +4,12 @@ internal import Control
 internal import Kernel
 internal import Logging
 internal import Primitives
+internal import Zone
+
+struct ServerEvent: Hashable {
+  var pool: String
+  var state: ServerState
+}
 
 extension SupervisorLoop {
   // MARK: Balancer
@@ -76,7 +82,16 @@ extension SupervisorLoop {
       supervisor.board.update { $0.balancer = status }
       knownPools = status.pools
       if balancer.isReady { poolsAre(status.pools) }
+      for (event, words) in serverEvents.takeSummaries(now: Clock.monotonic) {
+        events.record(
+          "pool_changed", subject: event.pool, cause: "\(event.state.rawValue): \(words)",
+          level: event.state == .down ? .warning : .info)
+      }
     case .serverChanged(let pool, let server, let state, let cause):
+      let isLabelled = plan.balancer?.pools.contains { $0.name == pool && $0.labelled != nil } ?? false
+      if isLabelled, !serverEvents.tells(ServerEvent(pool: pool, state: state), of: server, now: Clock.monotonic) {
+        return
+      }
       events.record(
         "server_\(state.rawValue)", subject: "\(pool)/\(server)", cause: cause,
         level: state == .down ? .warning : .info)

@@ -48,7 +48,7 @@ package struct CertificateUse: Hashable, Sendable {
       add(.clientRevocations, listener.name, listener.tls?.clients?.revocations, .revocations)
     }
     for pool in pools {
-      for case let tls? in pool.servers.map(\.tls) + [pool.discovery?.tls] {
+      for case let tls? in pool.servers.map(\.tls) + [pool.discovery?.tls, pool.labelled?.tls] {
         add(.serverCertificate, pool.name, tls.certificate, .shown)
         add(.serverAuthorities, pool.name, tls.authorities, .authorities)
       }

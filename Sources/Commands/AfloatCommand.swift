@@ -19,12 +19,17 @@ package struct AfloatCommand: ParsableCommand {
       Maintain:
         afloat drain n1               empty n1 and wait until it is
         afloat undrain n1             give it work again
+        afloat rolling --label app …  restart or reboot one server after another
         afloat move web n2            hand the virtual IP or service web to n2
         afloat pause db               leave a service alone while you work on it
         afloat resume db              and look after it again
         afloat server app/s1 drain    no new clients for a server
         afloat reload                 take over a changed configuration file
         afloat config rollback        and back again
+      Servers of a zone:
+        afloat invite --label app     print the line by which servers join
+        afloat members --all          list them
+        afloat leave                  drain this server and take it out
       Set up:
         afloat keygen > cluster.key
         afloat check afloat.yaml
@@ -39,8 +44,9 @@ package struct AfloatCommand: ParsableCommand {
       ListenersCommand.self, CertificatesCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
-      ReloadCommand.self,
+      ReloadCommand.self, RollingCommand.self,
       ConfigCommand.self,
+      InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
       CheckCommand.self, DoctorCommand.self, RecoverCommand.self,
       KeygenCommand.self, AgentCommand.self, VersionCommand.self,
     ])
@@ -48,12 +54,12 @@ package struct AfloatCommand: ParsableCommand {
   package init() {}
 
   /// Parses and runs. Returns the exit status. `runAgent` is what `afloat agent` does, `openVoters` opens a state folder for
-  /// `afloat recover`; they come in from outside, since this room does not know the agent.
+  /// `afloat recover`, and `join` gets a server's key; they come in from outside, since this room does not know the agent.
   package static func run(
     arguments: [String], openVoters: @Sendable (String) throws -> OfflineVoters,
-    runAgent: @Sendable (AgentCommand) async -> Int32
+    join: @Sendable (JoinOrder) throws -> String, runAgent: @Sendable (AgentCommand) async -> Int32
   ) async -> Int32 {
-    let status = await attempt(arguments, openVoters, runAgent)
+    let status = await attempt(arguments, openVoters, join, runAgent)
     guard status == 0, let fault = Terminal.fault else { return status }
     Terminal.write("afloat: \(fault)\n", toError: true)
     return 1
@@ -61,13 +67,17 @@ package struct AfloatCommand: ParsableCommand {
 
   private static func attempt(
     _ arguments: [String], _ openVoters: @Sendable (String) throws -> OfflineVoters,
-    _ runAgent: @Sendable (AgentCommand) async -> Int32
+    _ join: @Sendable (JoinOrder) throws -> String, _ runAgent: @Sendable (AgentCommand) async -> Int32
   ) async -> Int32 {
     do {
       var command = try parseAsRoot(arguments)
       if let agent = command as? AgentCommand { return await runAgent(agent) }
       if let recover = command as? RecoverCommand {
         try recover.run(openVoters)
+        return 0
+      }
+      if let joining = command as? JoinCommand {
+        try joining.run(join)
         return 0
       }
       try command.run()

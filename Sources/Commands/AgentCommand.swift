@@ -7,7 +7,9 @@ package struct AgentCommand: ParsableCommand {
     commandName: "agent", abstract: "Run the agent of this node in the foreground.",
     discussion: "Stops gracefully on SIGTERM: virtual IPs are handed over first.")
 
-  @Option(name: .customLong("config"), help: ArgumentHelp("The configuration file.", valueName: "file"))
+  @Option(
+    name: .customLong("config"),
+    help: ArgumentHelp("The configuration file; a server that has joined a zone needs none.", valueName: "file"))
   package var config: String = "/etc/afloat/afloat.yaml"
 
   @Option(

@@ -36,6 +36,12 @@ struct CheckCommand: ParsableCommand {
   }
 
   func run() throws {
+    if file == LocalNode.usualConfiguration, !Files.exists(file),
+      Files.exists("\(LocalNode.usualStateDirectory)/\(ZoneTerms.keyFile)")
+    {
+      let words = "there is no \(file), and this server of a zone needs none"
+      return Terminal.write(json ? Self.encode(Report(file: file, ok: true, warnings: [words])) : words + "\n")
+    }
     do throws(SettingsError) {
       let loaded = try LoadedConfiguration.load(
         path: file, mayLackKeys: true, read: Self.read, networks: NetlinkConnection.ownNetworks)
@@ -71,7 +77,7 @@ struct CheckCommand: ParsableCommand {
     (try? JSONLine.text(report)) ?? "\n"
   }
 
-  private static func read(_ path: String, _ limit: Int) throws(FileFault) -> FileContents {
+  static func read(_ path: String, _ limit: Int) throws(FileFault) -> FileContents {
     do throws(SystemError) {
       let file = try Files.readWithMode(path, limit: limit)
       return FileContents(bytes: file.bytes, mode: file.mode)

@@ -19,6 +19,11 @@ package enum ConfigurationSummary {
         }
       lines.append(
         "  heartbeat \(Quantities.text(cluster.heartbeat)), dead after \(Quantities.text(dead)) of silence, \(way)")
+      if configuration.expectsServers {
+        let shares = cluster.drainShares.sorted { $0.key < $1.key }.map { "\($0.value) of \($0.key)" }
+        let drains = shares.isEmpty ? "" : "; drained at once: \(shares.joined(separator: ", "))"
+        lines.append("  servers join on TCP port \(cluster.zonePort)\(drains)")
+      }
     } else {
       lines.append("no cluster: a lone balancer")
     }
@@ -58,9 +63,9 @@ package enum ConfigurationSummary {
   }
 
   private static func servers(of pool: PoolConfiguration) -> String {
-    let all = pool.discovery.map { [$0.tls] } ?? pool.servers.map(\.tls)
+    let all = pool.discovery.map { [$0.tls] } ?? pool.labelled.map { [$0.tls] } ?? pool.servers.map(\.tls)
     let secured = all.compactMap { $0 }
-    let servers = pool.discovery.map { "the addresses of \($0.name)" } ?? Words.count(pool.servers.count, "server")
+    let servers = pool.serverSource ?? Words.count(pool.servers.count, "server")
     guard !secured.isEmpty else { return servers }
     return servers + (secured.count == all.count ? " over TLS" : ", \(secured.count) over TLS")
       + (secured.allSatisfy(\.verifies)

@@ -18,7 +18,7 @@ struct DrainCommand: ParsableCommand {
       Example: afloat drain n1 --reason "new kernel" --deadline 5m
       """)
 
-  @Argument(help: "The node (default: the one that is asked).")
+  @Argument(help: "A member, or a server of the zone (default: the one that is asked).")
   var node: String?
 
   @Option(help: ArgumentHelp("Why, for the others.", valueName: "text"))
@@ -97,7 +97,7 @@ struct DrainCommand: ParsableCommand {
       for step in answer.steps { Terminal.write("  " + Words.printable(step) + "\n") }
       return
     }
-    try watch(answer)
+    try Self.watch(answer, connection)
   }
 
   static func exitStatus(of fault: ClientFault) -> Int32 {
@@ -108,7 +108,8 @@ struct DrainCommand: ParsableCommand {
     }
   }
 
-  private func watch(_ answer: APIDrainAnswer) throws {
+  /// Returns once the node is empty. `printsResult`: --json prints the drain at its end.
+  static func watch(_ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true) throws {
     Terminal.onInterrupt(
       say: "\nstopped watching; the drain goes on (afloat status shows it, afloat undrain ends it)\n")
     let started = Clock.monotonic
@@ -126,7 +127,7 @@ struct DrainCommand: ParsableCommand {
         let step = progress.update(drain, elapsedSeconds: elapsed)
         if !connection.json { Terminal.write(step.text) }
         if let exitStatus = step.exitStatus {
-          if connection.json, let drain { Terminal.write(try DrainProgress.json(drain)) }
+          if connection.json, printsResult, let drain { Terminal.write(try DrainProgress.json(drain)) }
           if exitStatus == 0 { return }
           throw ExitCode(exitStatus)
         }

@@ -1,14 +1,72 @@
-// `afloat members`.
+// `afloat members` – the core and a summary of the zone's servers, or a page of them. A server shows its own membership.
 
 internal import ArgumentParser
 internal import Control
+internal import Kernel
+internal import Primitives
 
 struct MembersCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "members",
-    abstract: "Show the members: state, loss and round trip in each direction, configuration, version.")
+    abstract: "Show the members: state, loss and round trip in each direction, configuration, version.",
+    discussion: """
+      The servers of a zone are summarised; --all or a filter lists them, and --json then prints one page of them.
+      Example: afloat members --label app --state silent
+      """)
+
+  private static let states = APIZoneServer.State.allCases.map(\.rawValue) + ["old_key"]
+
+  @Flag(help: "List the servers too.")
+  var all = false
+
+  @Option(help: "Only servers with this label.")
+  var label: String?
+
+  @Option(help: "Only servers in this state: alive, starting, draining, drained, silent or old_key.")
+  var state: String?
+
+  @Option(help: ArgumentHelp("Only servers whose names begin like this.", valueName: "start"))
+  var name: String?
+
+  @Option(help: ArgumentHelp("At most this many servers (default: \(APIZonePage.defaultLimit)).", valueName: "count"))
+  var limit: Int?
+
+  @Option(help: ArgumentHelp("Only servers behind this name, for the next page.", valueName: "name"))
+  var after: String?
 
   @OptionGroup var connection: ConnectionOptions
 
-  func run() throws { try connection.show("/v1/members", [APIMember].self) { $0.members($1) } }
+  func validate() throws {
+    if let state, !Self.states.contains(state) {
+      throw ValidationError("--state \(state) is none of \(Self.states.joined(separator: ", "))")
+    }
+    if let limit, limit < 0 { throw ValidationError("--limit must not be negative") }
+    // Valid names need no escapes in a query.
+    for case (let option, let text?) in [("label", label), ("name", name), ("after", after)]
+    where !text.isEmpty && !NodeName.isValid(text) {
+      throw ValidationError("--\(option) takes up to 63 letters, digits and - _ . without patterns, not \"\(text)\"")
+    }
+  }
+
+  func run() throws {
+    let filters = [("label", label), ("state", state), ("name", name), ("after", after), ("limit", limit?.description)]
+    let query = filters.compactMap { key, value in value.map { "\(key)=\($0)" } }.joined(separator: "&")
+    guard query.isEmpty else { return try connection.show("/v1/zone?" + query, APIZonePage.self) { $0.zone($1) } }
+    let (client, views) = (connection.client(), connection.views)
+    if connection.json { return Terminal.write(connection.line(try client.get(all ? "/v1/zone" : "/v1/members"))) }
+    let members = try client.get("/v1/members", [APIMember].self)
+    if members.isEmpty, let membership = try ifKnown("/v1/membership", APIMembership.self) {
+      return Terminal.write(views.membership(membership))
+    }
+    Terminal.write(views.members(members))
+    guard !members.isEmpty, let page = try ifKnown(all ? "/v1/zone" : "/v1/zone?limit=0", APIZonePage.self) else {
+      return
+    }
+    if all || page.summary.total > 0 { Terminal.write("\n" + (all ? views.zone(page) : views.zone(page.summary))) }
+  }
+
+  /// Nil from an agent without zones, and from a node of another kind.
+  private func ifKnown<Value: Decodable>(_ path: String, _ type: Value.Type) throws -> Value? {
+    do { return try connection.client().get(path, type) } catch ClientFault.refused(404, _) { return nil }
+  }
 }

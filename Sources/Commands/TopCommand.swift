@@ -27,6 +27,9 @@ struct TopCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
+    if let status = try? client.get("/v1/status", APIStatus.self), status.membership != nil, status.listeners.isEmpty {
+      throw CommandFailure("this server has no listeners, so it counts no traffic (run afloat top on a core member)")
+    }
     var before = try client.get("/v1/figures", BalancerFigures.self)
     let isLive = !once && !connection.json && Terminal.outputIsTerminal
     while true {

@@ -64,9 +64,11 @@ package struct TopPool: Encodable, Equatable, Sendable {
   package var retriesPerSecond: Double
   package var traffic: TopTraffic
   package var servers: [TopServer]
+  /// Absent unless the pool takes its servers by label.
+  package var label: String?
 
   enum CodingKeys: String, CodingKey {
-    case name, waiting, traffic, servers
+    case name, waiting, traffic, servers, label
     case queuedPerSecond = "queued_per_s"
     case retriesPerSecond = "retries_per_s"
   }
@@ -113,8 +115,9 @@ package struct TopFigures: Encodable, Equatable, Sendable {
     }
     pools = later.pools.map { now in
       let before = earlier.pools.first { $0.name == now.name }
+      let known = Dictionary((before?.servers ?? []).map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
       let servers = now.servers.map { now in
-        let before = before?.servers.first { $0.name == now.name }
+        let before = known[now.name]
         return TopServer(
           name: now.name, state: now.state, connections: now.connections,
           failuresPerSecond: rates.rate(before?.failures, now.failures),
@@ -124,7 +127,8 @@ package struct TopFigures: Encodable, Equatable, Sendable {
         name: now.name, waiting: now.waiting, queuedPerSecond: rates.rate(before?.queued, now.queued),
         retriesPerSecond: rates.rate(before?.retries, now.retries),
         traffic: rates.traffic(
-          before?.traffic, now.traffic, servers.reduce(0) { $0 + $1.traffic.requestsPerSecond }), servers: servers)
+          before?.traffic, now.traffic, servers.reduce(0) { $0 + $1.traffic.requestsPerSecond }), servers: servers,
+        label: status.pools.first { $0.name == now.name }?.label)
     }
     accessLogDroppedPerSecond = rates.rate(earlier.accessLog.dropped, later.accessLog.dropped)
   }

@@ -10,7 +10,7 @@ struct UndrainCommand: ParsableCommand {
     commandName: "undrain", abstract: "Give a drained node work again.",
     discussion: "Virtual IPs stay where they are unless --rebalance is given. Example: afloat undrain n1")
 
-  @Argument(help: "The node (default: the one that is asked).")
+  @Argument(help: "A member, or a server of the zone (default: the one that is asked).")
   var node: String?
 
   @Flag(help: "Give virtual IPs back to the nodes that they prefer.")

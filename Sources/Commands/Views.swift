@@ -25,17 +25,22 @@ package struct Views {
       }
     let reasons = status.reasons.map(Words.printable).joined(separator: "; ")
     var text = style.paint(status.verdict.rawValue, tone) + (reasons.isEmpty ? "" : ": \(reasons)") + "\n"
-    let place = status.cluster.map { "cluster \(Words.printable($0)), seen from \(Words.printable(status.node))" }
+    let place =
+      status.membership.map(self.place)
+      ?? status.cluster.map { "cluster \(Words.printable($0)), seen from \(Words.printable(status.node))" }
     text += (place ?? "lone balancer \(Words.printable(status.node))") + ", afloat \(Words.printable(status.version))"
     if let started = status.started { text += ", started \(Words.ago(started, now: now))" }
     text += "\n"
     if !status.vips.isEmpty { text += "\n" + vips(status.vips) }
     if !status.members.isEmpty { text += "\n" + memberSummary(status.members) }
+    if let summary = status.zone { text += "\n" + zone(summary) }
+    if let membership = status.membership { text += "\n" + core(of: membership) }
     if !status.services.isEmpty { text += "\n" + serviceSummary(status.services) }
-    if !status.pools.isEmpty { text += "\n" + pools(status.pools) }
+    if !status.pools.isEmpty { text += "\n" + poolSummary(status.pools) }
     if !status.certificates.isEmpty { text += "\n" + certificateSummary(status.certificates) }
     text += switches(status.listeners)
-    if !status.drains.isEmpty { text += "\n" + drains(status.drains) }
+    if !status.drains.isEmpty { text += "\n" + drainSummary(status) }
+    if let run = status.rolling { text += "\n\(Words.printable(run.summary)) (see afloat rolling --status)\n" }
     for process in status.processes where process.state != "running" || process.restarts > 0 {
       let restarts = process.restarts > 0 ? ", restarted \(Words.count(process.restarts, "time"))" : ""
       text += "\nprocess \(Words.printable(process.name)): \(Words.printable(process.state))\(restarts)"

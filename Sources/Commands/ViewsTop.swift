@@ -3,6 +3,9 @@
 package import Control
 
 extension Views {
+  /// `top` shows this many servers of a pool by label.
+  private static let topRowCount = 10
+
   package func top(_ top: TopFigures) -> String {
     let seconds = Words.decimal(top.intervalSeconds, 1)
     var text = "\(Words.printable(top.node)): \(top.verdict), \(top.time), over \(seconds) s\n"
@@ -17,6 +20,11 @@ extension Views {
         + " \(Words.decimal(top.accessLogDroppedPerSecond, 0)) lines of the access log are lost per second\n"
     }
     text += "\n" + listeners(top.listeners) + "\n" + servers(top.pools)
+    for pool in top.pools where pool.label != nil && pool.servers.count > Self.topRowCount {
+      text +=
+        "pool \(Words.printable(pool.name)): \(Self.topRowCount) of \(pool.servers.count) servers, "
+        + "failing and busy ones first (afloat pools lists all)\n"
+    }
     return text
   }
 
@@ -60,7 +68,7 @@ extension Views {
         Cell("\(up) of \(pool.servers.count) up", up == 0 ? .bad : up < pool.servers.count ? .warning : .good),
         connections: pool.servers.reduce(0) { $0 + $1.connections }, failures: failures,
         waiting: "\(pool.waiting)", retries: Self.rate(pool.retriesPerSecond))
-      for server in pool.servers {
+      for server in shownServers(of: pool) {
         add(
           server.traffic, to: &table, Cell("  \(server.name)"), Cell(server.state.rawValue, Self.tone(server.state)),
           connections: server.connections, failures: server.failuresPerSecond, waiting: "", retries: "")
@@ -70,6 +78,15 @@ extension Views {
       to: width,
       dispensable: ["3XX", "P90", "IN/S", "2XX", "RETRY/S", "OUT/S", "WAITING", "4XX", "P50"]
     ).text(style)
+  }
+
+  private func shownServers(of pool: TopPool) -> [TopServer] {
+    guard pool.label != nil, pool.servers.count > Self.topRowCount else { return pool.servers }
+    func rank(_ server: TopServer) -> (Double, Int, Double, Int) {
+      let errors = server.failuresPerSecond + server.traffic.responsesPerSecond[4]
+      return (errors, server.state == .down ? 1 : 0, server.traffic.requestsPerSecond, server.connections)
+    }
+    return Array(pool.servers.sorted { rank($0) > rank($1) }.prefix(Self.topRowCount))
   }
 
   private func add(
@@ -137,6 +154,10 @@ extension Views {
           "\(server.weight)", "\(server.connections)", Cell(server.requestsPerSecond.map { Self.rate($0) } ?? "-"),
           "\(server.requests)", Cell(traffic.map { "\($0.responses[4])" } ?? "-"), "\(server.failures)",
           quantile(0.5), quantile(0.99), Cell(server.lastCheck.isEmpty ? "not checked" : server.lastCheck))
+      }
+      if let label = pool.label, pool.servers.isEmpty {
+        notes +=
+          Words.printable("pool \(pool.name): no server has label \(label) (afloat invite --label \(label))") + "\n"
       }
       guard let counted else { continue }
       var parts: [String] = []

@@ -264,6 +264,8 @@ package struct APIServer: Codable, Equatable, Sendable {
 package struct APIPool: Codable, Equatable, Sendable {
   package var name: String
   package var servers: [APIServer]
+  /// The label by which the pool takes servers of the zone; absent from other pools.
+  package var label: String?
 
   package init(name: String, servers: [APIServer]) {
     self.name = name
@@ -371,6 +373,12 @@ package struct APIStatus: Codable, Equatable, Sendable {
   /// Where the agent keeps what must outlive it.
   package var stateDirectory: String?
   @OrEmpty package var certificates: [APICertificateSummary] = []
+  /// On a core member whose zone has servers.
+  package var zone: APIZoneSummary?
+  /// On a server of a zone.
+  package var membership: APIMembership?
+  /// This member's rolling run, until it is finished or cancelled.
+  package var rolling: APIRolling?
 
   package init(
     verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
@@ -397,7 +405,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings, certificates
+      processes, warnings, certificates, zone, membership, rolling
     case stateDirectory = "state_directory"
   }
 }

@@ -97,6 +97,8 @@ package struct ServerOrder: Codable, Equatable, Sendable {
   package var administration: ServerAdministration
   /// 0 to 1,000; nil: what the configuration says.
   package var weight: Int?
+  /// True: the server has no checks, and its agent has fallen silent.
+  package var isSilent: Bool?
 
   package init(pool: String, server: String, administration: ServerAdministration, weight: Int? = nil) {
     self.pool = pool
@@ -156,6 +158,8 @@ package struct ServerStatus: Equatable, Sendable {
   /// The last check's result in words, empty before the first.
   package var lastCheck: String
   package var requestsPerSecond: Double
+  /// The time of its last check, if that passed and its checks call it up, also during a drain. Without checks it is the status's time.
+  package var passedAt: Instant?
 
   package init(
     name: String, endpoint: Endpoint, state: ServerState, weight: Int, connections: Int, requests: UInt64,
@@ -188,6 +192,10 @@ package struct PoolStatus: Equatable, Sendable {
     self.name = name
     self.servers = servers
     self.isBeingLookedUp = isBeingLookedUp
+  }
+
+  package var byName: [String: ServerStatus] {
+    Dictionary(servers.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
   }
 }
 

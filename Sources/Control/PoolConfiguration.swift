@@ -111,6 +111,8 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
 }
 
 package struct PoolConfiguration: Codable, Equatable, Sendable {
+  package static let maximumServerCount = 1024
+
   package struct Timeouts: Codable, Equatable, Sendable {
     package var connect = TimeSpan.seconds(3)
     package var response = TimeSpan.seconds(60)
@@ -206,6 +208,7 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var servers: [ServerConfiguration]
   /// With it the file names no servers.
   package var discovery: Discovery?
+  package var labelled: LabelledServers?
   package var check: HealthCheckConfiguration
   package var timeouts = Timeouts()
   /// TCP keepalive towards servers; nil: none.

@@ -9,7 +9,7 @@ extension ServerStatus {
       .text(name), .unsigned(UInt64(endpoint.address.family.rawValue)), .unsigned(endpoint.address.high),
       .unsigned(endpoint.address.low), .unsigned(UInt64(endpoint.port)), .text(state.rawValue), .integer(Int64(weight)),
       .integer(Int64(connections)), .unsigned(requests), .unsigned(failures), .text(lastCheck),
-      .double(requestsPerSecond),
+      .double(requestsPerSecond), passedAt.map { .integer($0.nanoseconds) } ?? .null,
     ])
   }
 
@@ -37,6 +37,7 @@ extension ServerStatus {
       name: name, endpoint: Endpoint(address: address, port: port), state: state, weight: weight,
       connections: connections, requests: requests, failures: failures, lastCheck: lastCheck,
       requestsPerSecond: requestsPerSecond)
+    if fields.count > 12, case .integer(let passed) = fields[12] { passedAt = Instant(nanoseconds: passed) }
   }
 }
 

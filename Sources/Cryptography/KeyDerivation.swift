@@ -13,6 +13,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case ticket = "afloat ticket 1"
   /// The pre-shared key of the channel between agents.
   case channel = "afloat channel 1"
+  /// The root of the keys of a zone's invitations and servers.
+  case servers = "afloat servers 1"
   /// The seed of the ACME account's key.
   case acmeAccount = "afloat acme account 1"
 }

@@ -42,6 +42,10 @@ package struct Doctor: Sendable {
   /// Takes `duration` and a second or two.
   package func examine() -> Diagnosis {
     var findings: [Finding] = []
+    let folder = stateDirectory ?? agent?.stateDirectory ?? Self.usualStateDirectory
+    if !Files.exists(configurationFile), agent?.membership != nil || Files.exists("\(folder)/\(ZoneTerms.keyFile)") {
+      return examineBareServer(folder)
+    }
     let loaded = load(&findings)
     let name = loaded.flatMap { self.name($0.configuration, &findings) }
     let cluster = loaded.flatMap { loaded in
@@ -50,7 +54,7 @@ package struct Doctor: Sendable {
     findings += judgeAgent(loaded)
     let powers = PowerFacts.look()
     findings += PowersLook.judge(powers, loaded?.configuration)
-    findings += StateFolderLook.look(stateDirectory ?? agent?.stateDirectory ?? Self.usualStateDirectory)
+    findings += StateFolderLook.look(folder)
     findings += PowersLook.judgeRealTime(
       PowersLook.tryRealTime(), powers, share: SystemFile.number("/proc/sys/kernel/sched_rt_runtime_us"))
     findings += KernelLook.version(SystemFile.text("/proc/sys/kernel/osrelease"))
@@ -63,12 +67,27 @@ package struct Doctor: Sendable {
       findings.append(Stalls.judge(stalls, nil))
       return Diagnosis(node: name?.text ?? agent?.node, findings: findings, stalls: stalls, members: [])
     }
-    let (stalls, members) = examine(cluster, &findings)
+    let hasServers = agent?.zone != nil || loaded?.configuration.expectsServers == true
+    let zonePort = hasServers ? loaded?.configuration.cluster?.zonePort : nil
+    let (stalls, members) = examine(cluster, zonePort: zonePort, &findings)
     let worst = TimeSpan.microseconds(Int64((stalls.map(\.worstMilliseconds).max() ?? 0) * 1_000))
     if let words = loaded.flatMap({ LeaseAdvice.words($0.configuration, stall: worst) }) {
       findings.append(Finding(.scheduling, .warning, words))
     }
     return Diagnosis(node: cluster.node.text, findings: findings, stalls: stalls, members: members)
+  }
+
+  /// A server without a file has neither elector nor balancer, so powers, the gate and stalls do not matter to it.
+  private func examineBareServer(_ folder: String) -> Diagnosis {
+    var findings = [
+      Finding(.configuration, .ok, "there is no \(configurationFile), and this server of a zone needs none")
+    ]
+    findings += judgeAgent(nil) + StateFolderLook.look(folder)
+    if agent == nil {
+      findings.append(
+        Finding(.members, .warning, "the core does not hear a server without its agent", "systemctl start afloat"))
+    }
+    return Diagnosis(node: agent?.node, findings: findings, stalls: [], members: [])
   }
 
   // MARK: Configuration
@@ -135,6 +154,7 @@ package struct Doctor: Sendable {
     case .noQuorum, .critical: findings.append(Finding(.agent, .failure, "the agent of \(agent.node) says \(verdict)"))
     }
     findings += agent.warnings.map { Finding(.agent, .note, "the agent warns: \($0)") }
+    if let membership = agent.membership { findings += ZoneLook.judge(membership) }
     if let loaded, let running = agent.members.first(where: \.isSelf)?.configuration {
       let digits = String(loaded.configuration.digest, radix: 16)
       if String(repeating: "0", count: 16 - digits.count) + digits != running {
@@ -187,7 +207,7 @@ package struct Doctor: Sendable {
   // MARK: The network
 
   private func examine(
-    _ cluster: ElectorConfiguration, _ findings: inout [Finding]
+    _ cluster: ElectorConfiguration, zonePort: UInt16?, _ findings: inout [Finding]
   ) -> ([StallFigure], [Reach]) {
     let network: NetworkFacts
     do throws(SystemError) { network = try .look() } catch {
@@ -197,7 +217,8 @@ package struct Doctor: Sendable {
     if !network.interfaces.isEmpty {
       findings += InterfacesLook.judge(network, cluster, agentRuns: agent != nil)
     }
-    findings += FirewallLook.look(cluster)
+    let silent = (agent?.zone?.someSilent ?? []).compactMap { $0.address.flatMap { IPAddress($0) } }
+    findings += FirewallLook.look(cluster, zonePort: zonePort, silent: silent)
     let portIsTaken = UDPTable.hasPort(cluster.group.port)
     if agent == nil, portIsTaken {
       findings.append(

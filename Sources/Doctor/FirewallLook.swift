@@ -97,7 +97,8 @@ package enum FirewallLook {
     }
   }
 
-  static func look(_ cluster: ElectorConfiguration) -> [Finding] {
+  /// `zonePort` is nil for a cluster without servers.
+  static func look(_ cluster: ElectorConfiguration, zonePort: UInt16?, silent: [IPAddress]) -> [Finding] {
     var chains: [FirewallChain] = []
     var findings: [Finding] = []
     var seen: [String] = []
@@ -139,6 +140,7 @@ package enum FirewallLook {
           .firewall, .ok, "no rule of \(Spoken.list(seen)) stops heartbeats or the channel (\(count) rules read)"))
     }
     return findings + faults
+      + (zonePort.map { ZoneLook.judge(Firewall(chains), cluster, port: $0, silent: silent) } ?? [])
   }
 
   private static func tool(_ name: String) -> String? { places.map { $0 + name }.first(where: Files.isExecutable) }

@@ -3,10 +3,10 @@
 package import Primitives
 
 /// "Empty this node", by an operator.
-package struct DrainIntent: Equatable, Sendable {
+package struct DrainIntent: Codable, Equatable, Sendable {
   /// What happens when the deadline passes before the node is drained: the drain is reported as failed and goes on, or what
   /// is left is cut off.
-  package enum OnDeadline: String, Sendable { case fail, force }
+  package enum OnDeadline: String, Codable, Sendable { case fail, force }
 
   /// Longer texts are refused.
   package static let maximumTextByteCount = 200

@@ -13,7 +13,9 @@ extension Configuration {
       var (before, after) = (cluster, other)
       before.members = []
       after.members = []
+      after.drainShares = before.drainShares
       lines += Changes.fields("cluster", before, after)
+      lines += Changes.drainShares(cluster.drainShares, other.drainShares).map { "cluster: \($0)" }
     } else if cluster != nil || next.cluster != nil {
       lines.append(cluster == nil ? "a cluster instead of a lone balancer" : "a lone balancer instead of a cluster")
     }
@@ -35,9 +37,13 @@ extension Configuration {
         lines.append("pool \(pool.name) is removed")
         continue
       }
+      // Servers by label come from the register, so they are no change of the file.
+      let written = [pool, other].map { $0.labelled == nil ? $0.servers : [] }
       lines += Changes.named(
-        "pool \(pool.name): server", pool.servers.map { ($0.name, $0) }, other.servers.map { ($0.name, $0) })
+        "pool \(pool.name): server", written[0].map { ($0.name, $0) }, written[1].map { ($0.name, $0) })
+      lines += Changes.labelled(pool.labelled, other.labelled).map { "pool \(pool.name): \($0)" }
       var (before, after) = (pool, other)
+      after.labelled = before.labelled
       before.servers = []
       after.servers = []
       if before.discovery != nil, after.discovery != nil {
@@ -49,7 +55,7 @@ extension Configuration {
       lines += Changes.fields("pool \(pool.name)", before, after)
     }
     for pool in next.pools where !pools.contains(where: { $0.name == pool.name }) {
-      let names = pool.discovery.map { ["the addresses of \($0.name)"] } ?? pool.servers.map(\.name)
+      let names = pool.serverSource.map { [$0] } ?? pool.servers.map(\.name)
       lines.append("pool \(pool.name) is new: \(names.joined(separator: ", "))")
     }
     lines += Changes.fields("balancer", balancer, next.balancer)
@@ -115,6 +121,7 @@ enum Changes {
       let spoken = ["true": "yes", "false": "no"]
       return ["check.tls \(spoken[left] ?? "as the server") → \(spoken[right] ?? "as the server")"]
     }
+    if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]

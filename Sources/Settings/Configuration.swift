@@ -21,6 +21,9 @@ package struct Configuration: Equatable, Sendable {
     package var maximumDraining: Int
     /// In the order of the file.
     package var members: [MemberConfiguration]
+    /// By label: how many servers of the zone may be drained at once. `maximumDraining` holds for servers without such a label.
+    package var drainShares: [String: DrainShare] = [:]
+    package var zonePort = ZoneTerms.usualPort
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
   }
@@ -85,6 +88,17 @@ package struct Configuration: Equatable, Sendable {
   package var digest: UInt64
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
   package var warnings: [String] = []
+
+  /// The file has a key that only matters with servers of a zone.
+  package var expectsServers: Bool {
+    guard let cluster else { return false }
+    return cluster.zonePort != ZoneTerms.usualPort || !cluster.drainShares.isEmpty
+      || pools.contains { $0.labelled != nil }
+  }
+
+  /// A server of a zone needs no file.
+  package static var ofBareServer: Configuration { Configuration(digest: 0) }
+  package var isOfBareServer: Bool { cluster == nil && listeners.isEmpty && digest == 0 }
 
   /// The warnings without those of pools that are in use all the same, by a switch.
   package func warnings(besides inUse: Set<String>) -> [String] {
@@ -174,6 +188,13 @@ package struct Configuration: Equatable, Sendable {
     BalancerConfiguration(
       node: node.text, threads: balancer.threads ?? max(1, cores), cookieKeys: cookieKeys,
       listeners: listeners, pools: pools, accessLog: log.access)
+  }
+}
+
+extension PoolConfiguration {
+  /// The source of its servers in words; nil if the file names them.
+  package var serverSource: String? {
+    discovery.map { "the addresses of \($0.name)" } ?? labelled.map { "the servers with label \($0.label)" }
   }
 }
 

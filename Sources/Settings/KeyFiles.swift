@@ -136,3 +136,7 @@ package struct LoadedConfiguration: Sendable {
     return String(file[...slash]) + path
   }
 }
+
+extension LoadedConfiguration {
+  package static var ofBareServer: Self { LoadedConfiguration(configuration: .ofBareServer, keys: [], absentKeys: []) }
+}

@@ -20,7 +20,7 @@ package enum Quantities {
   }
 
   /// Seconds from a whole number and one of s, m, h, d, for spans of months and years.
-  static func longSeconds(_ text: String) -> Int64? {
+  package static func longSeconds(_ text: String) -> Int64? {
     let factors: [String: Int64] = ["s": 1, "m": 60, "h": 3600, "d": 86_400]
     guard let (count, unit) = split(text), let factor = factors[unit], count <= .max / factor else { return nil }
     return count * factor

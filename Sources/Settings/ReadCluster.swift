@@ -10,7 +10,7 @@ extension Reader {
   private static let clusterKeys = Keys(
     [
       "name", "interface", "key", "alone_after", "transport", "group", "heartbeat", "dead_after", "max_draining",
-      "members", "profile",
+      "members", "profile", "zone_port",
     ])
   private static let clusterShape = "name, interface, key and members"
 
@@ -30,7 +30,9 @@ extension Reader {
       duration(fields["heartbeat"], .milliseconds(1) ... .seconds(10), example: "10ms") ?? profile.heartbeat
     let deadAfter = integer(fields["dead_after"], 2...100) ?? 3
     let aloneAfter = duration(fields["alone_after"], .zero ... .seconds(3600), example: "5s") ?? .seconds(5)
-    let maximumDraining = integer(fields["max_draining"], 1...Self.maximumMembers) ?? 1
+    var shares = drainShares(fields["max_draining"])
+    let coreShare = shares.removeValue(forKey: ZoneTerms.coreLabel)
+    let zonePort = self.zonePort(fields["zone_port"], group: group)
     let members = required(fields, "members", "NAME: ADDRESS for each node") {
       self.members($0, interfaces ?? [], &references)
     }
@@ -39,8 +41,9 @@ extension Reader {
     return Configuration.Cluster(
       name: name, interfaces: interfaces, keyFiles: keys, transport: transport,
       group: group ?? .heartbeats(of: first.address.family), heartbeat: heartbeat,
-      lease: profile.lease, deadAfter: deadAfter, aloneAfter: aloneAfter, maximumDraining: maximumDraining,
-      members: members)
+      lease: profile.lease, deadAfter: deadAfter, aloneAfter: aloneAfter,
+      maximumDraining: coreShare?.limit(of: members.count) ?? 1, members: members, drainShares: shares,
+      zonePort: zonePort)
   }
 
   /// A key that must be there.

@@ -5,7 +5,7 @@ import Primitives
 
 extension Reader {
   static let maximumPools = 256
-  static let maximumServersPerPool = 1024
+  static let maximumServersPerPool = PoolConfiguration.maximumServerCount
   private static let poolKeys = Keys(
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
@@ -31,10 +31,16 @@ extension Reader {
     let remedy = "NAME: ADDRESS:PORT, or {members: yes, port: 8080}"
     var discovery: PoolConfiguration.Discovery?
     let tls = serverTLS(fields["tls"])
-    let servers = required(fields, "servers", remedy) { self.servers($0, tls, references, &discovery) }
+    var labelled: LabelledServers?
+    let servers = required(fields, "servers", remedy) { field -> [ServerConfiguration]? in
+      guard isByLabel(field) else { return self.servers(field, tls, references, &discovery) }
+      labelled = labelledServers(field, tls, references)
+      return []
+    }
     // Without a word about checks, a server that refuses connections is taken out.
     let check = fields["check"].flatMap { self.check($0) } ?? HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
     var pool = PoolConfiguration(name: name, balance: balance, affinity: affinity, servers: servers ?? [], check: check)
+    pool.labelled = labelled
     pool.discovery = discovery
     pool.discovery?.tls = Self.naming(tls, after: discovery?.name)
     if case .script(let path) = check.kind, let position = fields["check"]?.position {

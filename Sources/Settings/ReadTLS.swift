@@ -62,7 +62,8 @@ extension Reader {
     for listener in listeners where listener.mode == .tcp && listener.tls == nil {
       let routes = listener.routes.filter { $0.match.serverNames != nil }
       for pool in pools where routes.contains(where: { $0.action == .pool(pool.name) }) {
-        guard pool.discovery?.tls != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
+        let common = pool.discovery?.tls ?? pool.labelled?.tls
+        guard common != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
         remarks.append(
           "listener \"\(listener.name)\" passes TLS through to pool \"\(pool.name)\", which wraps it in TLS again "
             + "(remove tls from the pool; check: tls still tests the handshake)")

@@ -72,7 +72,8 @@ package final class TLSVault: Sendable {
   package func prepare(_ configuration: BalancerConfiguration) {
     var wanted = Set(configuration.listeners.compactMap { SecureListener($0).map { Terms.listener($0.terms) } })
     for pool in configuration.pools {
-      for tls in pool.servers.map(\.tls) + [pool.discovery?.tls] where tls != nil || pool.check.usesTLS == true {
+      for tls in pool.servers.map(\.tls) + [pool.discovery?.tls ?? pool.labelled?.tls]
+      where tls != nil || pool.check.usesTLS == true {
         wanted.insert(.server(SecureServer(tls ?? ServerTLS()).terms))
       }
     }

@@ -1,4 +1,4 @@
-// Runs the election, or a service, in a simulated cluster: `afloat-sim --seeds N [--seed S]`. Ends with 1 at the first seed that breaks an
+// Runs the election, a service or a zone in a simulated cluster: `afloat-sim --seeds N [--seed S]`. Ends with 1 at the first seed that breaks an
 // invariant, after printing the end of its log; `--seed S` alone runs that seed again. `--plant` puts a known fault into the
 // nodes, to see how many seeds it takes to find it.
 
@@ -21,9 +21,14 @@ struct Main {
     let service = text("--service")
     let nodes = number("--nodes").map { Int(clamping: $0) }
     let vips = number("--vips").map { Int(clamping: $0) }
+    let zone = number("--zone").map { Int(clamping: $0) }
+    let zoneFault = plant.flatMap { ZoneFault(rawValue: $0) }
     let isSound = arguments.allSatisfy { argument in
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
+      case "--zone": ZoneSimulation.serverCounts.contains(zone ?? 0)
+      case "--plant" where zone != nil: zoneFault != nil
+      case _ where zone != nil: !argument.hasPrefix("-")
       case "--nodes", "--vips", "--seconds", "--heartbeat": number(argument) != nil && service == nil
       case "--plant": service == nil ? fault != nil : ServiceWorld.faults.contains(plant ?? "")
       case "--service": service == "database" || service == "unit"
@@ -42,6 +47,7 @@ struct Main {
         usage: afloat-sim [--seeds N] [--seed FIRST] [--nodes 2-7] [--vips 1-64] [--heartbeat MS] [--seconds N]
                           [--quorum yes|no] [--plant FAULT]
                afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
+               afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
           --seeds      histories to run: 100, or 1 with --seed
           --seed       the first of them: 1
           --nodes      members of the cluster, else drawn from each seed
@@ -50,14 +56,17 @@ struct Main {
           --quorum     whether VIPs need leases, else in a quarter of the seeds
           --seconds    1 to 86400, the least that a history lasts in the cluster's time: 60
           --service    a service with copies of its data, or one without, instead of the election
+          --zone       so many servers and their core, instead of the election
           --plant      a known fault
         """)
       print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
       print("faults of services: \(ServiceWorld.faults.joined(separator: ", "))")
+      print("faults of zones: \(ZoneFault.allCases.map(\.rawValue).joined(separator: ", "))")
       exit(2)
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
+    if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(
       seed: first, nodeCount: nodes, length: .seconds(Int64(seconds)), plantedFaults: fault ?? [])

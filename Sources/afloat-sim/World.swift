@@ -50,3 +50,21 @@ struct ServiceWorld: World {
 
   func summary(after seconds: Double) -> [String] { [totals.line] }
 }
+
+/// The servers of a zone, and their core.
+struct ZoneWorld: World {
+  let serverCount: Int
+  let fault: ZoneFault?
+  var totals: [String: Int] = [:]
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    let outcome = ZoneSimulation.run(seed: seed, serverCount: serverCount, fault: fault, keepsLog: keepsLog)
+    totals.merge(outcome.counts, uniquingKeysWith: +)
+    totals["seeds", default: 0] += 1
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] {
+    totals.sorted { $0.key < $1.key }.map { "\($0)\(String(repeating: " ", count: max(1, 20 - $0.count)))\($1)" }
+  }
+}

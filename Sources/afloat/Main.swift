@@ -17,7 +17,7 @@ internal import PostgreSQL
     }
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()),
-      openVoters: { try VotersRecovery.open(stateDirectory: $0) }
+      openVoters: { try VotersRecovery.open(stateDirectory: $0) }, join: { try ZoneJoin.join($0) }
     ) { agent in
       await AgentProgram.run(
         AgentOptions(

@@ -256,7 +256,7 @@ private final class Dialer {
     Host.ignoreBrokenPipes()
     let identity = victim.keys.identity(attempt: 0, dialer: NodeName("n1")!, listener: NodeName("n2")!)
     session = try ChannelSession(
-      ChannelTLS(), descriptor: socket.raw, identity: identity, key: victim.keys.preSharedKey(for: identity)!)
+      ChannelTLS(), descriptor: socket.raw, identity: identity.text, key: victim.keys.preSharedKey(for: identity)!)
     for _ in 0..<1_000 {
       switch session.handshake() {
       case .done: return

@@ -182,6 +182,15 @@ struct FirewallTests {
       ], vips: [], digest: 1)
   }
 
+  @Test("a shut zone port is a failure for a silent server, and otherwise a hint")
+  func zonePort() throws {
+    let shut = try Self.nft([Self.match(Self.field("tcp", "dport"), "7077") + ", " + Self.drop])
+    let silent = [IPAddress("203.0.113.3")!]
+    #expect(ZoneLook.judge(shut, Self.cluster(), port: 7077, silent: silent).map(\.level) == [.failure])
+    #expect(ZoneLook.judge(shut, Self.cluster(), port: 7077, silent: []).map(\.level) == [.note])
+    #expect(ZoneLook.judge(shut, Self.cluster(), port: 7100, silent: silent).isEmpty)
+  }
+
   @Test("what a rule drops is said in one sentence, and weighed")
   func findings() throws {
     let multicast = try Self.nft([Self.match(Self.field("ip", "daddr"), #""239.255.70.76""#) + ", " + Self.drop])

@@ -181,7 +181,7 @@ import Testing
         "dead_after: 1.5",
         "7:15: cluster.dead_after must be a whole number, not \"1.5\" (from 2 to 100, without quotes)"
       ),
-      ("max_draining: 0", "7:17: cluster.max_draining is 0 (it must be from 1 to 64)"),
+      ("max_draining: 0", "7:17: cluster.max_draining is 0 (it must be from 1 to 1000)"),
       (
         "group: nowhere",
         "7:10: cluster.group must be ADDRESS:PORT of a multicast group, not \"nowhere\" (for instance 239.255.70.76:7076)"

@@ -60,6 +60,7 @@ enum Repository {
     "Intents": ["Primitives"],
     "Services": ["Primitives"],
     "ACME": ["Primitives"],
+    "Zone": ["Primitives", "Intents"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
     "HTTP1": ["Primitives"],
@@ -67,7 +68,9 @@ enum Repository {
     "Patterns": ["CPCRE2"],
     "Routing": ["Primitives", "HTTP1", "Patterns"],
     "Settings": ["Primitives", "Control", "Quorum", "Patterns"],
-    "Simulator": ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"],
+    "Simulator": [
+      "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+    ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
@@ -84,7 +87,7 @@ enum Repository {
     ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL", "Certificates", "ACME", "ACMEClient",
+      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
@@ -96,7 +99,7 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [

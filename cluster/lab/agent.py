@@ -111,10 +111,10 @@ class Agent:
         self.process.wait(10)
 
     def clear_away(self):
-        """What a killed agent left on this machine's control groups, of which there is one root for all hosts. The rest goes with the
-        host's namespace."""
+        """Removes the gate of services' ports from the root control group, which all hosts share. An agent leaves it there when it
+        is killed, and also at a clean stop while no other node takes its service. The rest goes with the host's namespace."""
         with open(self.configuration, encoding="utf-8") as file:
-            if self.process.returncode != 0 and "\nservices:" in file.read():
+            if "\nservices:" in file.read():
                 self.afloat("agent", "--remove-leftovers", "--run-dir", os.path.join(self.directory, "run"))
 
     # The command line

@@ -206,3 +206,20 @@ def test_each_node_in_turn_holds_goes_and_comes_back(machines, cut):
         machine.boot()
         wait_until(lambda one=machine: one.run("afloat", "status", check=False).returncode == 0, 30, "all is well on its return")
         assert holders(three) == [successor]
+
+
+def test_a_server_lives_by_one_pasted_line_and_no_file(machines):
+    core, server = machines(2)
+    configure([core])
+    assert "is a core member" in core.run("afloat", "join", core.host.address, "00", check=False).stderr
+    core.run("systemctl", "start", "afloat")
+    line = core.run("afloat", "invite", "--label", "app").stdout
+    assert f"as {server.name} (app); {core.name} hears it" in server.run("sh", "-c", line).stdout
+    assert "needs none" in server.run("afloat", "check").stdout
+
+    before = main_pid(server)
+    assert "afloat.yaml" not in server.run("dpkg", "-i", "/root/afloat.deb").stdout
+    assert main_pid(server) not in ("0", before)
+    wait_until(lambda: server.run("afloat", "status", check=False).returncode == 0, 20, "a server that is heard again")
+    assert "has not left its zone" in server.run("dpkg", "--purge", "afloat").stderr
+    assert not server.path("/var/lib/afloat").exists()

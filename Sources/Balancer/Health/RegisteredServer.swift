@@ -12,6 +12,10 @@ struct RegisteredServer {
   var health: HealthState
   var probe: HealthProbe
   var administration = ServerAdministration.ready
+  /// It has no checks, and its agent has fallen silent.
+  var isSilent = false
+  /// When its last check passed; nil after one that did not.
+  var passedAt: Instant?
   var generation: UInt32 = 0
   /// Nil: live traffic has no say.
   var passive: PassiveHealth?
@@ -70,6 +74,7 @@ struct RegisteredServer {
 
   /// What `status` shows, but for backups that stand by.
   var state: ServerState {
+    if isSilent && administration == .ready { return .down }
     if !configuration.hasAddress && administration == .ready { return lookUpFailure.isEmpty ? .starting : .down }
     if isEjected && administration == .ready && health.verdict == .up { return .down }
     return switch (administration, health.verdict) {
@@ -83,7 +88,7 @@ struct RegisteredServer {
 
   /// What traffic may do. A drained server that fails its checks gets nothing.
   var availability: ServerAvailability {
-    if !configuration.hasAddress && administration != .maint { return .down }
+    if (isSilent || !configuration.hasAddress) && administration != .maint { return .down }
     return switch (administration, health.verdict) {
     case (.maint, _): .maintenance
     case (.ready, .unknown): mayBeLastResort ? .unchecked : .down
@@ -97,6 +102,7 @@ struct RegisteredServer {
 extension RegisteredServer {
   /// Of the last check, and of live traffic while that keeps it out; in words.
   func condition(now: Instant, isLastResort: Bool = false) -> String {
+    if isSilent { return "its agent is silent" }
     if !configuration.hasAddress {
       return lookUpFailure.isEmpty ? "\(configuration.hostName ?? "its name") is being looked up" : lookUpFailure
     }

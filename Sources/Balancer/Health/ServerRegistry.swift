@@ -19,7 +19,7 @@ struct ServerChange {
 struct ServerRegistry {
   /// By slot; nil where nobody is, and for servers that have been removed.
   var servers: [RegisteredServer?] = []
-  private var orders: [ServerOrder] = []
+  private var orders: [String: [String: ServerOrder]] = [:]
   private var random: SeededRandom
   /// Slots of each pool's servers.
   private(set) var pools: [[Int]] = []
@@ -143,12 +143,13 @@ struct ServerRegistry {
       pool: pool, configuration: server, health: health,
       probe: HealthProbe(server, pool, pattern(of: pool), scripts: scripts, sockets: sockets),
       passive: PassiveHealth(pool.passive))
-    registered.administration = wanted(registered)
+    (registered.administration, registered.isSilent) = wanted(registered)
     return registered
   }
 
-  private func wanted(_ server: RegisteredServer) -> ServerAdministration {
-    orders.last { $0.pool == server.pool.name && $0.server == server.configuration.name }?.administration ?? .ready
+  private func wanted(_ server: RegisteredServer) -> (ServerAdministration, isSilent: Bool) {
+    let order = orders[server.pool.name]?[server.configuration.name]
+    return (order?.administration ?? .ready, order?.isSilent ?? false)
   }
 
   /// What traffic may do, by slot.
@@ -255,6 +256,7 @@ struct ServerRegistry {
   private mutating func finish(_ index: Int, _ outcome: CheckOutcome, _ now: Instant) -> ServerChange? {
     servers[index]?.probe.close()
     note(outcome, now)
+    servers[index]?.passedAt = if case .success = outcome { now } else { nil }
     if case .success = outcome, let place = servers[index]?.poolPlace { answeredAt[place] = now }
     defer { schedule(index) }
     guard let change = servers[index]?.health.handle(outcome, now: now) else {
@@ -318,11 +320,18 @@ struct ServerRegistry {
 
   /// Takes the whole list of orders; servers that it does not name are ready.
   mutating func apply(_ orders: [ServerOrder]) -> [ServerChange] {
-    self.orders = orders
+    self.orders = orders.reduce(into: [:]) { $0[$1.pool, default: [:]][$1.server] = $1 }
     var changes: [ServerChange] = []
     for index in servers.indices {
       guard let server = servers[index] else { continue }
-      let wanted = wanted(server)
+      let (wanted, isSilent) = wanted(server)
+      if server.isSilent != isSilent {
+        servers[index]?.isSilent = isSilent
+        changes.append(
+          ServerChange(
+            index: index, cause: isSilent ? "its agent is silent" : "its agent reports again", isTold: wanted == .ready)
+        )
+      }
       if server.administration == wanted { continue }
       servers[index]?.administration = wanted
       let cause =

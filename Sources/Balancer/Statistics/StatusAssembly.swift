@@ -34,6 +34,9 @@ struct StatusAssembly {
             requests: requests, failures: counters.reduce(0) { $0 + $1.servers[index].failures.current },
             lastCheck: known.condition(now: now, isLastResort: registry.isLastResort(index)),
             requestsPerSecond: rates.rate(index, count: requests, now: now)))
+        if known.health.verdict == .up, !known.isSilent {
+          servers[servers.count - 1].passedAt = pool.check.kind.isNone ? now : known.passedAt
+        }
       }
       pools.append(
         PoolStatus(name: pool.name, servers: servers, isBeingLookedUp: unknownPools.contains(pool.name)))

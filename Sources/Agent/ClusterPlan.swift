@@ -1,0 +1,40 @@
+// The parts of the configuration that `ClusterRequests` needs.
+
+package import Control
+package import Primitives
+
+package struct ClusterPlan: Equatable, Sendable {
+  package var cluster: ElectorConfiguration
+  /// Nil where this node has no listeners, and so no balancer.
+  package var balancer: BalancerConfiguration?
+  /// Drains without a deadline of their own.
+  package var drainTimeout: TimeSpan
+  package var maximumDraining: Int
+  package var services: [ServiceConfiguration]
+  package var version: String
+  package var drainShares: [String: DrainShare] = [:]
+  package var zonePort = ZoneTerms.usualPort
+
+  package init(
+    cluster: ElectorConfiguration, balancer: BalancerConfiguration?, drainTimeout: TimeSpan, maximumDraining: Int = 1,
+    services: [ServiceConfiguration] = [], version: String
+  ) {
+    self.services = services
+    self.cluster = cluster
+    self.balancer = balancer
+    self.drainTimeout = drainTimeout
+    self.maximumDraining = maximumDraining
+    self.version = version
+  }
+
+  package var node: NodeName { cluster.node }
+
+  /// Nil if this node is not among the members.
+  var link: ClusterLink.Settings? {
+    guard let own = cluster.members.first(where: { $0.name == node }) else { return nil }
+    return ClusterLink.Settings(
+      node: node, address: own.address, port: cluster.group.port,
+      keys: ChannelKeys(cluster: cluster.clusterName, clusterKeys: cluster.keys),
+      peers: cluster.members.filter { $0.name != node }.map { .init(name: $0.name, address: $0.address) })
+  }
+}

@@ -1,0 +1,72 @@
+// A rolling run's orders to the cluster: drains that it can tell from those of others, and reboots.
+
+internal import Control
+internal import Intents
+internal import Primitives
+internal import Zone
+
+extension ClusterRequests {
+  /// The run gives no reason. An operator takes a drain over by giving one.
+  func isDrain(_ drain: DrainIntent, by author: String) -> Bool {
+    drain.by == "\(author)@\(plan.node)" && drain.reason.isEmpty
+  }
+
+  func drained(by author: String) -> Set<NodeName> { Set(allDrains.filter { isDrain($0.value, by: author) }.keys) }
+
+  /// The request names only its author, so it changes nothing in a drain that somebody else has just recorded.
+  func drain(_ target: RollingTarget, author: String) async throws {
+    try keepMajority(without: target.name)
+    do { _ = try await drain(APIDrainRequest(node: target.name.text, by: author)) } catch {
+      throw Refusal(409, Self.withoutOverride(error))
+    }
+  }
+
+  func undrain(_ target: RollingTarget, author: String) async throws {
+    guard drained(by: author).contains(target.name) else { return }
+    _ = try await undrain(APIUndrainRequest(node: target.name.text, by: author))
+  }
+
+  /// A drain's refusal ends with advice in brackets, which names an option that a run does not have.
+  static func withoutOverride(_ error: any Error) -> String {
+    let words = "\(error)"
+    guard (error as? Refusal)?.body.override != nil, let bracket = words.lastIndex(of: "(") else { return words }
+    return String(words[..<bracket].dropLast())
+  }
+
+  /// A drained member still votes, but a run takes it away. So drained members count as absent here.
+  func keepMajority(without node: NodeName) throws {
+    guard let status = controls.view.elector?.voters, status.voters.contains(node) else { return }
+    let left = Set(status.voters).subtracting(status.silent + status.uncounted + [node]).subtracting(allDrains.keys)
+    guard 2 * left.count <= status.voters.count else { return }
+    throw Refusal(
+      409,
+      "without \(node), \(left.count) of \(status.voters.count) voters are at work, which is no majority (see afloat status)"
+    )
+  }
+
+  func address(of target: RollingTarget) -> IPAddress? {
+    target.serial == nil
+      ? plan.cluster.members.first { $0.name == target.name }?.address : zone.register[target.name]?.address.value
+  }
+
+  /// Returns the refusal. A machine may go down before it answers, so silence counts as a yes.
+  func reboot(_ target: RollingTarget) async -> String? {
+    guard let boot = target.boot, let life = life(of: target) else { return "its agent is not heard" }
+    guard life.boot == boot else { return nil }
+    if target.serial != nil { return await zone.reboot(target.name) }
+    let answer =
+      target.name == plan.node
+      ? await reboot(from: boot, for: plan.node)
+      : await request(.reboot(boot: boot), of: target.name, timeout: .seconds(20))
+    if case .refused(_, let error) = answer { return error.error }
+    return nil
+  }
+
+  /// Restarts this machine, unless that has happened since `boot`.
+  func reboot(from boot: String, for member: NodeName) async -> ChannelAnswer {
+    guard boot == bootID else { return .recorded(digest: 0) }
+    guard allDrains[plan.node] != nil else { return .refused(status: 409, APIError(error: "it has no drain")) }
+    controls.record("rebooting", subject: plan.node.text, cause: "asked by \(member)")
+    return await MachineReboot.begin().map { .refused(status: 503, APIError(error: $0)) } ?? .recorded(digest: 0)
+  }
+}

@@ -1,0 +1,112 @@
+// Turns a request into a rolling run, and refuses one that cannot work before any node is drained.
+
+internal import Control
+internal import Cryptography
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+extension ClusterRequests {
+  /// Each running command has a thread.
+  private static let maximumParallel = 100
+  private static let usualRollingTimeout = TimeSpan.seconds(600)
+  private static let longestRollingTimeout = TimeSpan.seconds(86_400)
+
+  func planRolling(_ request: APIRollingRequest) throws -> (StoredRolling, warnings: [String]) {
+    let reboots = request.reboot == true
+    guard reboots == (request.command == nil) else { throw Refusal(400, "a run has either reboot or a command") }
+    let parallel = request.parallel ?? 1
+    guard (1...Self.maximumParallel).contains(parallel) else {
+      throw Refusal(400, "parallel is 1 to \(Self.maximumParallel)")
+    }
+    let timeout = request.timeoutMilliseconds ?? Self.usualRollingTimeout.milliseconds
+    // Every drain of a server in a pool takes `DrainProgress.quietFor`, and a report on top.
+    guard (5_000...Self.longestRollingTimeout.milliseconds).contains(timeout) else {
+      throw Refusal(400, "the timeout is 5 s to 24 h")
+    }
+    let environment = ["PATH": RollingProgram.usualPath].merging(request.environment ?? [:]) { $1 }
+    let command = request.command.map {
+      RollingProgram(words: $0, folder: request.folder ?? "/", environment: environment)
+    }
+    if let obstacle = command?.obstacle { throw Refusal(400, obstacle) }
+    let targets = try targets(of: request)
+    let stored = StoredRolling(
+      id: Hexadecimal.text(SecureRandom.bytes(4)), action: command?.words.first ?? "reboot", by: request.by ?? "root",
+      startedUnixNanoseconds: Clock.unixNanoseconds, command: command,
+      record: RollingRecord(
+        node: plan.node, targets: targets, reboots: reboots, parallel: parallel, timeout: .milliseconds(timeout)))
+    return (stored, try preflight(stored.record))
+  }
+
+  private func targets(of request: APIRollingRequest) throws -> [RollingTarget] {
+    let names = request.nodes ?? []
+    guard names.isEmpty != (request.label == nil) else { throw Refusal(400, "a run has either a label or nodes") }
+    let core = plan.cluster.members.map { RollingTarget(name: $0.name, serial: nil) }
+    if request.label == ZoneTerms.coreLabel { return core }
+    if let label = request.label {
+      let found = zone.register.servers.filter { $0.labels.value.contains(label) && isServer($0.name) }
+      guard !found.isEmpty else {
+        throw Refusal(404, "no server has the label \(label) (afloat members --all lists them)")
+      }
+      return found.sorted { $0.name < $1.name }.map { RollingTarget(name: $0.name, serial: $0.serial) }
+    }
+    var seen: Set<String> = []
+    return try names.filter { seen.insert($0).inserted }.map { name in
+      if let member = core.first(where: { $0.name.text == name }) { return member }
+      let server = try servers([name])[0]
+      return RollingTarget(name: server.name, serial: server.serial)
+    }
+  }
+
+  /// Returns warnings.
+  private func preflight(_ record: RollingRecord) throws -> [String] {
+    let drains = allDrains
+    let free = record.targets.filter { drains[$0.name] == nil }
+    let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
+    guard let first = free.first else {
+      throw Refusal(409, "every node of the run has a drain already: \(PoolLoss.list(taken)) (afloat undrain ends one)")
+    }
+    if free.contains(where: { $0.serial != nil }), let older = membersWithoutZone.first {
+      throw Refusal(409, "\(older) runs a version that follows no server's drain (upgrade it first)")
+    }
+    for target in free where target.serial == nil {
+      guard members.contains(where: { $0.name != target.name && $0.mayHold }) else {
+        throw Refusal(409, "\(target.name) cannot be drained: no other member may hold its VIPs")
+      }
+      try keepMajority(without: target.name)
+    }
+    let silent = free.filter { life(of: $0) == nil }
+    if let target = silent.first(where: { record.reboots || $0.serial == nil }) {
+      throw Refusal(
+        409, "the agent of \(target.name) is not heard (start it, or drain the node so that the run skips it)")
+    }
+    if record.reboots, let target = free.first(where: { life(of: $0)?.boot == nil }) {
+      throw Refusal(409, "\(target.name) tells no boot id, so its reboot could not be seen (upgrade it first)")
+    }
+    var warnings = poolWarnings(Set(free.map(\.name)))
+    if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(PoolLoss.list(taken))") }
+    if !silent.isEmpty {
+      warnings.append("the run stops at a node that stays silent: \(PoolLoss.list(silent.map(\.name.text)))")
+    }
+    do { try admitDrain(of: first.name, from: plan.node) } catch {
+      warnings.append("the run has to wait: \(Self.withoutOverride(error))")
+    }
+    return warnings
+  }
+
+  private func poolWarnings(_ names: Set<NodeName>) -> [String] {
+    var warnings: [String] = []
+    for pool in plan.balancer?.pools ?? [] {
+      let owners = Set(pool.servers.map(\.member))
+      guard names.contains(where: { owners.contains($0) }) else { continue }
+      if owners.count == 1 {
+        warnings.append("pool \(pool.name) has a single node, so its clients are not served meanwhile")
+      }
+      if case .none = pool.check.kind {
+        warnings.append("pool \(pool.name) has no checks, so the run cannot see a broken server")
+      }
+    }
+    return warnings
+  }
+}

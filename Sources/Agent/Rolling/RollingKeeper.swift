@@ -1,0 +1,238 @@
+// Drives a core member's rolling run: it shows the cluster to `RollingRun`, writes the record, and then begins the jobs.
+// Without an active run it waits on a stream, and has neither timer nor thread.
+
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import ServiceLifecycle
+internal import Zone
+
+actor RollingKeeper: Service {
+  private static let stepInterval = Duration.milliseconds(100)
+  /// Between tries to write the end of a run to a disk that refuses it.
+  private static let writeInterval = Duration.seconds(2)
+
+  private struct Current {
+    /// Its record is the one that the run began with.
+    var head: StoredRolling
+    var run: RollingRun
+
+    init(_ stored: StoredRolling) { (head, run) = (stored, RollingRun(stored.record, now: Clock.monotonic)) }
+
+    var stored: StoredRolling {
+      var stored = head
+      stored.record = run.record
+      if run.state.isOver { stored.command = nil }
+      return stored
+    }
+  }
+
+  private let core: ClusterRequests
+  private let store: RollingStore
+  private let journal = RollingJournal()
+  private let wakes = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+  private var current: Current?
+  private var written: StoredRolling?
+  private var isStarting = false
+  private var jobs: [NodeName: Task<Void, Never>] = [:]
+  private var endings: [(job: RollingRun.Job, name: NodeName, fault: String?)] = []
+  private(set) var warning: String?
+
+  init(core: ClusterRequests, node: NodeName, directory: String) {
+    let store = RollingStore(directory: directory)
+    self.core = core
+    self.store = store
+    do {
+      guard let stored = try store.read() else { return }
+      guard stored.record.node == node else { throw Refusal(409, "it belongs to \(stored.record.node)") }
+      written = stored
+      current = Current(stored)
+    } catch {
+      warning =
+        "the rolling run in \(store.path) does not go on: \(error) (undrain its nodes; a new run replaces the file)"
+    }
+  }
+
+  func run() async throws {
+    wakes.continuation.yield()
+    await cancelWhenGracefulShutdown { await self.work() }
+    // The endings of these jobs are not recorded, so the next start repeats them. This node's own command may be the restart.
+    let others = jobs.filter { $0.key != current?.head.record.node }.values
+    for job in others { job.cancel() }
+    if current?.head.command != nil { for job in others { await job.value } }
+  }
+
+  // MARK: Requests
+
+  func start(_ request: APIRollingRequest) async throws -> APIRolling {
+    let (stored, warnings) = try await core.planRolling(request)
+    guard !isStarting, current?.run.state.isOver ?? true else {
+      throw Refusal(409, "this member has a run already (afloat rolling shows it, afloat rolling --cancel ends it)")
+    }
+    let next = Current(stored)
+    var answer = APIRolling(stored, next.run, drained: [], isBrief: false)
+    answer.warnings = warnings
+    if request.check == true {
+      answer.state = .planned
+      return answer
+    }
+    isStarting = true
+    defer { isStarting = false }
+    if let fault = await write(stored) { throw Refusal(503, fault) }
+    current = next
+    journal.clear()
+    note("started", "\(DrainProgress.count(answer.total, "node")), by \(stored.by)")
+    wakes.continuation.yield()
+    return answer
+  }
+
+  func resume(_ order: APIRollingOrder) async throws -> APIRolling {
+    let state = try existing().run.state
+    guard state == .stopped else { throw Refusal(409, "only a stopped run can be resumed, and this one is \(state)") }
+    note("resumed", "by \(order.by ?? "an operator")")
+    return try await obey { $0.resume(skipping: order.skip == true, now: Clock.monotonic) }
+  }
+
+  func cancel(_ order: APIRollingOrder) async throws -> APIRolling {
+    let run = try existing().run
+    guard !run.state.isOver else { throw Refusal(409, "the last run is \(run.state) already") }
+    note("cancelling", "by \(order.by ?? "an operator")")
+    if run.record.wish != .proceed { for job in jobs.values { job.cancel() } }
+    return try await obey { $0.cancel() }
+  }
+
+  /// With a cursor the answer is brief, and has the later lines.
+  func show(after cursor: Int64? = nil) async throws -> APIRolling {
+    let current = try existing()
+    let news = journal.read(after: cursor ?? .max)
+    var shown = APIRolling(
+      current.head, current.run, drained: await core.drained(by: current.head.author), isBrief: cursor != nil)
+    (shown.lines, shown.cursor) = news
+    shown.warnings = warning.map { [$0] } ?? []
+    return shown
+  }
+
+  /// The run for `status`, unless it is over.
+  func unfinished() async -> APIRolling? { current?.run.state.isOver == false ? try? await show(after: .max) : nil }
+
+  private func existing() throws -> Current {
+    guard let current else {
+      throw Refusal(
+        404, warning ?? "this member has no rolling run (a run lives on the core member where it was typed)")
+    }
+    return current
+  }
+
+  private func obey(_ order: (inout RollingRun) -> Void) async throws -> APIRolling {
+    let cursor = journal.read(after: .max).cursor
+    change(order)
+    _ = await save()
+    wakes.continuation.yield()
+    var answer = try await show()
+    answer.cursor = cursor
+    return answer
+  }
+
+  // MARK: Steps
+
+  private func work() async {
+    for await _ in wakes.stream {
+      while !Task.isCancelled, let current, current.run.state.isActive || current.stored != written {
+        if current.run.state.isActive { await step() } else { _ = await save() }
+        try? await Task.sleep(for: current.run.state.isActive ? Self.stepInterval : Self.writeInterval)
+      }
+    }
+    takeEndings()
+    _ = await save()
+  }
+
+  private func takeEndings() {
+    for (job, name, fault) in exchange(&endings, with: []) {
+      change { $0.ended(job, of: name, fault: fault, now: Clock.monotonic) }
+    }
+  }
+
+  private func step() async {
+    takeEndings()
+    guard let before = current else { return }
+    let sights = await core.sights(of: before.run.underWay, author: before.head.author)
+    guard !Task.isCancelled, current?.head.id == before.head.id else { return }
+    let wanted = change { $0.step(sights, now: Clock.monotonic) }
+    let fault = await save()
+    for (job, target) in wanted {
+      let isAbandoned = job == .act && current?.run.record.wish == .abandon
+      if let fault = isAbandoned ? "the run was cancelled" : fault {
+        endings.append((job, target.name, fault))
+        continue
+      }
+      jobs[target.name] = Task {
+        let fault = await perform(job, target, before.head)
+        jobs[target.name] = nil
+        endings.append((job, target.name, fault))
+      }
+    }
+  }
+
+  /// Tells of the change, and returns the jobs that it asks for.
+  @discardableResult
+  private func change(_ event: (inout RollingRun) -> Void) -> [(RollingRun.Job, RollingTarget)] {
+    guard var next = current else { return [] }
+    let before = next.run.state
+    event(&next.run)
+    var wanted: [(RollingRun.Job, RollingTarget)] = []
+    for effect in next.run.takeEffects() {
+      switch effect {
+      case .begin(let job, let target): wanted.append((job, target))
+      case .tell(let target):
+        if let words = target.news(reboots: next.run.record.reboots) { journal.add(words, of: target.name) }
+        if let cause = target.cause {
+          core.controls.record("rolling_\(target.phase)", subject: target.name.text, cause: cause)
+        }
+      }
+    }
+    current = next
+    let state = next.run.state
+    if state != before, !state.isActive {
+      note(state.rawValue, APIRolling(next.head, next.run, drained: [], isBrief: true).summary)
+    }
+    return wanted
+  }
+
+  /// Returns the cause of a failure.
+  private func perform(_ job: RollingRun.Job, _ target: RollingTarget, _ head: StoredRolling) async -> String? {
+    do {
+      switch job {
+      case .drain: try await core.drain(target, author: head.author)
+      case .undrain: try await core.undrain(target, author: head.author)
+      case .act:
+        // The disk may have taken long since the last look.
+        guard await core.drained(by: head.author).contains(target.name) else { return "somebody lifted its drain" }
+        if head.record.reboots { return await core.reboot(target).map { "it could not be rebooted: \($0)" } }
+        guard let command = head.command else { return "\(store.path) has no command" }
+        guard let address = await core.address(of: target) else { return "it has no address" }
+        let variables = ["AFLOAT_NODE": target.name.text, "AFLOAT_ADDRESS": address.description]
+        return await command.run(adding: variables, timeout: head.record.timeout) { [journal] in
+          journal.add($0, of: target.name, isOutput: true)
+        }
+      }
+      return nil
+    } catch { return "\(error)" }
+  }
+
+  private func save() async -> String? {
+    guard !isStarting, let stored = current?.stored, stored != written else { return nil }
+    return await write(stored)
+  }
+
+  private func write(_ stored: StoredRolling) async -> String? {
+    let fault: String? = await withCheckedContinuation { done in store.write(stored) { done.resume(returning: $0) } }
+    if fault == nil { written = stored }
+    // A run that could not start leaves nothing to warn of.
+    if fault == nil || !isStarting { warning = fault }
+    return fault
+  }
+
+  private func note(_ kind: String, _ cause: String) {
+    core.controls.record("rolling_\(kind)", subject: current?.head.action ?? "", cause: cause)
+  }
+}

@@ -1,0 +1,87 @@
+// The operator's command of a rolling run. Each call runs on a thread of its own, in the caller's folder and environment.
+
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+
+struct RollingProgram: Codable, Equatable, Sendable {
+  private final class Interruption: Sendable { let isWanted = Atomic(false) }
+
+  static let usualPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+  /// One read empties a pipe of the usual size.
+  private static let pipeByteCount = 64 * 1024
+  /// The shell only changes the folder and searches PATH. It does not interpret the operator's words.
+  private static let launcher = ["-c", #"cd "$1" && shift && exec "$@""#, "afloat rolling"]
+
+  var words: [String]
+  var folder: String
+  var environment: [String: String]
+
+  /// Nil if it can be started.
+  var obstacle: String? {
+    guard let program = words.first, !program.isEmpty else { return "the command is empty" }
+    let texts = words + [folder] + environment.map { $0.key + $0.value }
+    if texts.contains(where: { $0.utf8.contains(0) }) { return "the command or its environment has a zero byte" }
+    guard folder.hasPrefix("/"), Files.exists(folder + "/.") else { return "the agent finds no folder \(folder)" }
+    let places =
+      program.contains("/")
+      ? [program] : environment["PATH", default: ""].split(separator: ":").map { "\($0)/\(program)" }
+    let paths = places.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }
+    if paths.contains(where: { Files.isExecutable($0) && !Files.exists($0 + "/.") }) { return nil }
+    return "there is no executable program \(program) (a line for the shell needs -- sh -c '…')"
+  }
+
+  /// Returns the cause of a failure. Cancelling the task kills the command with its descendants.
+  func run(adding variables: [String: String], timeout: TimeSpan, line: @escaping @Sendable (String) -> Void) async
+    -> String?
+  {
+    let interruption = Interruption()
+    return await withTaskCancellationHandler {
+      await withCheckedContinuation { (done: CheckedContinuation<String?, Never>) in
+        do {
+          try Threads.start("rolling") {
+            do { done.resume(returning: try watch(variables, timeout, interruption, line)) } catch {
+              done.resume(returning: "the command could not be started: \(error)")
+            }
+          }
+        } catch { done.resume(returning: "the command got no thread: \(error)") }
+      }
+    } onCancel: {
+      interruption.isWanted.store(true, ordering: .relaxed)
+    }
+  }
+
+  private func watch(
+    _ variables: [String: String], _ timeout: TimeSpan, _ interruption: Interruption, _ line: (String) -> Void
+  ) throws -> String? {
+    let poller = try Poller(capacity: 2)
+    let program = try Program(
+      "/bin/sh", arguments: Self.launcher + [folder] + words,
+      environment: environment.merging(variables) { $1 }.map { "\($0)=\($1)" })
+    // Without these the loop still looks ten times a second.
+    try? poller.add(program.processDescriptor, .read, token: 0)
+    try? poller.add(program.outputDescriptor, .read, token: 1)
+    let deadline = Clock.monotonic + timeout
+    var room = [UInt8](repeating: 0, count: Self.pipeByteCount)
+    var lines = OutputLines()
+    var killCause: String?
+    while true {
+      let ending = program.ending()
+      if let bytes = program.read(&room) {
+        if bytes.isEmpty { poller.remove(program.outputDescriptor) }
+        lines.take(bytes, line)
+      }
+      if let ending {
+        lines.finish(line)
+        return ending == .exited(0) ? nil : killCause ?? "the command ended with \(ending.words)"
+      }
+      let isInterrupted = interruption.isWanted.load(ordering: .relaxed)
+      if killCause == nil, isInterrupted || Clock.monotonic >= deadline {
+        killCause =
+          "the command was killed " + (isInterrupted ? "on request" : "after \(timeout.milliseconds / 1_000) s")
+        program.killTree()
+      }
+      _ = poller.wait(timeout: .milliseconds(100))
+    }
+  }
+}

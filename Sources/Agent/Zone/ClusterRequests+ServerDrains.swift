@@ -1,0 +1,86 @@
+// Drains of the zone's servers. They stand in the register, and each core member reports on each of them apart, since one report
+// could not hold a thousand.
+
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+/// The core members' reports on the servers that have a drain.
+struct ServerReports {
+  /// With more drains than this, reports go out half as often.
+  static let fewCount = 32
+  static let perMessage = 16
+  /// A report names this many of a server's pools, the busy ones first.
+  static let maximumPoolCount = 8
+
+  /// By server and reporting member.
+  var received: [NodeName: [NodeName: DrainProgress.Received]] = [:]
+  var next = Instant(nanoseconds: 0)
+}
+
+extension ClusterRequests {
+  func isServer(_ node: NodeName) -> Bool {
+    !plan.cluster.members.contains { $0.name == node } && zone.register[node] != nil
+  }
+
+  /// Of core members and of servers. A former member's drain does not hold for a server of its name.
+  var allDrains: [NodeName: DrainIntent] {
+    store.intents.drains.filter { !isServer($0.key) }.merging(zone.state.drains) { $1 }
+  }
+
+  func progress(of node: NodeName) -> DrainProgress {
+    guard isServer(node) else { return DrainProgress(members: members, reports: reports, now: Clock.monotonic) }
+    let older = membersWithoutZone
+    // A member counts while its agent speaks, even if its heartbeats do not arrive.
+    let members = members.filter { !older.contains($0.name) }.map { member in
+      let speaks = reports[member.name].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
+      return DrainProgress.Member(name: member.name, alive: member.alive || speaks, mayHold: member.mayHold)
+    }
+    return DrainProgress(members: members, reports: serverReports.received[node] ?? [:], now: Clock.monotonic)
+  }
+
+  /// Records a drain, or its end, in the document that keeps it.
+  func record(drain intent: DrainIntent?, of node: NodeName) async throws -> [Unconfirmed] {
+    guard isServer(node), var server = zone.register[node] else {
+      return try await record(.drain(of: node)) { [author = plan.node] in
+        try $0.setDrain(intent, of: node, author: author)
+      }
+    }
+    server.drain.set(intent, zoneStamp)
+    return await record(RegisterPart(records: [server]))
+  }
+
+  /// `uses` is nil while the balancer does not report.
+  func reportOnServers(_ uses: [NodeReport.Server]?, _ now: Instant) {
+    let drains = zone.state.drains
+    guard !drains.isEmpty, now >= serverReports.next else { return }
+    serverReports.next = now + .milliseconds(drains.count > ServerReports.fewCount ? 900 : 400)
+    let byServer = uses.map { Dictionary(grouping: $0, by: \.member) }
+    let ages = Dictionary(grouping: drainClock.ages(now: now), by: \.node)
+    let all = drains.keys.map { name in
+      var report = NodeReport(node: plan.node, intentsDigest: 0, draining: [name])
+      report.servers = byServer.map { Array($0[name, default: []].prefix(ServerReports.maximumPoolCount)) }
+      report.ended = ending.counts[name.text].map { [name.text: $0] }
+      report.clock = .init(unixNanoseconds: Clock.unixNanoseconds, drains: ages[name] ?? [])
+      serverReports.received[name, default: [:]][plan.node] = .init(report: report, at: now)
+      return report
+    }
+    for start in stride(from: 0, to: all.count, by: ServerReports.perMessage) {
+      link.send(.serverReports(Array(all[start...].prefix(ServerReports.perMessage))), to: nil)
+    }
+  }
+
+  func receive(serverReports all: [NodeReport], from peer: NodeName) {
+    let (now, drains) = (Clock.monotonic, zone.state.drains)
+    for report in all {
+      let ages = report.clock?.drains ?? []
+      guard let name = report.draining.first, let drain = drains[name],
+        ages.allSatisfy({ $0.sinceUnixNanoseconds == drain.sinceUnixNanoseconds })
+      else { continue }
+      drainClock.hear(ages, now: now)
+      serverReports.received[name, default: [:]][peer] = .init(report: report, at: now)
+    }
+  }
+}

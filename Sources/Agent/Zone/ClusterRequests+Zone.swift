@@ -1,0 +1,174 @@
+// Operators' and servers' requests that change the register, and its exchange between core members.
+
+internal import Control
+internal import Cryptography
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+extension ClusterRequests {
+  private static let longestInvitation = TimeSpan.seconds(366 * 86_400)
+
+  var zoneStamp: WriteStamp { WriteStamp(time: Clock.unixNanoseconds, author: plan.node) }
+
+  /// Members whose version knows no zone. Nothing of the zone waits for them.
+  var membersWithoutZone: [NodeName] { reports.filter { $0.value.report.zoneDigest == nil }.keys.sorted() }
+
+  func invite(_ request: APIInviteRequest) async throws -> APIInviteAnswer {
+    let valid = request.validMilliseconds ?? 3_600_000
+    guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
+      throw Refusal(400, "an invitation lasts from a second to a year")
+    }
+    let labels = try Self.checked(request.labels)
+    var part = RegisterPart()
+    // A round is a time, so a member that has missed a revocation still revokes above it.
+    let round = zone.register.round
+    part.round = request.revoke == true ? max(round + 1, Int(Clock.unixNanoseconds / 1_000_000_000)) : max(round, 1)
+    let end = (Clock.unixNanoseconds / 1_000_000 + valid + 999) / 1_000
+    let invitation = Invitation(
+      round: part.round, end: end, nonce: Hexadecimal.text(SecureRandom.bytes(6)), labels: labels)
+    var warnings = Self.words(await record(part))
+    warnings += membersWithoutZone.map {
+      "\($0) runs a version without zones: it hears no server, and follows no server's drain"
+    }
+    let ends = APITime(unixNanoseconds: end * 1_000_000_000)
+    controls.record(
+      "zone_invited", subject: labels.isEmpty ? "zone" : labels.joined(separator: ","),
+      cause:
+        "until \(ends), by \(request.by ?? "an operator")\(request.revoke == true ? "; earlier invitations are void" : "")"
+    )
+    // This member is known to be up, so it comes first.
+    let core = zone.plan.core.sorted { $0.name == plan.node && $1.name != plan.node }.map(\.endpoint)
+    return APIInviteAnswer(
+      core: core.map { $0.port == ZoneTerms.usualPort ? $0.address.description : $0.description },
+      invitation: zone.plan.keys.token(for: invitation), ends: ends, warnings: warnings)
+  }
+
+  func label(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
+    guard !order.add.isEmpty || !order.remove.isEmpty else { throw Refusal(400, "name a label to add or to remove") }
+    var records = try servers(order.names)
+    for index in records.indices {
+      let labels = try Self.checked(records[index].labels.value.filter { !order.remove.contains($0) } + order.add)
+      records[index].labels.set(labels, zoneStamp)
+    }
+    let missing = await record(RegisterPart(records: records))
+    let change = (order.add.map { "+\($0)" } + order.remove.map { "-\($0)" }).joined(separator: " ")
+    controls.record(
+      "zone_labelled", subject: PoolLoss.list(order.names), cause: "\(change), by \(order.by ?? "an operator")")
+    return APIZoneAnswer(names: records.map(\.name.text), warnings: Self.words(missing))
+  }
+
+  func forget(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
+    let names = try servers(order.names).map(\.name)
+    let missing = await record(zone.register.ending(names, at: Clock.unixNanoseconds))
+    if let by = order.by { controls.record("zone_forgotten", subject: PoolLoss.list(order.names), cause: "by \(by)") }
+    // A new machine of the same name must not inherit orders.
+    let pools = Set((plan.balancer?.pools ?? []).filter { $0.labelled != nil }.map(\.name))
+    let ordered = serverOrders().filter { pools.contains($0.pool) && order.names.contains($0.server) }
+    let keys = try ordered.flatMap {
+      [try IntentKey.server($0.server, of: $0.pool), try .weight(of: $0.server, of: $0.pool)]
+    }
+    _ = try await update { [author = plan.node] intents in
+      for key in keys where intents.value(of: key) != nil { try intents.set(key, to: nil, author: author) }
+    }
+    return APIZoneAnswer(names: names.map(\.text), warnings: Self.words(missing))
+  }
+
+  /// `name` is proved, and nothing else in the request names a node.
+  func answer(_ request: ServerRequest, of name: NodeName) async -> CoreAnswer {
+    do {
+      let record = try servers([name.text])[0]
+      switch request {
+      case .drain(var request):
+        guard request.node == nil, request.force != true else {
+          throw Refusal(409, "a server can only drain itself, and only within the rules (run this on a core member)")
+        }
+        request.node = name.text
+        request.by = Self.user(request.by)
+        return .drained(answer: try await drain(request, from: name))
+      case .undrain(let by):
+        return .undrained(answer: try await undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name))
+      case .leave:
+        _ = try await forget(APIZoneOrder(names: [name.text]))
+        return .left
+      case .show: return .shown(server: zoneView(only: name).rows([record])[0], drain: drains(only: name).first)
+      }
+    } catch { return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)") }
+  }
+
+  /// A server's word on its user cannot name another node, or break a line of the log.
+  private static func user(_ claimed: String?) -> String {
+    let text = String(
+      decoding: (claimed ?? "").utf8.filter { (0x20...0x7e).contains($0) && $0 != UInt8(ascii: "@") }.prefix(64),
+      as: UTF8.self)
+    return text.isEmpty ? "an operator" : text
+  }
+
+  /// `only`: the view is for this server's row alone.
+  func zoneView(only: NodeName? = nil) -> ZoneView {
+    let drained = zone.state.drains.keys.filter { $0 == only ?? $0 && progress(of: $0).blockers(of: $0).isEmpty }
+    return ZoneView(
+      desk: zone.desk, keyID: zone.plan.keys.ids[0], drained: Set(drained), pools: plan.balancer?.pools ?? [],
+      status: controls.view.balancer,
+      now: Clock.monotonic)
+  }
+
+  func servers(_ names: [String]) throws -> [ServerRecord] {
+    guard !names.isEmpty else { throw Refusal(400, "name at least one server") }
+    let register = zone.register
+    return try Set(names).sorted().map { name in
+      if let record = NodeName(name).flatMap({ register[$0] }) { return record }
+      guard plan.cluster.members.contains(where: { $0.name.text == name }) else {
+        throw Refusal(404, "there is no server \(name) (afloat members --all lists them)")
+      }
+      throw Refusal(409, "\(name) is a core member: it stands in cluster.members of the configuration")
+    }
+  }
+
+  private static func checked(_ labels: [String]) throws -> [String] {
+    let labels = Set(labels).sorted()
+    if let bad = labels.first(where: { !NodeName.isValid($0) }) {
+      throw Refusal(
+        400, "\"\(bad)\" cannot be a label (1 to 63 letters, digits and - _ . are allowed, as in app or rack-4)")
+    }
+    guard !labels.contains(ZoneTerms.coreLabel) else {
+      throw Refusal(400, "the label \(ZoneTerms.coreLabel) stands for the members of the file")
+    }
+    guard labels.count <= ServerRecord.maximumLabelCount,
+      labels.joined().utf8.count <= ServerRecord.maximumLabelByteCount
+    else {
+      throw Refusal(
+        400,
+        "a server has at most \(ServerRecord.maximumLabelCount) labels, of \(ServerRecord.maximumLabelByteCount) characters in all"
+      )
+    }
+    return labels
+  }
+
+  // MARK: Between core members
+
+  /// The part is in force here before the first suspension. Returns the members that do not have it on their disk.
+  func record(_ part: RegisterPart) async -> [Unconfirmed] {
+    zone.merge(part)
+    step()
+    var pieces = part.pieces
+    let last = pieces.removeLast()
+    for piece in pieces { link.send(.zone(piece), to: nil) }
+    async let fault = zone.write()
+    let missing = await spread(.recordZone(last), except: membersWithoutZone)
+    return await (fault.map { [Unconfirmed(node: plan.node, fault: $0)] } ?? []) + missing
+  }
+
+  private static func words(_ missing: [Unconfirmed]) -> [String] {
+    missing.map { one in
+      one.fault.map { "\(one.node) has it in memory only: \($0)" }
+        ?? "\(one.node) was not reached, and learns of it when it is"
+    }
+  }
+
+  func send(_ part: RegisterPart, to peer: NodeName) {
+    guard !part.isEmpty else { return }
+    for piece in part.pieces { link.send(.zone(piece), to: peer) }
+  }
+}

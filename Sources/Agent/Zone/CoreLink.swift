@@ -1,0 +1,173 @@
+// One membership of this server, shared between its thread (`CoreDialer`) and the rest of the agent. A slow disk delays no report.
+
+internal import Control
+internal import Dispatch
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+internal import Zone
+
+final class CoreLink: Sendable {
+  typealias Reply = AsyncStream<CoreAnswer>.Continuation
+  enum Call: Sendable {
+    case tell(ServerMessage)
+    case ask(ServerRequest, Reply)
+  }
+
+  private struct Shared {
+    var credentials: ServerCredentials
+    var saved: ServerCredentials
+    var core: [APIMembership.CoreMember]
+    var hasDrain = false
+    var calls: [Call] = []
+    var warning: (words: String, until: Instant)?
+    var diskFault: String?
+    var ending: String?
+  }
+
+  private static let warningTime = TimeSpan.seconds(30)
+
+  let wake: WakeUp
+  private let directory: String
+  private let controls: any NodeControls
+  private let shared: Mutex<Shared>
+  private let disk = DispatchQueue(label: "server-key")
+
+  init(_ credentials: ServerCredentials, directory: String, controls: any NodeControls, wake: consuming WakeUp) {
+    self.wake = wake
+    self.directory = directory
+    self.controls = controls
+    let core = credentials.core.map {
+      APIMembership.CoreMember(name: $0.name.text, address: $0.endpoint.description, fault: "not connected yet")
+    }
+    shared = Mutex(Shared(credentials: credentials, saved: credentials, core: core))
+  }
+
+  func start() throws {
+    try Threads.start("zone") { [self] in
+      do { try CoreDialer(link: self).run() } catch {
+        shared.withLock { $0.ending = "the core cannot be dialled: \(error)" }
+      }
+    }
+  }
+
+  var credentials: ServerCredentials { shared.withLock { $0.credentials } }
+  var hasDrain: Bool { shared.withLock { $0.hasDrain } }
+  /// The cause, once this membership is over.
+  var ending: String? { shared.withLock { $0.ending } }
+
+  var membership: APIMembership {
+    shared.withLock {
+      APIMembership(
+        cluster: $0.credentials.cluster, name: $0.credentials.name.text, labels: $0.credentials.labels, core: $0.core)
+    }
+  }
+
+  var warnings: [String] {
+    shared.withLock {
+      [$0.ending, $0.diskFault, $0.warning.flatMap { Clock.monotonic < $0.until ? $0.words : nil }].compactMap { $0 }
+    }
+  }
+
+  /// Every request may be repeated, so a second member gets it if the first does not answer within `patience`.
+  func ask(_ request: ServerRequest, patience: Duration) async throws -> CoreAnswer {
+    for _ in 0..<2 where ending == nil {
+      let (answers, reply) = AsyncStream.makeStream(of: CoreAnswer.self)
+      post(.ask(request, reply))
+      let timer = Task {
+        try await Task.sleep(for: patience)
+        reply.finish()
+      }
+      defer { timer.cancel() }
+      for await answer in answers {
+        if case .refused(let status, let words) = answer { throw Refusal(status, words) }
+        return answer
+      }
+    }
+    throw Refusal(503, ending ?? "no core member answers (afloat status says why)")
+  }
+
+  /// Discards the key and ends the thread.
+  func end(because words: String) {
+    disk.sync {
+      guard ending == nil else { return }
+      do { try Files.remove(ServerCredentials.path(in: directory)) } catch {
+        shared.withLock { $0.diskFault = "\(error)" }
+      }
+      shared.withLock { $0.ending = words }
+      controls.record("zone_left", subject: credentials.name.text, cause: words)
+    }
+    wake.signal()
+  }
+
+  private func post(_ call: Call) {
+    shared.withLock { $0.calls.append(call) }
+    wake.signal()
+  }
+
+  // MARK: The thread's side
+
+  /// Nil ends the thread.
+  func takeCalls() -> [Call]? { shared.withLock { $0.ending == nil ? exchange(&$0.calls, with: []) : nil } }
+
+  /// It names only keys that are on the disk: operators retire the old key by this word.
+  var hello: ServerMessage {
+    .hello(facts: ServerCredentials.facts(keyIDs: shared.withLock { $0.saved.keys.map(\.id) }))
+  }
+
+  func take(_ core: [APIMembership.CoreMember]) {
+    let before = shared.withLock { exchange(&$0.core, with: core) }
+    for member in core
+    where (member.fault == nil) != before.contains(where: { $0.address == member.address && $0.fault == nil }) {
+      controls.record(
+        member.fault == nil ? "core_reached" : "core_lost", subject: member.name,
+        cause: member.fault ?? "it hears this server")
+    }
+  }
+
+  func take(_ standing: ServerStanding) {
+    shared.withLock {
+      $0.hasDrain = standing.hasDrain
+      $0.credentials.core = standing.core
+      $0.credentials.labels = standing.labels
+    }
+    disk.async { self.save() }
+  }
+
+  func take(_ key: ServerKey) {
+    shared.withLock {
+      if !$0.credentials.keys.contains(key) {
+        $0.credentials.keys = [key] + $0.credentials.keys.prefix(ServerFacts.maximumKeyCount - 1)
+      }
+    }
+    disk.async { if self.save() { self.post(.tell(self.hello)) } }
+  }
+
+  func warn(_ words: String) {
+    let before = shared.withLock { exchange(&$0.warning, with: (words, Clock.monotonic + Self.warningTime)) }
+    if before?.words != words { controls.record("warning", subject: credentials.name.text, cause: words) }
+  }
+
+  func reboot(for member: NodeName) {
+    controls.record("rebooting", subject: credentials.name.text, cause: "asked by \(member)")
+    Task { post(.tell(.rebooting(fault: await MachineReboot.begin()))) }
+  }
+
+  /// True if the disk is up to date.
+  @discardableResult
+  private func save() -> Bool {
+    let credentials = credentials
+    guard ending == nil, shared.withLock({ $0.saved != credentials }) else { return true }
+    do {
+      try credentials.save(in: directory)
+      shared.withLock {
+        $0.saved = credentials
+        $0.diskFault = nil
+      }
+      return true
+    } catch {
+      shared.withLock { $0.diskFault = "news of the core is in memory only: \(error)" }
+      return false
+    }
+  }
+}

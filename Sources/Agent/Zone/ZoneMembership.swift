@@ -1,0 +1,112 @@
+// Operators' requests on a server of a zone. A server speaks for itself only, so each goes to the core without a name.
+
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+
+actor ZoneMembership {
+  private static let orderPatience = Duration.seconds(12)
+  private static let lookPatience = Duration.seconds(1)
+
+  private let directory: String
+  private let controls: any NodeControls
+  private var last: CoreLink?
+  private var fault: String?
+  /// Stands in while no core member answers.
+  private var lastDrain: APIDrain?
+
+  init(directory: String, controls: any NodeControls) {
+    self.directory = directory
+    self.controls = controls
+  }
+
+  /// Takes up the key in the state folder, if there is one.
+  func begin() {
+    guard link == nil else { return }
+    do {
+      guard let credentials = try ServerCredentials.load(from: directory) else { return }
+      let link = CoreLink(credentials, directory: directory, controls: controls, wake: try WakeUp())
+      try link.start()
+      (last, fault) = (link, nil)
+    } catch {
+      fault = "\(error)"
+      controls.record("warning", subject: "zone", cause: "\(error)")
+    }
+  }
+
+  private var link: CoreLink? { last?.ending == nil ? last : nil }
+  var shown: APIMembership? { link?.membership }
+  var warnings: [String] { (last?.warnings ?? []) + [fault].compactMap { $0 } }
+
+  private func link(for node: String? = nil) throws -> CoreLink {
+    guard let link else { throw Refusal(404, fault ?? last?.ending ?? "this node has not joined a zone") }
+    guard let node, node != link.credentials.name.text else { return link }
+    throw Refusal(
+      409,
+      "a server speaks for itself only: for \(node), run this on \(PoolLoss.list(link.membership.core.map(\.name)))")
+  }
+
+  func look() async throws -> APIMembership {
+    let link = try link()
+    var membership = link.membership
+    if case .shown(let server, _) = try? await link.ask(.show, patience: Self.lookPatience) { membership.seen = server }
+    return membership
+  }
+
+  func drains() async -> [APIDrain] {
+    guard let link, link.hasDrain else {
+      lastDrain = nil
+      return []
+    }
+    if case .shown(_, let drain) = try? await link.ask(.show, patience: Self.lookPatience) { lastDrain = drain }
+    return lastDrain.map { [$0] } ?? []
+  }
+
+  func drain(_ request: APIDrainRequest) async throws -> APIDrainAnswer {
+    guard request.reason?.utf8.count ?? 0 <= DrainIntent.maximumTextByteCount else {
+      throw Refusal(400, "a reason has at most \(DrainIntent.maximumTextByteCount) bytes")
+    }
+    var own = request
+    own.node = nil
+    guard
+      case .drained(let answer) = try await link(for: request.node).ask(
+        .drain(request: own), patience: Self.orderPatience)
+    else {
+      throw Refusal.misunderstood
+    }
+    if answer.recorded { lastDrain = answer.drain }
+    return answer
+  }
+
+  func undrain(_ request: APIUndrainRequest) async throws -> APIUndrainAnswer {
+    guard
+      case .undrained(let answer) = try await link(for: request.node).ask(
+        .undrain(by: request.by), patience: Self.orderPatience)
+    else {
+      throw Refusal.misunderstood
+    }
+    return answer
+  }
+
+  func leave(_ request: APILeaveRequest) async throws -> APIZoneAnswer {
+    if request.force == true, link == nil, fault.take() != nil {
+      try Files.remove(ServerCredentials.path(in: directory))
+      return APIZoneAnswer(names: [], warnings: [])
+    }
+    let link = try link()
+    let name = link.credentials.name.text
+    // Another member's dismissal may overtake the answer.
+    do { if request.force != true { _ = try await link.ask(.leave, patience: Self.orderPatience) } } catch
+      where link.ending != nil
+    {}
+    link.end(because: "this server has left the zone (afloat join adds it again)")
+    return APIZoneAnswer(
+      names: [name],
+      warnings: request.force == true ? ["the core was not told: it lists \(name) until afloat forget \(name)"] : [])
+  }
+}
+
+extension Refusal {
+  fileprivate static var misunderstood: Refusal { Refusal(503, "the core's answer does not fit the request") }
+}

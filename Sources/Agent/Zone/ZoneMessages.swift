@@ -1,0 +1,79 @@
+// The messages between a server and a core member, in the frames of the agents' channel. No message of a server has a field for
+// a name: the handshake has proved the only one that it may speak for.
+
+internal import Control
+internal import Primitives
+internal import Zone
+
+enum ZoneFrame {
+  /// A server's longer frame ends its connection.
+  static let maximumServerByteCount = 2_048
+  /// The report of each second, and the core's echo: a frame with the value nil.
+  static let alive: [UInt8] = [0, 0, 0, 1, 0]
+
+  static func isAlive(_ body: ArraySlice<UInt8>) -> Bool { body.count == 1 && body.first == 0 }
+}
+
+/// The only message of a machine that has shown an invitation.
+struct JoinMessage: Codable, Sendable {
+  var name: NodeName
+  /// A random secret from which the serial is made, so that only this machine can repeat its join.
+  var claim: String
+  var facts: ServerFacts
+}
+
+enum ServerMessage: Codable, Sendable {
+  /// Comes first, and again when the facts change.
+  case hello(facts: ServerFacts)
+  case ask(id: UInt64, request: ServerRequest)
+  /// The answer to `reboot`.
+  case rebooting(fault: String?)
+}
+
+enum ServerRequest: Codable, Sendable {
+  /// The core refuses a request with `node` or `force`.
+  case drain(request: APIDrainRequest)
+  case undrain(by: String?)
+  case leave
+  case show
+}
+
+enum CoreMessage: Codable, Sendable {
+  /// The answer to a join, once it is on the disk.
+  case welcome(serial: Serial, key: ServerKey, standing: ServerStanding)
+  /// The answer to `hello`, and news.
+  case standing(standing: ServerStanding)
+  /// The cluster has a new key.
+  case key(key: ServerKey)
+  case answer(id: UInt64, answer: CoreAnswer)
+  case warning(words: String)
+  case reboot
+  /// The last message. `isFinal`: the key will never work again.
+  case dismissed(words: String, isFinal: Bool)
+}
+
+enum CoreAnswer: Codable, Sendable {
+  case drained(answer: APIDrainAnswer)
+  case undrained(answer: APIUndrainAnswer)
+  case left
+  case shown(server: APIZoneServer, drain: APIDrain?)
+  case refused(status: Int, words: String)
+}
+
+struct ServerKey: Codable, Equatable, Sendable {
+  var id: String
+  /// Hexadecimal.
+  var secret: String
+}
+
+struct CoreAddress: Codable, Hashable, Sendable {
+  var name: NodeName
+  var endpoint: Endpoint
+}
+
+struct ServerStanding: Codable, Equatable, Sendable {
+  var cluster: String
+  var core: [CoreAddress]
+  var labels: [String]
+  var hasDrain: Bool
+}

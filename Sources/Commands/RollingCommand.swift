@@ -1,0 +1,130 @@
+// `afloat rolling` – hands a run to the agent, or steers the one that it has, and then watches it.
+
+internal import ArgumentParser
+internal import Control
+internal import FoundationEssentials
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct RollingCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "rolling",
+    abstract: "Drain one node after another, run a command or reboot it, and wait until it is back.",
+    discussion: """
+      The command runs on this machine, as root, with AFLOAT_NODE and AFLOAT_ADDRESS set. The run stops at the first node that \
+      fails, and leaves it drained. It survives a restart of this machine; Ctrl-C only stops watching. Without options, the \
+      command watches the present run.
+      Exit status: 0 done, 1 no agent, 2 usage, 3 refused, 4 stopped, 5 could not be recorded, 6 cancelled, 7 done with skips.
+      Example: afloat rolling --label app -- sh -c 'ssh $AFLOAT_ADDRESS systemctl restart app'
+      """)
+
+  @Option(help: "All servers with this label; core stands for the core members.")
+  var label: String?
+
+  @Option(
+    parsing: .upToNextOption, help: ArgumentHelp("These nodes, in this order; this node goes last.", valueName: "name"))
+  var node: [String] = []
+
+  @Option(help: ArgumentHelp("Nodes at a time, within cluster.max_draining (default: 1).", valueName: "count"))
+  var parallel: Int?
+
+  @Option(help: ArgumentHelp("The limit for each step of a node (default: 10m).", valueName: "duration"))
+  var timeout: String?
+
+  @Flag(help: "Reboot each node instead of running a command.")
+  var reboot = false
+
+  @Flag(help: "Only show the plan.")
+  var check = false
+
+  @Flag(help: "Do not watch.")
+  var detach = false
+
+  @Flag(help: "Show the last run, without watching.")
+  var status = false
+
+  @Flag(help: "Go on with a stopped run, at the node that failed.")
+  var resume = false
+
+  @Flag(help: "With --resume: leave the failed node as it is.")
+  var skip = false
+
+  @Flag(help: "Begin no further node. A second --cancel gives up the nodes under way.")
+  var cancel = false
+
+  @OptionGroup var connection: ConnectionOptions
+
+  @Argument(parsing: .postTerminator, help: "The command, after --.")
+  var command: [String] = []
+
+  private var starts: Bool {
+    label != nil || !node.isEmpty || reboot || !command.isEmpty || check || parallel != nil || timeout != nil
+  }
+
+  func validate() throws {
+    guard [starts, status, resume, cancel].count(where: { $0 }) <= 1 else {
+      throw ValidationError("--status, --resume, --cancel and the options of a new run exclude each other")
+    }
+    if skip, !resume { throw ValidationError("--skip belongs to --resume") }
+    guard starts else { return }
+    guard node.isEmpty != (label == nil) else { throw ValidationError("name the nodes by either --label or --node") }
+    guard reboot == command.isEmpty else { throw ValidationError("give either --reboot or a command after --") }
+    if let timeout, Quantities.duration(timeout) == nil {
+      throw ValidationError("--timeout \(timeout) is no duration such as 10m")
+    }
+  }
+
+  func run() throws {
+    var run = try ask()
+    let warnings = run.warnings
+    for warning in warnings where !connection.json { Terminal.write("warning: \(Words.printable(warning))\n") }
+    if !(check || detach || status) {
+      if cancel, run.state == .stopping, !connection.json {
+        Terminal.write("nodes under way are seen through; a second afloat rolling --cancel gives them up\n")
+      }
+      var watch = RollingWatch(connection: connection, id: run.id, cursor: resume || cancel ? run.cursor : 0)
+      run = try watch.untilItsEnd()
+      run.warnings += warnings.filter { !run.warnings.contains($0) }
+    }
+    Terminal.write(connection.json ? try JSONLine.text(run) : connection.views.rolling(run, listsAll: check || status))
+    switch run.state {
+    case .stopped: throw ExitCode(4)
+    case .cancelled where !cancel: throw ExitCode(6)
+    case .finished where run.skipped > 0: throw ExitCode(7)
+    default: break
+    }
+  }
+
+  private func ask() throws -> APIRolling {
+    let client = connection.client(timeout: .seconds(30))
+    let path = "/v1/rolling" + (resume ? "/resume" : cancel ? "/cancel" : "")
+    do {
+      if starts { return try client.decode(client.post(path, request), path) }
+      guard resume || cancel else { return try client.get(path, APIRolling.self) }
+      return try client.decode(client.post(path, APIRollingOrder(skip: skip, by: Operator.name)), path)
+    } catch ClientFault.refused(let status, let error) {
+      if connection.json { error.show() }
+      let words =
+        status == 413 ? "the command and its environment are too long: \(error.error) (try env -i)" : error.error
+      throw CommandFailure(words, exitStatus: status >= 500 ? 5 : [403, 409].contains(status) ? 3 : 2)
+    }
+  }
+
+  private var request: APIRollingRequest {
+    var request = APIRollingRequest()
+    request.label = label
+    request.nodes = node
+    request.parallel = parallel
+    request.timeoutMilliseconds = timeout.flatMap { Quantities.duration($0) }?.milliseconds
+    request.reboot = reboot
+    request.check = check
+    request.by = Operator.name
+    if !reboot {
+      request.command = command
+      request.folder = FileManager.default.currentDirectoryPath
+      request.environment = ProcessInfo.processInfo.environment
+    }
+    return request
+  }
+}

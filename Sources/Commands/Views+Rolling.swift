@@ -1,0 +1,23 @@
+// A rolling run in words: its state, the nodes that need attention, and the commands that help.
+
+internal import Control
+
+extension Views {
+  func rolling(_ run: APIRolling, listsAll: Bool) -> String {
+    var lines = [run.summary]
+    for node in run.nodes where listsAll || node.note != nil {
+      lines.append("  \(node.name): \(node.phase)" + (node.note.map { ": \($0)" } ?? ""))
+      guard node.drained, ["failed", "skipped"].contains(node.phase) else { continue }
+      lines.append(
+        "  \(node.name) stays drained" + (run.state == .stopped ? "" : " (afloat undrain \(node.name) ends that)"))
+    }
+    if run.state == .stopped {
+      lines += [
+        "afloat rolling --resume          goes on at that node, once you have repaired it",
+        "afloat rolling --resume --skip   goes on without it",
+        "afloat rolling --cancel          ends the run",
+      ]
+    }
+    return lines.map { Words.printable($0) + "\n" }.joined()
+  }
+}

@@ -1,0 +1,24 @@
+// `afloat forget` – takes servers out of the register, from a core member.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+
+struct ForgetCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "forget", abstract: "Take servers out of the zone: their keys end and their names are free.",
+    discussion: "Run it on a core member. Drain a server first if it has clients. Example: afloat forget web-117")
+
+  @Argument(help: "The servers.")
+  var names: [String]
+
+  @OptionGroup var connection: ConnectionOptions
+
+  func run() throws {
+    var order = APIZoneOrder(names: names)
+    order.by = Operator.name
+    guard let answer: APIZoneAnswer = try connection.order("/v1/forget", order) else { return }
+    Terminal.write("\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten\n")
+    connection.warn(answer.warnings)
+  }
+}

@@ -1,0 +1,128 @@
+// `afloat join` – gets this machine's key from the core, has the agent take it up, and watches until the server serves.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct JoinCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "join", abstract: "Make this machine a server of a zone.",
+    discussion: """
+      Paste the line that `afloat invite` prints on a core member, as root. It needs no configuration file, starts the
+      agent where systemd runs it, and waits up to 10 s for the server to get clients.
+      Exit status: 0 joined; 1 not joined, or the agent fails or is not heard; 2 usage.
+      """)
+
+  private static let patience = TimeSpan.seconds(10)
+  /// Ends the wait sooner if only a dead core member or a stopped application is left to wait for.
+  private static let shortPatience = TimeSpan.seconds(4)
+  private static let lookInterval = TimeSpan.milliseconds(100)
+  /// A longer input is no invitation.
+  private static let maximumInputByteCount = 4_096
+
+  @Argument(help: "Addresses or names of core members: ADDRESS[:PORT],...")
+  var core: String
+
+  @Argument(help: "The invitation, or - to read it from standard input.")
+  var invitation: [String]
+
+  @Option(help: ArgumentHelp("This server's name (default: the host's name up to its first dot).", valueName: "name"))
+  var node: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "The agent's state folder (default: that of the agent that runs here, else /var/lib/afloat).",
+      valueName: "directory"))
+  var stateDir: String?
+
+  @OptionGroup var connection: ConnectionOptions
+
+  /// `join` stores the key and returns the cluster's name.
+  func run(_ join: (JoinOrder) throws -> String) throws {
+    let (name, invitation) = (try name(), try token())
+    let started = Clock.monotonic
+    let endpoints = try CoreAddresses.endpoints(core)
+    let local = try LocalNode(connection.client(), stateDirectory: stateDir)
+    try refuseCoreMember(local)
+    let order = JoinOrder(core: endpoints, invitation: invitation, name: name, stateDirectory: local.stateDirectory)
+    var report: JoinReport
+    do { report = JoinReport(cluster: try join(order), name: name.text) } catch {
+      let refusal = "\(error)".split(separator: "\n").map { Words.printable(String($0)) }.joined(separator: "\n")
+      throw ClientFault.refused(status: 409, APIError(error: refusal))
+    }
+    guard try wakeAgent(local, report) else {
+      let folder = local.isUsual ? "" : " --state-dir \(local.stateDirectory)"
+      report.missing = ["no agent runs here yet (start it with: afloat agent\(folder))"]
+      return try show(report)
+    }
+    watch(&report, since: started)
+    try show(report)
+    if report.heardBy.isEmpty { throw ExitCode(1) }
+  }
+
+  private func name() throws -> NodeName {
+    let text = node ?? String(Host.name.prefix { $0 != "." })
+    guard let name = NodeName(text) else {
+      throw CommandFailure(
+        "\"\(Words.printable(text))\" cannot name a server (1 to 63 letters, digits, - _ . are allowed; use --node NAME)",
+        exitStatus: 2)
+    }
+    return name
+  }
+
+  private func token() throws -> String {
+    guard invitation == ["-"] else { return invitation.joined() }
+    var text = ""
+    while let line = readLine(strippingNewline: false) {
+      text += line
+      guard text.utf8.count <= Self.maximumInputByteCount else {
+        throw CommandFailure("standard input is too long for an invitation (give the last word of afloat invite)")
+      }
+      if Terminal.inputIsTerminal { break }
+    }
+    return text
+  }
+
+  private func refuseCoreMember(_ local: LocalNode) throws {
+    var cluster = local.agent.flatMap { $0.members.isEmpty ? nil : $0.cluster }
+    if local.agent == nil, local.isUsual {
+      let loaded = try? LoadedConfiguration.load(
+        path: LocalNode.usualConfiguration, mayLackKeys: true, read: CheckCommand.read, networks: { _ in [] })
+      cluster = loaded?.configuration.cluster?.name
+    }
+    guard let cluster else { return }
+    throw CommandFailure(
+      "this machine is a core member of \(Words.printable(cluster)) by its configuration, and cannot be a server too "
+        + "(run afloat join on the new server)")
+  }
+
+  /// False if the operator has to start the agent.
+  private func wakeAgent(_ local: LocalNode, _ report: JoinReport) throws -> Bool {
+    do {
+      guard local.agent != nil else { return try local.startUnit() }
+      _ = try connection.client().post("/v1/join", [String: String]())
+      return true
+    } catch {
+      throw CommandFailure(
+        Words.printable("joined \(report.cluster) as \(report.name), but the agent needs a new start: \(error)"))
+    }
+  }
+
+  private func watch(_ report: inout JoinReport, since started: Instant) {
+    let (client, first) = (connection.client(timeout: .seconds(5)), Clock.monotonic)
+    repeat {
+      do {
+        let membership = try client.get("/v1/membership", APIMembership.self)
+        report.take(membership, elapsed: Clock.monotonic - started)
+      } catch { report.missing = ["\(error)"] }
+      if report.missing.isEmpty { return }
+      Terminal.pause(Self.lookInterval)
+    } while Clock.monotonic - first < (report.isSettled ? Self.shortPatience : Self.patience)
+  }
+
+  private func show(_ report: JoinReport) throws {
+    Terminal.write(connection.json ? try JSONLine.text(report) : report.text)
+  }
+}

@@ -1,0 +1,58 @@
+// The outcome of `afloat join`, for people and as JSON: the core members that hear the server, and its state in the pools.
+
+package import Control
+package import Primitives
+
+package struct JoinReport: Encodable {
+  let cluster: String
+  let name: String
+  private var labels: [String] = []
+  private(set) var heardBy: [String] = []
+  /// Absent until the core has told them.
+  private var pools: [String: APIServer.State]?
+  @OrNull private var servingMilliseconds: Double? = nil
+  /// Empty once there is nothing left to wait for.
+  package var missing: [String] = []
+
+  enum CodingKeys: String, CodingKey {
+    case cluster, name, labels, pools, missing
+    case heardBy = "heard_by"
+    case servingMilliseconds = "serving_after_ms"
+  }
+
+  package init(cluster: String, name: String) {
+    self.cluster = cluster
+    self.name = name
+  }
+
+  /// Every pool's checks have come to a result.
+  var isSettled: Bool { pools?.values.contains(.starting) == false }
+
+  package mutating func take(_ membership: APIMembership, elapsed: TimeSpan) {
+    labels = membership.labels
+    heardBy = membership.core.filter { $0.fault == nil }.map(\.name)
+    missing = membership.core.compactMap { member in
+      member.fault.map { "\(member.name) (\(member.address)) does not hear it: \($0)" }
+    }
+    pools = membership.seen?.pools ?? pools
+    guard let pools else { return missing.append("the core has not told its pools yet (afloat members shows them)") }
+    let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
+    missing += idle.map {
+      "its state in pool \($0.key) is \($0.value.rawValue) (does the application run? afloat pools on a core member shows the check)"
+    }
+    servingMilliseconds = pools.isEmpty || !idle.isEmpty ? nil : servingMilliseconds ?? Double(elapsed.milliseconds)
+  }
+
+  package var text: String {
+    var parts = ["joined \(cluster) as \(name)" + (labels.isEmpty ? "" : " (\(labels.joined(separator: ", ")))")]
+    if !heardBy.isEmpty {
+      parts.append("\(heardBy.joined(separator: ", ")) \(heardBy.count == 1 ? "hears" : "hear") it")
+    }
+    if let servingMilliseconds {
+      parts.append("serving after \(Words.decimal(servingMilliseconds / 1_000, 1)) s")
+    } else if let pools {
+      parts.append(pools.isEmpty ? "no pool takes it" : "not serving yet")
+    }
+    return ([parts.joined(separator: "; ")] + missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()
+  }
+}

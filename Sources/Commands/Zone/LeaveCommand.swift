@@ -1,0 +1,73 @@
+// `afloat leave` – drains this server, takes it out of the core's register and discards its key.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct LeaveCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "leave", abstract: "Take this server out of its zone.",
+    discussion: """
+      Drains it first and waits until it is empty. Its name is free afterwards.
+      Exit status: 0 left, 1 failed, 2 usage; 3 to 5 as for `afloat drain`, and then it has not left.
+      """)
+
+  @Flag(help: "Do not drain first.")
+  var now = false
+
+  @Flag(help: "Only discard the key, and tell the core nothing: for a copied machine, or a core that is gone.")
+  var force = false
+
+  @Option(
+    help: ArgumentHelp(
+      "With --force and no agent: the state folder (default: /var/lib/afloat).", valueName: "directory"))
+  var stateDir: String?
+
+  @OptionGroup var connection: ConnectionOptions
+
+  func run() throws {
+    let local = try LocalNode(connection.client(), stateDirectory: stateDir)
+    if force, local.agent == nil { return try discardKey(local) }
+    if !force, !now { try drain() }
+    let request = APILeaveRequest(force: force ? true : nil)
+    if let answer: APIZoneAnswer = try connection.order("/v1/leave", request) { show(answer) }
+  }
+
+  private func drain() throws {
+    let client = connection.client(timeout: .seconds(30))
+    // Other nodes refuse this question, so a core member is never drained by mistake.
+    _ = try client.get("/v1/membership")
+    let answer: APIDrainAnswer
+    do {
+      let request = APIDrainRequest(reason: "it leaves the zone", by: Operator.name)
+      answer = try client.decode(client.post("/v1/drain", request), "/v1/drain")
+    } catch let fault as ClientFault {
+      let status = DrainCommand.exitStatus(of: fault)
+      let remedy = status == DrainCommand.Exit.refused ? "--now leaves without a drain" : "--force needs no core"
+      throw CommandFailure("\(fault); afloat leave \(remedy)", exitStatus: status)
+    }
+    do { try DrainCommand.watch(answer, connection, printsResult: false) } catch let status as ExitCode {
+      throw CommandFailure(
+        "this server has not left, since it is not empty (afloat leave --now does not wait)",
+        exitStatus: status.rawValue)
+    }
+  }
+
+  private func discardKey(_ local: LocalNode) throws {
+    let hadKey = Files.exists(local.keyPath)
+    do { try Files.remove(local.keyPath) } catch { throw CommandFailure("\(error) (run as root)") }
+    guard hadKey else {
+      throw CommandFailure(
+        "this machine has not joined a zone: there is no \(local.keyPath) (--state-dir names another folder)")
+    }
+    let answer = APIZoneAnswer(
+      names: [], warnings: ["the core was not told: it lists the name until afloat forget NAME"])
+    if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }
+  }
+
+  private func show(_ answer: APIZoneAnswer) {
+    Terminal.write(Words.printable("\(answer.names.first ?? "this machine") has left the zone") + "\n")
+    connection.warn(answer.warnings)
+  }
+}

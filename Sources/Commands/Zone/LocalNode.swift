@@ -1,0 +1,58 @@
+// This machine's state folder, and its agent if one runs. `join` and `leave --force` work with and without that agent.
+
+internal import Control
+internal import FoundationEssentials
+internal import Kernel
+internal import Primitives
+
+struct LocalNode {
+  static let usualStateDirectory = "/var/lib/afloat"
+  static let usualConfiguration = "/etc/afloat/afloat.yaml"
+
+  let agent: APIStatus?
+  let stateDirectory: String
+  /// Folder and socket are those of the packaged unit.
+  let isUsual: Bool
+
+  var keyPath: String { "\(stateDirectory)/\(ZoneTerms.keyFile)" }
+
+  /// Throws if folder and socket belong to different agents.
+  init(_ client: AgentClient, stateDirectory named: String?) throws {
+    let answer = Result { try client.get("/v1/status", APIStatus.self) }
+    agent = try? answer.get()
+    stateDirectory = agent?.stateDirectory ?? named ?? Self.usualStateDirectory
+    isUsual = Self.isSame(stateDirectory, Self.usualStateDirectory) && client.socket == AgentClient.defaultSocket
+    if let named, !Self.isSame(named, stateDirectory) {
+      throw CommandFailure(
+        "the agent behind \(client.socket) keeps its state in \(stateDirectory), not in \(named) "
+          + "(leave --state-dir out, or name another agent with --socket)")
+    }
+    if case .failure(let fault) = answer, Self.isLocked(stateDirectory + "/afloat.lock") {
+      throw CommandFailure("an agent uses \(stateDirectory), but \(fault)")
+    }
+  }
+
+  private static func isSame(_ one: String, _ other: String) -> Bool {
+    func resolved(_ path: String) -> String { URL(filePath: path).absoluteURL.resolvingSymlinksInPath().path }
+    return one == other || resolved(one) == resolved(other)
+  }
+
+  private static func isLocked(_ path: String) -> Bool {
+    guard Files.exists(path) else { return false }
+    do { return try Files.lock(path) == nil } catch { return false }
+  }
+
+  /// False if systemd does not run this node's agent.
+  func startUnit() throws -> Bool {
+    guard isUsual, Files.exists("/run/systemd/system"),
+      let systemctl = ["/usr/bin/systemctl", "/bin/systemctl"].first(where: Files.isExecutable)
+    else { return false }
+    let result = try Program.run(systemctl, arguments: ["start", "afloat"], limit: 4_096, timeout: .seconds(60))
+    if case .exited(0)? = result.ending { return true }
+    // Status 5 says that the unit is not installed.
+    if case .exited(5)? = result.ending { return false }
+    let said = String(decoding: result.output.prefix { $0 != 10 }, as: UTF8.self)
+    throw CommandFailure(
+      "systemctl start afloat failed: \(said.isEmpty ? "no answer" : said) (see journalctl -u afloat)")
+  }
+}

@@ -1,0 +1,61 @@
+// The parts of a configuration that concern the servers of a zone, and the order to join one.
+
+package import Primitives
+
+package enum ZoneTerms {
+  /// The core listens for servers here, unless `cluster.zone_port` names another port.
+  package static let usualPort: UInt16 = 7077
+  /// Stands for the members of the file wherever labels are named. No server has it.
+  package static let coreLabel = "core"
+  /// The file in a server's state folder that holds its key.
+  package static let keyFile = "server.key"
+}
+
+/// `servers: {members: {label: app}, port: 8080}`. The agent fills the pool from its register.
+package struct LabelledServers: Codable, Equatable, Sendable {
+  package var label: String
+  package var port: UInt16
+  package var tls: ServerTLS?
+
+  package init(label: String, port: UInt16, tls: ServerTLS?) {
+    self.label = label
+    self.port = port
+    self.tls = tls
+  }
+}
+
+/// A label's entry in `cluster.max_draining`.
+package enum DrainShare: Equatable, Sendable, CustomStringConvertible {
+  case count(Int)
+  case percent(Int)
+
+  /// A share is rounded down, but always allows one server.
+  package func limit(of total: Int) -> Int {
+    switch self {
+    case .count(let count): count
+    case .percent(let percent): max(1, total * percent / 100)
+    }
+  }
+
+  package var description: String {
+    switch self {
+    case .count(let count): "\(count)"
+    case .percent(let percent): "\(percent)%"
+    }
+  }
+}
+
+/// The arguments of `afloat join`, which needs no running agent.
+package struct JoinOrder: Sendable {
+  package var core: [Endpoint]
+  package var invitation: String
+  package var name: NodeName
+  package var stateDirectory: String
+
+  package init(core: [Endpoint], invitation: String, name: NodeName, stateDirectory: String) {
+    self.core = core
+    self.invitation = invitation
+    self.name = name
+    self.stateDirectory = stateDirectory
+  }
+}

@@ -1,0 +1,40 @@
+// The way between servers and the core: this host's firewall on a core member, and each member's fault on a server.
+
+package import Control
+package import Primitives
+
+package enum ZoneLook {
+  /// Silent servers are tried by their addresses. Another member's address stands in for the rest, which gives only a hint.
+  package static func judge(_ firewall: Firewall, _ cluster: ElectorConfiguration, port: UInt16, silent: [IPAddress])
+    -> [Finding]
+  {
+    guard let own = cluster.members.first(where: { $0.name == cluster.node })?.address,
+      let interface = cluster.interfaces.first
+    else { return [] }
+    let standIn = cluster.members.first { $0.name != cluster.node }?.address ?? own
+    for source in silent.filter({ $0.family == own.family }) + [standIn] {
+      let fate = firewall.fate(
+        of: FirewallPacket(
+          hook: .input, interface: interface, source: source, destination: own, transport: .tcp(port: port)))
+      guard let rule = fate.drops.first else { continue }
+      let isSure = !fate.mayPass && source != standIn
+      return [
+        Finding(
+          .firewall, isSure ? .failure : .note,
+          "\(rule) \(isSure ? "drops" : "may drop") connections of servers to TCP port \(port) (judged for \(source))",
+          "let TCP port \(port) pass from the zone's servers")
+      ]
+    }
+    return []
+  }
+
+  package static func judge(_ membership: APIMembership) -> [Finding] {
+    let level: Finding.Level = membership.core.contains { $0.fault == nil } ? .warning : .failure
+    return membership.core.map { member in
+      guard let fault = member.fault else { return Finding(.members, .ok, "\(member.name) hears this server") }
+      return Finding(
+        .members, level, "\(member.name) does not hear this server: \(fault)",
+        "see that its agent runs, and that both firewalls let TCP to \(member.address) pass")
+    }
+  }
+}

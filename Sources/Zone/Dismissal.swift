@@ -1,0 +1,36 @@
+// The reasons for which a core member turns a machine away, in words for that machine's operator.
+
+package import Primitives
+
+package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
+  case invitationOver, invitationRevoked, full
+  case nameTaken(NodeName)
+  case nameOfCore(NodeName)
+  case addressTaken(IPAddress, NodeName)
+  case addressOfCore(IPAddress)
+  case twin(IPAddress)
+  case unknown, forgotten, moved, tooFast, unsound
+
+  package var description: String {
+    switch self {
+    case .invitationOver: "the invitation has expired (afloat invite on a core member makes a new one)"
+    case .invitationRevoked: "the invitation was revoked (afloat invite on a core member makes a new one)"
+    case .full: "the zone has its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME makes room)"
+    case .nameTaken(let name):
+      "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
+    case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
+    case .addressTaken(let address, let name):
+      "\(address) is the address of server \(name) (each server needs its own, without NAT; afloat forget \(name) frees it)"
+    case .addressOfCore(let address):
+      "\(address) is the address of a core member or a VIP (a server needs its own, without NAT)"
+    case .twin(let address):
+      "the machine at \(address) uses the same key (on the copy, run afloat leave --force and join under another name)"
+    case .unknown:
+      "this server is not in the member's register (if that lasts, run afloat leave --force and join again)"
+    case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"
+    case .moved: "the register has another address for this server; this one counts once the other is silent"
+    case .tooFast: "this server asks for too many changes (20 at once, then one every 5 s)"
+    case .unsound: "this server's description of itself is too long or not printable"
+    }
+  }
+}

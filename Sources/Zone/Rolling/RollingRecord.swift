@@ -1,0 +1,65 @@
+// The part of a rolling run that outlives the agent. It is on the disk before any step that it describes is taken.
+
+package import Primitives
+
+package struct RollingTarget: Codable, Equatable, Sendable {
+  package enum Phase: String, Codable, Sendable {
+    case waiting
+    /// Its drain is asked for, until the cluster admits it.
+    case admitting
+    case draining
+    /// The command runs, or the reboot is asked for.
+    case acting
+    case returning
+    /// Its drain is ended, and it has to take clients.
+    case undraining
+    case done, skipped, failed
+
+    package var isUnderWay: Bool { ![.waiting, .done, .skipped, .failed].contains(self) }
+  }
+
+  /// The progress of the command or the reboot. A resumed run repeats only an action that has not succeeded.
+  package enum Action: String, Codable, Sendable { case notBegun, begun, succeeded }
+
+  package let name: NodeName
+  /// Nil for a core member. Another machine that joins under this name is no target.
+  package let serial: Serial?
+  package internal(set) var phase = Phase.waiting
+  package internal(set) var action = Action.notBegun
+  /// The machine's boot id before its reboot.
+  package internal(set) var boot: String?
+  /// The cause of a skip or a failure.
+  package internal(set) var cause: String?
+
+  package init(name: NodeName, serial: Serial?) {
+    self.name = name
+    self.serial = serial
+  }
+}
+
+package struct RollingRecord: Codable, Equatable, Sendable {
+  package enum Wish: String, Codable, Sendable {
+    case proceed
+    /// Targets whose action has begun are seen through.
+    case cancel
+    /// Such targets stay drained.
+    case abandon
+  }
+
+  /// The core member that carries the run out.
+  package let node: NodeName
+  package let reboots: Bool
+  package let parallel: Int
+  /// Bounds each phase of each target.
+  package let timeout: TimeSpan
+  package internal(set) var targets: [RollingTarget]
+  package internal(set) var wish = Wish.proceed
+
+  package init(node: NodeName, targets: [RollingTarget], reboots: Bool, parallel: Int, timeout: TimeSpan) {
+    self.node = node
+    self.targets = targets.filter { $0.name != node } + targets.filter { $0.name == node }
+    self.reboots = reboots
+    self.parallel = parallel
+    self.timeout = timeout
+  }
+}

@@ -1,0 +1,232 @@
+// The decisions of `afloat rolling`. Each target is drained, acted on, awaited and undrained; the first failure stops the run.
+// Phases advance by the state that the cluster shows, not by answers, so a restart between any two steps loses nothing.
+
+package import Primitives
+
+package struct RollingRun: Sendable {
+  package enum State: String, Sendable {
+    case running
+    /// After a failure or a cancellation, while other targets are still under way.
+    case stopping
+    case stopped, finished, cancelled
+
+    package var isActive: Bool { self == .running || self == .stopping }
+    package var isOver: Bool { self == .finished || self == .cancelled }
+  }
+
+  package enum Job: Sendable { case drain, act, undrain }
+
+  package enum Effect: Sendable {
+    /// The shell writes the record first, and answers each job with `ended`.
+    case begin(Job, RollingTarget)
+    /// The target has entered its phase.
+    case tell(RollingTarget)
+  }
+
+  /// One target's present phase. It is not stored, so a restart begins the phase's time anew.
+  private struct Watch {
+    var since: Instant
+    var isBusy = false
+    var retryAt: Instant?
+    var rebootedAt: Instant?
+    var healthySince: Instant?
+    var obstacle: String?
+  }
+
+  private static let retryInterval = TimeSpan.milliseconds(500)
+
+  package private(set) var record: RollingRecord
+  private var watches: [Watch]
+  private var effects: [Effect] = []
+
+  /// Begins a run, or goes on with a stored one.
+  package init(_ record: RollingRecord, now: Instant) {
+    self.record = record
+    watches = record.targets.map { _ in Watch(since: now) }
+    for (index, target) in record.targets.enumerated() where target.phase == .acting {
+      // A command for this very node has probably caused the restart, and would do so for ever.
+      if target.name == record.node, !record.reboots { self.record.targets[index].action = .succeeded }
+      self.record.targets[index].phase = .draining
+    }
+  }
+
+  package var state: State {
+    if record.targets.contains(where: \.phase.isUnderWay) { return isHalted ? .stopping : .running }
+    if record.wish != .proceed { return .cancelled }
+    return has(.failed) ? .stopped : has(.waiting) ? .running : .finished
+  }
+
+  /// `step` needs a sight of each of these.
+  package var underWay: [RollingTarget] { record.targets.filter(\.phase.isUnderWay) }
+
+  /// Each target with the cause of its end, or of its waiting.
+  package var notes: [(target: RollingTarget, note: String?)] {
+    zip(record.targets, watches).map { ($0, $0.cause ?? $1.obstacle) }
+  }
+
+  package mutating func takeEffects() -> [Effect] { exchange(&effects, with: []) }
+
+  // MARK: Events
+
+  /// The sights must be younger than every `ended` so far.
+  package mutating func step(_ sights: [NodeName: RollingSight], now: Instant) {
+    // Draining targets come last, so no action begins in the step that sees a failure.
+    let indices = record.targets.indices.filter { record.targets[$0].phase.isUnderWay && !watches[$0].isBusy }
+    let draining = indices.filter { record.targets[$0].phase == .draining }
+    for index in indices.filter({ !draining.contains($0) }) + draining {
+      if let sight = sights[record.targets[index].name] { advance(index, sight, now) }
+    }
+    guard !isHalted, !has(.admitting), let next = record.targets.firstIndex(where: { $0.phase == .waiting }) else {
+      return
+    }
+    // This node goes alone, since it cannot look after others while it is away.
+    let room = record.targets[next].name == record.node ? 1 : record.parallel
+    if underWay.count < room { enter(.admitting, next, now) }
+  }
+
+  package mutating func ended(_ job: Job, of name: NodeName, fault: String?, now: Instant) {
+    guard let index = record.targets.firstIndex(where: { $0.name == name }), watches[index].isBusy else {
+      preconditionFailure("\(name) has no job that could end")
+    }
+    watches[index].isBusy = false
+    watches[index].obstacle = fault
+    watches[index].retryAt = now + Self.retryInterval
+    guard job == .act else { return }
+    if let fault { return enter(.failed, index, now, cause: fault) }
+    if !record.reboots { record.targets[index].action = .succeeded }
+    enter(.returning, index, now)
+  }
+
+  /// Goes on with a stopped run. Skipped targets keep their drain.
+  package mutating func resume(skipping: Bool, now: Instant) {
+    precondition(state == .stopped, "only a stopped run is resumed")
+    for (index, target) in record.targets.enumerated() where target.phase == .failed {
+      enter(skipping ? .skipped : .admitting, index, now, cause: skipping ? target.cause : nil)
+    }
+  }
+
+  /// A second call gives up the targets that the first one would see through.
+  package mutating func cancel() { record.wish = record.wish == .proceed ? .cancel : .abandon }
+
+  // MARK: Phases
+
+  private var isHalted: Bool { record.wish != .proceed || has(.failed) }
+
+  private func has(_ phase: RollingTarget.Phase) -> Bool { record.targets.contains { $0.phase == phase } }
+
+  private mutating func advance(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    if sight.hasLeft { return enter(.skipped, index, now, cause: "it has left the cluster") }
+    if let before = record.targets[index].boot, let boot = sight.boot, boot != before,
+      record.targets[index].action == .begun
+    {
+      record.targets[index].action = .succeeded
+      watches[index].rebootedAt = now
+    }
+    let target = record.targets[index]
+    if isHalted, target.action == .notBegun { return release(index, sight, now) }
+    if record.wish == .abandon { return enter(.failed, index, now, cause: "the run was cancelled before it was back") }
+    switch target.phase {
+    case .admitting: admit(index, sight, now)
+    case .draining: actIfDrained(index, sight, now)
+    case .returning: awaitHealth(index, sight, now)
+    case .undraining: awaitClients(index, sight, now)
+    case .waiting, .acting, .done, .skipped, .failed: break
+    }
+  }
+
+  /// A run that stops gives untouched targets their work back.
+  private mutating func release(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    if sight.drain == .ours { insist(on: .undrain, index, now) } else { enter(.waiting, index, now) }
+  }
+
+  private mutating func admit(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    switch sight.drain {
+    case .ours: enter(.draining, index, now)
+    case .foreign(let author): skip(index, drainedBy: author, now)
+    case .absent:
+      // Our other targets may fill `max_draining`, and they have time limits of their own.
+      if underWay.contains(where: { $0.phase != .admitting }) { watches[index].since = now }
+      let isDeciding = zip(record.targets, watches).contains { $0.phase == .admitting && $1.isBusy }
+      if !isDeciding { insist(on: .drain, index, now) }
+    }
+  }
+
+  private mutating func actIfDrained(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    if record.targets[index].action == .succeeded { return enter(.returning, index, now) }
+    switch sight.drain {
+    case .absent: enter(.failed, index, now, cause: "somebody lifted its drain")
+    case .foreign(let author): skip(index, drainedBy: author, now)
+    case .ours:
+      if let blocker = sight.blocker { return wait(index, "it was not drained", blocker, now) }
+      if record.reboots {
+        // The boot id of a silent machine may be that of its former life.
+        guard sight.heardAt != nil, let boot = sight.boot else {
+          return wait(index, "it could not be rebooted", "its agent is not heard", now)
+        }
+        record.targets[index].boot = boot
+      }
+      record.targets[index].action = .begun
+      enter(.acting, index, now)
+      begin(.act, index)
+    }
+  }
+
+  private mutating func awaitHealth(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    if sight.drain == .absent {
+      return enter(.failed, index, now, cause: "somebody lifted its drain before it was back")
+    }
+    let isInOldLife = record.targets[index].action != .succeeded
+    let unchanged = sight.heardAt == nil ? "its agent is not heard" : "it has not rebooted"
+    if let lack = isInOldLife ? unchanged : sight.lack(after: watches[index].rebootedAt ?? watches[index].since) {
+      watches[index].healthySince = nil
+      return wait(index, "it did not come back", lack, now)
+    }
+    let since = watches[index].healthySince ?? now
+    watches[index].healthySince = since
+    watches[index].obstacle = nil
+    if now - since >= sight.settling { enter(.undraining, index, now) }
+  }
+
+  private mutating func awaitClients(_ index: Int, _ sight: RollingSight, _ now: Instant) {
+    switch sight.drain {
+    case .ours: insist(on: .undrain, index, now)
+    case .foreign(let author): enter(.done, index, now, cause: "it keeps the drain of \(author)")
+    case .absent:
+      if let cause = sight.idleCause { wait(index, "it took no clients", cause, now) } else { enter(.done, index, now) }
+    }
+  }
+
+  // MARK: Transitions
+
+  private mutating func skip(_ index: Int, drainedBy author: String, _ now: Instant) {
+    enter(.skipped, index, now, cause: "it has a drain of \(author)")
+  }
+
+  /// Repeats a refused job until the phase's time is over.
+  private mutating func insist(on job: Job, _ index: Int, _ now: Instant) {
+    if let retryAt = watches[index].retryAt {
+      let failure = job == .drain ? "its drain was not admitted" : "it was not undrained"
+      wait(index, failure, watches[index].obstacle ?? "the order had no effect", now)
+      guard now >= retryAt, record.targets[index].phase != .failed else { return }
+    }
+    begin(job, index)
+  }
+
+  private mutating func wait(_ index: Int, _ failure: String, _ obstacle: String, _ now: Instant) {
+    watches[index].obstacle = obstacle
+    guard now - watches[index].since >= record.timeout else { return }
+    enter(.failed, index, now, cause: "\(failure) within \(record.timeout.milliseconds / 1_000) s: \(obstacle)")
+  }
+
+  private mutating func begin(_ job: Job, _ index: Int) {
+    watches[index].isBusy = true
+    effects.append(.begin(job, record.targets[index]))
+  }
+
+  private mutating func enter(_ phase: RollingTarget.Phase, _ index: Int, _ now: Instant, cause: String? = nil) {
+    record.targets[index].phase = phase
+    record.targets[index].cause = cause
+    watches[index] = Watch(since: now)
+    effects.append(.tell(record.targets[index]))
+  }
+}

@@ -1,0 +1,34 @@
+// The cluster's present knowledge of one target of a rolling run.
+
+package import Primitives
+
+package struct RollingSight: Sendable {
+  package enum Drain: Equatable, Sendable {
+    case absent, ours
+    case foreign(by: String)
+  }
+
+  package var hasLeft = false
+  package var drain = Drain.absent
+  /// Nil once it is drained.
+  package var blocker: String?
+  /// The last word of its agent; nil while that is silent.
+  package var heardAt: Instant?
+  package var boot: String?
+  /// A lack of health besides its checks.
+  package var ailment: String?
+  /// One for each pool and core member. `passedAt` is nil while the check fails.
+  package var checks: [(name: String, passedAt: Instant?)] = []
+  /// Its health has to last this long, since a restarted voter grants no lease at first.
+  package var settling = TimeSpan.zero
+  /// Nil once it takes clients.
+  package var idleCause: String?
+
+  package init() {}
+
+  /// Nil if it is healthy. Only signs of life from after `moment` count.
+  func lack(after moment: Instant) -> String? {
+    guard let heardAt, heardAt > moment else { return "its agent is not heard" }
+    return ailment ?? checks.first { $0.passedAt ?? moment <= moment }.map { "no check has passed of \($0.name)" }
+  }
+}

@@ -1,0 +1,198 @@
+// One core member's dealings with the servers of its zone, as a value that the agent and the simulator drive alike. The caller has
+// proved the identity of each connection; every call here concerns that identity alone.
+
+internal import Intents
+package import Primitives
+
+/// Names a connection at one core member.
+package struct LineID: Hashable, Sendable {
+  package let number: UInt64
+
+  package init(_ number: UInt64) { self.number = number }
+}
+
+package struct ZoneDesk: Sendable {
+  package enum Effect: Equatable, Sendable {
+    /// The other core members need this write.
+    case spread(RegisterPart)
+    /// The desk has let go of this line: say why, and close it.
+    case dismiss(LineID, Dismissal)
+    /// The record of this line's server has changed.
+    case inform(LineID)
+    /// Another machine has shown the key of this line's server.
+    case twin(LineID, NodeName, IPAddress)
+    case event(Event, NodeName)
+  }
+
+  package enum Event: String, Sendable { case joined, left, silent, back }
+
+  /// Names and addresses of core members and VIPs, which no server may have.
+  package struct Reserved: Equatable, Sendable {
+    package var names: Set<NodeName>
+    package var addresses: Set<IPAddress>
+
+    package init(names: Set<NodeName>, addresses: Set<IPAddress>) {
+      self.names = names
+      self.addresses = addresses
+    }
+  }
+
+  private struct Line {
+    var id: LineID
+    var address: IPAddress
+  }
+
+  package let node: NodeName
+  package private(set) var register: ZoneRegister
+  package private(set) var roster: Roster
+  package var reserved: Reserved
+  private var lines: [Serial: Line] = [:]
+  private var writes: [Serial: Allowance] = [:]
+  private var rivals: [Serial: KeyRivals] = [:]
+  private var effects: [Effect] = []
+
+  package init(node: NodeName, register: ZoneRegister, reserved: Reserved, now: Instant) {
+    self.node = node
+    self.register = register
+    self.reserved = reserved
+    roster = Roster(now: now)
+    for record in register.servers { roster.add(record.serial, now: now) }
+  }
+
+  package mutating func takeEffects() -> [Effect] { exchange(&effects, with: []) }
+
+  package func line(of serial: Serial) -> LineID? { lines[serial]?.id }
+
+  // MARK: The register
+
+  /// Takes a write of another core member, or of an operator.
+  package mutating func merge(_ part: RegisterPart, now: Instant) {
+    for end in part.ended { drop(end.serial, .forgotten) }
+    for name in register.merge(part) {
+      for loser in register.serials(of: name).dropFirst() { drop(loser, .nameTaken(name)) }
+      guard let record = register[name] else { continue }
+      if roster[record.serial] == nil { effects.append(.event(.joined, name)) }
+      roster.add(record.serial, now: now)
+      guard let line = lines[record.serial] else { continue }
+      if line.address == record.address.value {
+        effects.append(.inform(line.id))
+      } else {
+        dismiss(record.serial, .moved)
+      }
+    }
+  }
+
+  private mutating func drop(_ serial: Serial, _ why: Dismissal) {
+    if roster[serial] != nil, let name = register.records[serial]?.name { effects.append(.event(.left, name)) }
+    dismiss(serial, why)
+    roster.remove(serial)
+    writes[serial] = nil
+    rivals[serial] = nil
+  }
+
+  private mutating func dismiss(_ serial: Serial, _ why: Dismissal) {
+    if let line = lines.removeValue(forKey: serial) { effects.append(.dismiss(line.id, why)) }
+  }
+
+  private mutating func write(_ records: [ServerRecord], now: Instant) {
+    let part = RegisterPart(records: records)
+    merge(part, now: now)
+    effects.append(.spread(part))
+  }
+
+  /// Each write costs every core member a trip to its disk, so a server gets 20 at once and then one every 5 s.
+  package mutating func mayWrite(_ serial: Serial, now: Instant) -> Bool {
+    writes[serial, default: Allowance(burst: 20, interval: .seconds(5))].take(now: now)
+  }
+
+  // MARK: Servers
+
+  /// A repeated join with the same serial succeeds, since the first answer may have been lost.
+  package mutating func join(
+    _ name: NodeName, serial: Serial, by invitation: Invitation, from address: IPAddress, _ facts: ServerFacts,
+    now: Instant, unixNow: Int64
+  ) throws(Dismissal) {
+    guard invitation.round >= register.round else { throw .invitationRevoked }
+    guard unixNow / 1_000_000_000 < invitation.end else { throw .invitationOver }
+    try check(name, serial, address, facts)
+    if let known = register[name] {
+      guard known.serial == serial else { throw .nameTaken(name) }
+      return
+    }
+    guard register.count < ZoneRegister.maximumServerCount else { throw .full }
+    let stamp = WriteStamp(time: unixNow, author: node)
+    let record = ServerRecord(
+      serial: serial, name: name, labels: invitation.labels, address: address, facts: facts, stamp)
+    write(try vacating(address, stamp) + [record], now: now)
+  }
+
+  /// A server introduces itself on a new line, or has new facts on its present one.
+  package mutating func greet(
+    _ name: NodeName, serial: Serial, on id: LineID, from address: IPAddress, _ facts: ServerFacts, now: Instant,
+    unixNow: Int64
+  ) throws(Dismissal) {
+    try check(name, serial, address, facts)
+    guard var record = register.records[serial], record.name == name else { throw .unknown }
+    guard let presence = roster[serial] else { throw .nameTaken(name) }
+    if record.address.value != address { rivals[serial, default: KeyRivals()].note(address, now: now) }
+    if let line = lines[serial], line.id != id, !presence.isSilent {
+      effects.append(.twin(line.id, name, address))
+      throw .twin(line.address)
+    }
+    let stamp = WriteStamp(time: unixNow, author: node)
+    var displaced: [ServerRecord] = []
+    if record.address.value != address {
+      // A copy of the machine must not take the original's place just because it dials first.
+      guard presence.isSilent || record.address.value == nil else { throw .moved }
+      if let own = record.address.value, rivals[serial]?.bars(address, lastHeard: presence.lastHeard, now: now) == true
+      {
+        throw .twin(own)
+      }
+      displaced = try vacating(address, stamp)
+      record.address.set(address, stamp)
+    }
+    if record.drain.value?.untilReboot == true, record.facts.value.boot != facts.boot { record.drain.set(nil, stamp) }
+    if record.facts.value != facts { record.facts.set(facts, stamp) }
+    let hasChanged = record != register.records[serial]
+    guard !hasChanged || mayWrite(serial, now: now) else { throw .tooFast }
+    if lines[serial]?.id != id { dismiss(serial, .twin(address)) }
+    if hasChanged { write(displaced + [record], now: now) }
+    rivals[serial]?.remove(address)
+    lines[serial] = Line(id: id, address: address)
+    hear(serial, on: id, now: now)
+  }
+
+  package mutating func hear(_ serial: Serial, on id: LineID, now: Instant) {
+    guard lines[serial]?.id == id, roster.hear(serial, now: now), let record = register.records[serial] else { return }
+    effects.append(.event(.back, record.name))
+  }
+
+  package mutating func closed(_ id: LineID, of serial: Serial) { if lines[serial]?.id == id { lines[serial] = nil } }
+
+  /// Call at the interval `ZoneTiming.sweep`.
+  package mutating func sweep(now: Instant) {
+    for serial in roster.sweep(now: now) {
+      if let record = register.records[serial] { effects.append(.event(.silent, record.name)) }
+    }
+  }
+
+  /// This member has closed lines for a reason of its own.
+  package mutating func awaitAll(now: Instant) { roster.excuse(until: now + ZoneTiming.arrival) }
+
+  private func check(_ name: NodeName, _ serial: Serial, _ address: IPAddress, _ facts: ServerFacts) throws(Dismissal) {
+    guard facts.isSound else { throw .unsound }
+    guard !register.hasEnded(serial) else { throw .forgotten }
+    guard !reserved.names.contains(name) else { throw .nameOfCore(name) }
+    guard !reserved.addresses.contains(address) else { throw .addressOfCore(address) }
+  }
+
+  /// Machines inherit the addresses of dead ones. The dead one's record must lose it, or pools would reach a drained heir through it.
+  private func vacating(_ address: IPAddress, _ stamp: WriteStamp) throws(Dismissal) -> [ServerRecord] {
+    var owners = register.records.values.filter { $0.address.value == address }.sorted { $0.serial < $1.serial }
+    for index in owners.indices {
+      guard roster[owners[index].serial]?.isSilent ?? true else { throw .addressTaken(address, owners[index].name) }
+      owners[index].address.set(nil, stamp)
+    }
+    return owners
+  }
+}

@@ -1,0 +1,42 @@
+// The times that servers and core members count on in each other.
+
+package import Primitives
+
+package enum ZoneTiming {
+  package static let report = TimeSpan.seconds(1)
+  /// A server counts as silent this long after its last report.
+  package static let silence = TimeSpan.milliseconds(2_500)
+  /// The core looks for silent servers at this interval.
+  package static let sweep = TimeSpan.milliseconds(250)
+  /// The core answers a report at this interval, so that the server knows that it is heard.
+  package static let echo = TimeSpan.seconds(4)
+  /// Both sides give up a connection over which nothing has come for this long.
+  package static let connectionSilence = TimeSpan.seconds(12)
+  /// For connecting, the handshake and the first message.
+  package static let greeting = TimeSpan.seconds(5)
+  /// A server waits a random part of this before it dials, so that a thousand can start at once.
+  package static let dialSpread = TimeSpan.seconds(2)
+  /// The time that a server has to connect after a core member's start, or after its own join.
+  package static let arrival = greeting + dialSpread + report
+  /// A known copy of a machine takes the original's place only after the original has been silent for this long.
+  package static let copyWait = TimeSpan.seconds(600)
+}
+
+/// A bucket of tokens: `burst` at once, then one per `interval`.
+package struct Allowance: Sendable {
+  private let burst: Int64
+  private let interval: TimeSpan
+  private var fullAt = Instant(nanoseconds: 0)
+
+  package init(burst: Int64, interval: TimeSpan) {
+    self.burst = burst
+    self.interval = interval
+  }
+
+  package mutating func take(now: Instant) -> Bool {
+    let next = max(fullAt, now) + interval
+    guard next - now <= interval * burst else { return false }
+    fullAt = next
+    return true
+  }
+}

@@ -1,0 +1,94 @@
+// One desk with three servers: refusals, silence and copies. The simulator covers several desks together.
+
+import Primitives
+import Testing
+import Zone
+
+@Suite final class ZoneDeskTests {
+  var now = Instant(nanoseconds: 0)
+  var desk = ZoneDesk(
+    node: NodeName("s9")!, register: ZoneRegister(),
+    reserved: .init(names: [NodeName("s9")!], addresses: [IPAddress("192.0.2.9")!]), now: Instant(nanoseconds: 0))
+
+  init() throws {
+    var part = RegisterPart()
+    part.round = 2
+    desk.merge(part, now: now)
+    for server: UInt8 in 1...3 {
+      try join(server, from: server)
+      try greet(server, from: server)
+    }
+  }
+
+  func name(_ server: UInt8) -> NodeName { NodeName("s\(server)")! }
+  func address(_ host: UInt8) -> IPAddress { IPAddress("192.0.2.\(host)")! }
+  func state(_ server: UInt8) -> Roster.State? { desk.roster[Serial(bytes: [server])]?.state }
+
+  func join(_ server: UInt8, from host: UInt8, round: Int = 2, end: Int64 = 9) throws {
+    try desk.join(
+      name(server), serial: Serial(bytes: [server]), by: Invitation(round: round, end: end, nonce: "", labels: []),
+      from: address(host), ServerFacts(version: "1", boot: "b", keyIDs: []), now: now, unixNow: 1)
+  }
+
+  func greet(_ server: UInt8, from host: UInt8, boot: String = "b") throws {
+    try desk.greet(
+      name(server), serial: Serial(bytes: [server]), on: LineID(UInt64(host)), from: address(host),
+      ServerFacts(version: "1", boot: boot, keyIDs: []), now: now, unixNow: 1)
+  }
+
+  func pass(_ seconds: Int, hearing servers: [UInt8]) {
+    for _ in 0..<4 * seconds {
+      now = now + ZoneTiming.sweep
+      for server in servers { desk.hear(Serial(bytes: [server]), on: LineID(UInt64(server)), now: now) }
+      desk.sweep(now: now)
+    }
+  }
+
+  @Test func refusalsSayWhy() throws {
+    #expect(throws: Dismissal.invitationRevoked) { try self.join(4, from: 4, round: 1) }
+    #expect(throws: Dismissal.invitationOver) { try self.join(4, from: 4, end: 0) }
+    #expect(throws: Dismissal.nameOfCore(name(9))) { try self.join(9, from: 4) }
+    #expect(throws: Dismissal.addressOfCore(address(9))) { try self.join(4, from: 9) }
+    #expect(throws: Dismissal.addressTaken(address(1), name(1))) { try self.join(4, from: 1) }
+    #expect(throws: Dismissal.unknown) { try self.greet(4, from: 4) }
+    #expect(throws: Dismissal.unsound) { try self.greet(1, from: 1, boot: "\n") }
+    for boot in 0..<20 { try greet(1, from: 1, boot: "\(boot)") }
+    #expect(throws: Dismissal.tooFast) { try self.greet(1, from: 1) }
+  }
+
+  @Test func aDeadServerIsShownThenTakenOutAndLosesItsAddressToAnHeir() throws {
+    pass(3, hearing: [2, 3])
+    #expect(state(1) == .silent)
+    pass(1, hearing: [2, 3])
+    #expect(state(1) == .out)
+    try join(4, from: 1)
+    #expect(desk.register[name(1)]?.address.value == nil)
+  }
+
+  @Test func aStallOrMassSilenceTakesNobodyOut() {
+    now = now + .seconds(5)
+    pass(7, hearing: [2, 3])
+    #expect(state(1) == .heard)
+    pass(1, hearing: [1, 2, 3])
+    pass(60, hearing: [3])
+    #expect(desk.roster.mostAreSilent && desk.roster.out.isEmpty)
+  }
+
+  @Test func aKnownCopyWaitsLongerThanAServerThatHasMoved() throws {
+    #expect(throws: Dismissal.twin(address(1))) { try self.greet(1, from: 11) }
+    #expect(throws: Dismissal.twin(address(2))) { try self.greet(2, from: 12) }
+    pass(3, hearing: [1, 3])
+    try greet(2, from: 12)
+    pass(599, hearing: [3])
+    #expect(throws: Dismissal.twin(address(1))) { try self.greet(1, from: 11) }
+    pass(1, hearing: [3])
+    try greet(1, from: 11)
+  }
+
+  @Test func manyEventsBecomeOneSummary() {
+    var summary = EventSummary<Int>()
+    let told = (1...16).filter { summary.tells(0, of: "s\($0)", now: now) }
+    let words = summary.takeSummaries(now: now + .seconds(5)).map(\.words)
+    #expect(told.count == 10 && words == ["6 more: s11, s12, s13, s14, s15, …"])
+  }
+}

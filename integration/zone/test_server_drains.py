@@ -1,0 +1,87 @@
+"""Drains of servers from anywhere, their shares, and the pools that follow drains and silence."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from lab import wait_until
+from lab.zone import QUICK_CHECK, ask, pool, refused, succeeded
+
+STATIC = f'{{servers: {{one: "203.0.113.1:8080", two: "203.0.113.2:8080"}}, check: {QUICK_CHECK}}}'
+ZONE = {"pools": {"app": pool(), "unchecked": pool(check="none"), "static": STATIC}, "cluster": {"max_draining": "{app: 40%}"}}
+
+
+@pytest.fixture(scope="module")
+def five(core):
+    return core.add(5)
+
+
+@pytest.fixture
+def servers(five, zone):
+    zone.wait_until_serving(server.name for server in five)
+    yield five
+    for drain in ask(zone["n1"], "drains"):
+        succeeded(zone["n1"].afloat("undrain", drain["node"]))
+
+
+@pytest.mark.parametrize("place", ["n1", "n2", "n3", "s1"])
+def test_a_drained_server_gets_no_request_of_any_pool_and_no_client_notices(zone, servers, place):
+    with zone.traffic(80) as checked, zone.traffic(81) as unchecked, zone.traffic(82) as static:
+        loads = (checked, unchecked, static)
+        succeeded(zone[place].afloat("drain", "s1", "--reason", "a new disk"))
+        assert [load.lap()["failed"] for load in loads] == [0, 0, 0]
+        zone.wait_for_state("s1", "drained")
+        for agent in (zone["n2"], servers[0]):
+            (drain,) = agent.query("status")["drains"]
+            assert drain["reason"] == "a new disk" and drain["by"].endswith(f"@{place}")
+        zone.wait_for_answers(servers[1:])
+        for lap in [load.lap() for load in loads]:
+            assert lap["requests"] and not lap["failed"] and not lap["servers"].get("s1"), lap
+        succeeded(zone[place].afloat("undrain", "s1"))
+        zone.wait_for_answers(servers)
+        zone.wait_for_answers(servers[:2], port=82)
+        assert [load.stop()["failed"] for load in loads] == [0, 0, 0]
+
+
+def test_a_share_limits_drains_and_only_the_core_overrides_it(zone, servers):
+    for name in ("s4", "s5"):
+        succeeded(zone["n1"].afloat("drain", name, "--detach"))
+    words = refused(zone["n2"].afloat("drain", "s3"))
+    assert "2 of 5" in words and "40%" in words and "s4" in words
+    words = refused(zone["s3"].afloat("drain", "s3"))
+    assert "40%" in words and "s4" not in words
+    assert "core member" in refused(zone["s3"].afloat("drain", "s3", "--force", "--yes"))
+    succeeded(zone["n2"].afloat("drain", "s3", "--force", "--yes", "--detach"))
+    # The core has a limit of its own.
+    succeeded(zone["n2"].afloat("drain", "n3", "--check"))
+
+
+def test_of_simultaneous_drains_on_two_members_one_gets_the_last_place(zone, servers):
+    succeeded(zone["n1"].afloat("drain", "s5", "--detach"))
+    for _ in range(3):
+        with ThreadPoolExecutor() as threads:
+            done = list(threads.map(lambda member, name: zone[member].afloat("drain", name, "--detach"), ["n2", "n3"], ["s2", "s3"]))
+        assert sorted(one.returncode == 0 for one in done) == [False, True], done
+        (winner,) = {drain["node"] for drain in ask(zone["n1"], "drains")} - {"s5"}
+        succeeded(zone["n1"].afloat("undrain", winner))
+
+
+def test_the_last_server_of_a_static_pool_is_not_drained(zone, servers):
+    succeeded(zone["n1"].afloat("drain", "s1", "--detach"))
+    assert "pool static has no other server" in refused(zone["n1"].afloat("drain", "s2"))
+
+
+def test_a_server_gives_no_orders_about_others(zone, servers):
+    for order in (["drain", "s2"], ["undrain", "n1"], ["forget", "s2"], ["label", "s1", "--add", "db"], ["invite"]):
+        assert "speaks for itself" in refused(zone["s1"].afloat(*order))
+
+
+def test_silence_counts_in_pools_without_checks_and_checks_count_in_the_others(zone, servers):
+    servers[4].kill()
+    zone.wait_for_answers(servers[:4], port=81)
+    zone.wait_for_answers(servers)
+    servers[4].start()
+    zone.wait_for_answers(servers, port=81)
+    servers[4].application.stop()
+    wait_until(lambda: zone.rows()["s5"]["pools"] == {"app": "down", "unchecked": "up"}, 10, "a failed check")
+    servers[4].application.start()
