@@ -61,6 +61,7 @@ let package = Package(
     .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
     .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
     .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
+    .target(name: "CEmptyICU"),
     .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
 
     // Pure rooms: no I/O, clock, randomness or logger.
@@ -127,7 +128,7 @@ let package = Package(
     program(
       "afloat",
       [
-        "Agent", "Commands", "PostgreSQL", "ACMEClient",
+        "Agent", "Commands", "PostgreSQL", "ACMEClient", "CEmptyICU",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
     program("afloat-elector", ["Elector"]),

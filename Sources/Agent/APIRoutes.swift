@@ -172,7 +172,9 @@ struct APIRoutes: HTTPResponder {
       post("/v1/rolling/resume", needsRoot: true) { (body: APIRollingOrder) in
         (.ok, try await e.rollingKeeper().resume(body))
       },
-      post("/v1/rolling/cancel") { (body: APIRollingOrder) in (.ok, try await e.rollingKeeper().cancel(body)) },
+      Route(method: .post, path: "/v1/rolling/cancel") { request, caller in
+        try await Self.json(e.rollingKeeper().cancel(caller.sign(Self.body(of: request)), isRoot: caller.isRoot))
+      },
     ]
   }
 

@@ -134,6 +134,10 @@ package final class ChannelSession {
     return session
   }
 
+  var receivedByteCount: UInt64 { BIO_number_read(SSL_get_rbio(ssl)) }
+  /// The peer has refused the handshake, and has not just gone away.
+  var hasGotAlert: Bool { SSL_get_shutdown(ssl) & SSL_RECEIVED_SHUTDOWN != 0 }
+
   package func handshake() -> Outcome {
     ERR_clear_error()
     let result = SSL_do_handshake(ssl)

@@ -52,6 +52,9 @@ package actor ClusterRequests: OperatorRequests, Service {
   var pending: [UInt64: Pending] = [:]
   var nextCommand: UInt64 = 1
   var drainTurn = DrainTurn()
+  /// The drains that wait behind the one being decided here; nil while none is.
+  var drainQueue: [CheckedContinuation<Void, Never>]?
+  private var comingPools: [PoolConfiguration] = []
   var zoneRepairs = RepairSchedule()
   var serverReports = ServerReports()
   private let boot: DrainBoot
@@ -147,15 +150,15 @@ package actor ClusterRequests: OperatorRequests, Service {
     services.setDraining(intents.drain(of: plan.node) != nil)
     services.setPaused(Set(intents.pauses.keys))
     controls.setIntentsDigest(intents.digest)
-    controls.setOrders(Self.orders(plan, intents, drains, zone.state, forced: []))
+    controls.setOrders(Self.orders(plan.balancer?.pools ?? [], intents, drains, zone.state, forced: []))
     controls.setSwitches(DrainOrders.switches(intents))
   }
 
   private static func orders(
-    _ plan: ClusterPlan, _ intents: Intents, _ drains: [NodeName: DrainIntent], _ zone: ZoneState, forced: Set<NodeName>
+    _ pools: [PoolConfiguration], _ intents: Intents, _ drains: [NodeName: DrainIntent], _ zone: ZoneState,
+    forced: Set<NodeName>
   ) -> [ServerOrder] {
-    let pools = plan.balancer?.pools ?? []
-    return ZonePools.orders(
+    ZonePools.orders(
       besides: DrainOrders.orders(intents, drains: drains, pools: pools, forced: forced), pools: pools, zone)
   }
 
@@ -199,6 +202,12 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// The balancer has other servers in its pools.
   func take(pools: [PoolConfiguration]) {
     plan.balancer?.pools = pools
+    expect(pools: [])
+  }
+
+  /// Call before the balancer gets these pools, so that a drained server enters them drained. An empty list ends the expectation.
+  func expect(pools: [PoolConfiguration]) {
+    comingPools = pools
     ordersMadeOf = nil
     step()
   }
@@ -242,7 +251,8 @@ package actor ClusterRequests: OperatorRequests, Service {
     act(on: intents, drains, state, now)
     endWhatIsLeft(drains, now)
     writeAgain(now)
-    let uses = plan.balancer == nil ? [] : controls.view.balancer.map { servers(in: $0, of: drains) }
+    let view = controls.view
+    let uses = plan.balancer == nil ? [] : view.balancer.map { servers(in: $0, at: view.balancerAt ?? now, of: drains) }
     reportOnServers(uses, now)
     let report = makeReport(intents, uses?.filter { state.drains[$0.member] == nil })
     let since = reports[plan.node].map { now - $0.at } ?? Self.longestReportInterval
@@ -283,7 +293,11 @@ package actor ClusterRequests: OperatorRequests, Service {
     let (digest, forced) = (intents.digest, drainClock.forced(drains, now: now))
     if ordersMadeOf.map({ $0 != (digest, state.revision, forced) }) ?? true {
       ordersMadeOf = (digest, state.revision, forced)
-      controls.setOrders(Self.orders(plan, intents, drains, state, forced: forced))
+      var named: Set<ServerName> = []
+      let orders = [plan.balancer?.pools ?? [], comingPools].flatMap {
+        Self.orders($0, intents, drains, state, forced: forced)
+      }
+      controls.setOrders(orders.filter { named.insert(ServerName(pool: $0.pool, server: $0.server)).inserted })
     }
     let switches = DrainOrders.switches(intents)
     if switches != switchesSent {
@@ -365,7 +379,10 @@ package actor ClusterRequests: OperatorRequests, Service {
     return report
   }
 
-  private func servers(in status: BalancerStatus, of drains: [NodeName: DrainIntent]) -> [NodeReport.Server] {
+  /// A server is known to be quiet only up to `seenAt`, the time of the status.
+  private func servers(in status: BalancerStatus, at seenAt: Instant, of drains: [NodeName: DrainIntent]) -> [NodeReport
+    .Server]
+  {
     let clock = Clock.monotonic
     var before = uses
     uses = [:]
@@ -379,11 +396,11 @@ package actor ClusterRequests: OperatorRequests, Service {
             ?? seen.first(where: { $0.name == server.name })
         else { continue }
         let name = ServerName(pool: pool.name, server: server.name)
-        var use = before.removeValue(forKey: name) ?? Use(requests: now.requests, at: clock)
-        if now.connections > 0 || now.requests != use.requests { use = Use(requests: now.requests, at: clock) }
+        var use = before.removeValue(forKey: name) ?? Use(requests: now.requests, at: seenAt)
+        if now.connections > 0 || now.requests != use.requests { use = Use(requests: now.requests, at: seenAt) }
         uses[name] = use
         // In steps, so that a report of nothing new is equal to the one before.
-        let quiet = min(DrainProgress.quietFor, .milliseconds((clock - use.at).milliseconds / 500 * 500))
+        let quiet = min(DrainProgress.quietFor, .milliseconds((seenAt - use.at).milliseconds / 500 * 500))
         servers.append(
           .init(
             pool: pool.name, server: server.name, member: member, state: now.state, connections: now.connections,

@@ -68,7 +68,7 @@ extension ClusterRequests {
       }
       reports[peer] = .init(report: report, at: now)
       push(to: peer, ifOtherThan: report.intentsDigest)
-      if let digest = report.zoneDigest, zoneRepairs.isDue(peer, differs: digest != zone.register.digest, now: now) {
+      if let digest = report.zoneDigest, zoneRepairs.isDue(peer, digest: digest, own: zone.register.digest, now: now) {
         send(zone.register.whole, to: peer)
       }
       noteDrained(allDrains)

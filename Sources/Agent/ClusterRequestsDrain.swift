@@ -70,16 +70,13 @@ extension ClusterRequests {
   }
 
   func admitDrain(of node: NodeName, from origin: NodeName) throws {
-    let losses = losses(of: node, for: origin)
-    let ofCore = plan.drainShares[ZoneTerms.coreLabel]?.limit(of: plan.cluster.members.count) ?? plan.maximumDraining
     let why =
       isServer(node)
-      ? ServerAdmission(
-        register: zone.register, shares: plan.drainShares, usualLimit: plan.maximumDraining, losses: losses,
-        isOwnRequest: origin == node
+      ? refusal(ofServer: node, from: origin)
+      : DrainAdmission(
+        members: members, drains: store.intents.drains, maximumDraining: plan.maximumDraining,
+        losses: losses(of: node, for: origin)
       ).refusal(of: node)
-      : DrainAdmission(members: members, drains: store.intents.drains, maximumDraining: ofCore, losses: losses).refusal(
-        of: node)
     if let why { throw Refusal(409, why, override: DrainAdmission.override) }
   }
 
@@ -157,7 +154,7 @@ extension ClusterRequests {
   }
 
   /// Empty where this node has no balancer that could tell.
-  private func losses(of node: NodeName, for origin: NodeName) -> [PoolLoss] {
+  func losses(of node: NodeName, for origin: NodeName) -> [PoolLoss] {
     guard let balancer = plan.balancer, let status = controls.view.balancer else { return [] }
     return PoolLoss.losses(of: node, balancer, status, intents: store.intents, drains: allDrains).map { loss in
       var loss = loss

@@ -36,7 +36,11 @@ extension ClusterRequests {
     let forced = drainClock.forced(drains, now: now)
     guard !forced.isEmpty, !ending.isUnderWay, now >= ending.next else { return }
     ending.next = now + EndingOfConnections.interval
-    let left = forced.sorted().map { ends(of: $0) }.filter { !$0.clients.isEmpty || !$0.servers.isEmpty }
+    let servers = serverEnds(of: forced)
+    let left = forced.sorted().map {
+      Left(node: $0, clients: $0 == plan.node ? clientEnds : [], servers: servers[$0] ?? [])
+    }
+    .filter { !$0.clients.isEmpty || !$0.servers.isEmpty }
     guard !left.isEmpty else { return }
     ending.isUnderWay = true
     disk.async {
@@ -52,28 +56,31 @@ extension ClusterRequests {
     }
   }
 
-  private func ends(of node: NodeName) -> Left {
-    let view = controls.view
-    var left = Left(node: node)
-    if node == plan.node {
-      let kept = plan.cluster.vips.filter { view.keptVIPs.contains($0.name) }
-      // Other programs may serve the same addresses: their clients are theirs.
-      let ports = Set((plan.balancer?.listeners ?? []).flatMap(\.bind).map(\.port))
-      left.clients = kept.flatMap(\.addresses).flatMap { address in
-        ports.map { ConnectionReset.End(address.address, port: $0) }
-      }
+  private var clientEnds: [ConnectionReset.End] {
+    let kept = controls.view.keptVIPs
+    // Other programs may serve the same addresses: their clients are theirs.
+    let ports = Set((plan.balancer?.listeners ?? []).flatMap(\.bind).map(\.port))
+    return plan.cluster.vips.filter { kept.contains($0.name) }.flatMap(\.addresses).flatMap { address in
+      ports.map { ConnectionReset.End(address.address, port: $0) }
     }
+  }
+
+  private func serverEnds(of nodes: Set<NodeName>) -> [NodeName: [ConnectionReset.End]] {
+    let view = controls.view
     // Other programs may talk to the same servers.
     let balancer = view.processes.first { $0.name == "balancer" }?.pid
-    guard let user = balancer.flatMap(ConnectionReset.owner) else { return left }
+    guard let user = balancer.flatMap(ConnectionReset.owner) else { return [:] }
+    var ends: [NodeName: [ConnectionReset.End]] = [:]
     for pool in plan.balancer?.pools ?? [] {
-      let inUse = view.balancer?.pools.first { $0.name == pool.name }?.servers.filter { $0.connections > 0 } ?? []
-      for server in pool.servers where server.member == node && inUse.contains(where: { $0.name == server.name }) {
-        left.servers.append(
-          ConnectionReset.End(server.endpoint.address, port: server.endpoint.port, isRemote: true, user: user))
+      let seen = view.balancer?.pools.first { $0.name == pool.name }?.servers ?? []
+      let inUse = Set(seen.filter { $0.connections > 0 }.map(\.name))
+      for server in pool.servers where inUse.contains(server.name) {
+        guard let node = server.member, nodes.contains(node) else { continue }
+        ends[node, default: []].append(
+          .init(server.endpoint.address, port: server.endpoint.port, isRemote: true, user: user))
       }
     }
-    return left
+    return ends
   }
 
   private func noteEnded(_ results: [(NodeName, Result<Int, SystemError>)]) {

@@ -47,25 +47,41 @@ extension ClusterRequests {
     let voters = plan.cluster.members.filter { $0.role != .observer }.map(\.name)
     guard voters.count >= 3 else { return try await decideDrain(request, from: origin) }
     let deadline = Clock.monotonic + Self.patience
+    await enterDrainQueue()
+    defer { leaveDrainQueue() }
     while true {
       // Hundreds of servers may ask at once. Most are refused here, and do not compete for the turn.
       if let node, isServer(node), allDrains[node] == nil { try admitDrain(of: node, from: origin) }
+      guard Clock.monotonic < deadline else {
+        throw Refusal(503, "another drain is being decided, and takes long: try again")
+      }
       let id = UInt64.random(in: 1 ... .max)
       let votes = await beginTurn(id, voters)
       defer { endTurn(id, voters) }
       let known = votes.compactMap { if case .granted(let intents) = $0 { intents } else { nil } }
       // Where no majority answers, each side decides for itself.
       if 2 * known.count > voters.count || 2 * votes.count <= voters.count {
-        for part in known { _ = try await update { _ = try $0.admit(part) } }
+        for part in known where !part.registers.isEmpty { _ = try await update { _ = try $0.admit(part) } }
         return try await decideDrain(request, from: origin)
-      }
-      guard Clock.monotonic < deadline else {
-        throw Refusal(503, "another drain is being decided, and takes long: try again")
       }
       // The other one goes on meanwhile.
       endTurn(id, voters)
       try await Task.sleep(for: .milliseconds(Int.random(in: 20...200)))
     }
+  }
+
+  /// One drain of this node competes for the turn at a time, or many would keep each other from a majority.
+  private func enterDrainQueue() async {
+    if drainQueue == nil { drainQueue = [] } else { await withCheckedContinuation { drainQueue?.append($0) } }
+  }
+
+  private func leaveDrainQueue() {
+    if drainQueue?.isEmpty == false { drainQueue?.removeFirst().resume() } else { drainQueue = nil }
+  }
+
+  /// False also for older versions, some of which know no turns.
+  private func isReporting(_ voter: NodeName) -> Bool {
+    reports[voter].map { $0.report.zoneDigest != nil && Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
   }
 
   private func beginTurn(_ id: UInt64, _ voters: [NodeName]) async -> [Vote] {
@@ -80,7 +96,8 @@ extension ClusterRequests {
           switch await self.request(.beginDrainTurn(id), of: voter, timeout: Self.answerTime) {
           case .drainTurn(let drains?): return Vote.granted(drains)
           case .drainTurn(nil): return Vote.busy
-          default: return nil
+          // A voter that still reports is only slow, and may be deciding another drain.
+          default: return await self.isReporting(voter) ? Vote.busy : nil
           }
         }
       }

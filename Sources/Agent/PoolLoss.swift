@@ -27,9 +27,10 @@ package struct PoolLoss: Equatable, Sendable {
   package var isOutage: Bool { left == 0 && standIn == nil }
 
   /// By pool in the order of the configuration; only pools in use that the node has a working server of.
+  /// `isDrained`: the node has its drain already, so its servers work if their checks pass.
   package static func losses(
     of node: NodeName, _ balancer: BalancerConfiguration, _ status: BalancerStatus, intents: Intents,
-    drains: [NodeName: DrainIntent]? = nil
+    drains: [NodeName: DrainIntent]? = nil, isDrained: Bool = false
   ) -> [PoolLoss] {
     let drains = drains ?? intents.drains
     let listeners = DrainOrders.switches(intents).applied(to: balancer.listeners, balancer.pools)
@@ -52,7 +53,11 @@ package struct PoolLoss: Equatable, Sendable {
     }
     return balancer.pools.filter { used.contains($0.name) }.compactMap { pool in
       let own = pool.servers.filter { $0.member == node }
-      guard own.contains(where: { obstacle($0, in: pool.name) == nil }) else { return nil }
+      guard
+        own.contains(where: {
+          isDrained ? seen[pool.name]?[$0.name]?.passedAt != nil : obstacle($0, in: pool.name) == nil
+        })
+      else { return nil }
       let others = pool.servers.filter { $0.member != node }
       let missing = others.compactMap { obstacle($0, in: pool.name) }
       let standIn = balancer.pools.standIns(behind: pool.name).dropFirst().first { standIn in

@@ -130,7 +130,8 @@ package actor Reloader: ReloadRequests {
     before.pools = written
     let differences = before.changes(to: configuration)
     before = board.configuration
-    configuration.pools = ZonePools.fill(configuration.pools, from: cluster?.zone.register, next.elector)
+    configuration.pools = ZonePools.fill(
+      configuration.pools, from: cluster?.zone.register, next.elector, inUse: serversInUse)
     if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
     let switches = await requests.switches()
     let obstacles = SwitchNotes.obstacles(switches, before, configuration)
@@ -156,8 +157,10 @@ package actor Reloader: ReloadRequests {
     }
     let opened = try openLog(configuration)
     let listening = try sockets(next)
-    let complaint = try await certificates.change(to: nextCertificates) { [supervisor, next] in
-      try await supervisor.reload(next, sockets: listening)
+    let complaint = try await announcing(configuration.pools) {
+      try await certificates.change(to: nextCertificates) { [supervisor, next] in
+        try await supervisor.reload(next, sockets: listening)
+      }
     }
     accessLog.adopt(configuration.log.access?.target, opened)
     log.style = LogStyle(configuration.log)
@@ -266,18 +269,39 @@ package actor Reloader: ReloadRequests {
   /// False if it has to be tried again.
   func followZone() async -> Bool {
     guard !isBusy else { return false }
-    let pools = ZonePools.fill(written, from: cluster?.zone.register, plan.elector)
-    guard pools != board.configuration.pools else { return true }
+    guard let register = cluster?.zone.register else { return true }
+    let pools = ZonePools.fill(written, from: register, plan.elector, inUse: serversInUse)
+    let isFinal = !ZonePools.haveLeavers(pools, register)
+    guard pools != board.configuration.pools else { return isFinal }
     let task = Task { await take(pools: pools) }
     following = task
-    return await task.value
+    return await task.value && isFinal
+  }
+
+  /// By pool with a label. A reload that changes the label lets go at once, as it does of a server that leaves the file.
+  private var serversInUse: [ZonePools.Place: Set<String>] {
+    let seen = supervisor.view.balancer?.pools ?? []
+    return written.reduce(into: [:]) { all, pool in
+      guard let label = pool.labelled?.label, let status = seen.first(where: { $0.name == pool.name }) else { return }
+      all[.init(pool: pool.name, label: label)] = Set(status.servers.filter { $0.connections > 0 }.map(\.name))
+    }
+  }
+
+  /// The orders for these pools reach the balancer before `change` hands it the pools.
+  private func announcing<Value>(_ pools: [PoolConfiguration], _ change: () async throws -> Value) async throws -> Value
+  {
+    await cluster?.expect(pools: pools)
+    do { return try await change() } catch {
+      await cluster?.expect(pools: [])
+      throw error
+    }
   }
 
   private func take(pools: [PoolConfiguration]) async -> Bool {
     var next = plan
     next.balancer?.pools = pools
-    do { try await supervisor.changeServers(next) } catch {
-      if exchange(&followingFault, with: "\(error)") != "\(error)" {
+    do { try await announcing(pools) { try await supervisor.changeServers(next) } } catch {
+      if !(error is CancellationError), exchange(&followingFault, with: "\(error)") != "\(error)" {
         events.record(
           "warning", subject: "zone", cause: "the pools do not follow the register: \(error)", level: .warning)
       }

@@ -99,7 +99,7 @@ package enum AgentProgram {
     var plan = try makePlan(loaded, node: node, directories: directories)
     var configuration = noting(plan, in: loaded.configuration)
     let zoneStore = plan.elector.map { _ in ZoneStore(directory: directories.state) }
-    configuration.pools = ZonePools.fill(configuration.pools, from: zoneStore?.first, plan.elector)
+    configuration.pools = ZonePools.fill(configuration.pools, from: zoneStore?.first.register, plan.elector)
     plan.balancer?.pools = configuration.pools
     let firstCertificates = try CertificatePlan(
       starting: loaded, file: options.configurationFile, stateDirectory: directories.state)
@@ -213,7 +213,7 @@ package enum AgentProgram {
     var configuration = configuration
     configuration.warnings += configuration.machineWarnings(
       program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
-    if plan.user == Privileges.standInUser {
+    if plan.user == Privileges.standInUser, plan.elector != nil || plan.balancer != nil {
       configuration.warnings.append("there is no user afloat: elector and balancer run as \(plan.user)")
     }
     return configuration

@@ -79,6 +79,8 @@ package struct NodeView: Sendable {
   package var elector: ElectorStatus?
   /// Nil while the balancer has not reported, or is down.
   package var balancer: BalancerStatus?
+  /// The arrival of that status.
+  var balancerAt: Instant?
   package var balancerReady = false
   package var processes: [APIProcess] = []
   /// VIPs that this node has handed over, and whose connections go on here.

@@ -130,6 +130,8 @@ package final class Supervisor: NodeControls, Service {
     wakeUp.signal()
   }
 
+  var waitingCommands: [Command] { mailbox.withLock { $0 } }
+
   func takeCommands() -> [Command] {
     wakeUp.clear()
     return mailbox.withLock { commands in
@@ -177,7 +179,7 @@ package final class Supervisor: NodeControls, Service {
         commands.append(.servers(plan, continuation))
         return true
       }
-      if isOpen { wakeUp.signal() } else { continuation.resume(returning: nil) }
+      if isOpen { wakeUp.signal() } else { continuation.resume(throwing: CancellationError()) }
     }
   }
 

@@ -94,6 +94,11 @@ final class SupervisorLoop {
     try poller.add(supervisor.wakeUp.descriptor.raw, .read, token: Token.commands.rawValue)
     try poller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
     supervisor.listen(on: supervisor.sockets)
+    // The first balancer must know the stored orders before its first client.
+    for command in supervisor.waitingCommands {
+      if case .orders(let stored) = command { orders = stored }
+      if case .switches(let stored) = command { switches = stored }
+    }
     configureRequirements()
     startBalancer()
     startElector()
@@ -114,7 +119,8 @@ final class SupervisorLoop {
       switch command {
       case .move(let request, let reply):
         PendingMove(request: request, reply: reply).refuse("the agent is stopping", status: 503)
-      case .reload(_, _, let reply): reply.resume(throwing: Refusal(503, "the agent is stopping"))
+      case .reload(_, _, let reply), .servers(_, let reply):
+        reply.resume(throwing: Refusal(503, "the agent is stopping"))
       case .figures(let reply): reply.resume(throwing: Refusal(503, "the agent is stopping"))
       default: break
       }

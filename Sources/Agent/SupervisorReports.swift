@@ -25,18 +25,19 @@ extension SupervisorLoop {
       let first = try Privileges.atNormalPriority {
         try MessageCoding.encode(BalancerCommand.start(configuration.knowing(knownPools)))
       }
+      var before = tls.map(BalancerCommand.tls)
+      if !orders.isEmpty { before.append(.orders(orders)) }
+      if !switches.isEmpty { before.append(.switches(switches)) }
       try balancer.start(
-        user: plan.user, descriptors: [], first: tls.isEmpty ? first : nil, firstDescriptors: sockets.raws,
+        user: plan.user, descriptors: [], first: before.isEmpty ? first : nil, firstDescriptors: sockets.raws,
         now: Clock.monotonic)
       watch(balancer.socketDescriptor, electorSocket: false)
       watchBalancerProcess()
-      if !tls.isEmpty {
-        for update in tls { balancer.queue(large: BalancerCommand.tls(update)) }
+      if !before.isEmpty {
+        for command in before { balancer.queue(large: command) }
         settle(balancer.send(encoded: first, descriptors: sockets.raws, owner: sockets), ofElector: false)
       }
       handAccessLog()
-      if !orders.isEmpty { tellBalancer(.orders(orders)) }
-      if !switches.isEmpty { tellBalancer(.switches(switches)) }
       balancerServes(false, "it is starting")
     } catch {
       events.record("process_failed", subject: "balancer", cause: "\(error)", level: .error)
@@ -79,7 +80,7 @@ extension SupervisorLoop {
       publishProcesses()
       balancerServes(true, "it serves")
     case .status(let status):
-      supervisor.board.update { $0.balancer = status }
+      supervisor.board.update { ($0.balancer, $0.balancerAt) = (status, Clock.monotonic) }
       knownPools = status.pools
       if balancer.isReady { poolsAre(status.pools) }
       for (event, words) in serverEvents.takeSummaries(now: Clock.monotonic) {

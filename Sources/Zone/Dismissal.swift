@@ -9,7 +9,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case addressTaken(IPAddress, NodeName)
   case addressOfCore(IPAddress)
   case twin(IPAddress)
-  case unknown, forgotten, moved, tooFast, unsound
+  case unknown, forgotten, moved, tooFast, tooManyJoins, unsound
 
   package var description: String {
     switch self {
@@ -30,6 +30,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"
     case .moved: "the register has another address for this server; this one counts once the other is silent"
     case .tooFast: "this server asks for too many changes (20 at once, then one every 5 s)"
+    case .tooManyJoins: "this address has joined too often (20 times at once, then once in 10 minutes)"
     case .unsound: "this server's description of itself is too long or not printable"
     }
   }

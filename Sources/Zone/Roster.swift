@@ -46,6 +46,11 @@ package struct Roster: Sendable {
     if servers[serial] == nil { servers[serial] = Presence(deadline: now + ZoneTiming.arrival) }
   }
 
+  mutating func add(out serial: Serial, now: Instant) {
+    servers[serial] = Presence(state: .out, deadline: now)
+    out.insert(serial)
+  }
+
   mutating func remove(_ serial: Serial) {
     servers[serial] = nil
     out.remove(serial)

@@ -24,7 +24,7 @@ package struct ZoneDesk: Sendable {
     case event(Event, NodeName)
   }
 
-  package enum Event: String, Sendable { case joined, left, silent, back }
+  package enum Event: String, Sendable { case joined, left, silent, back, moved }
 
   /// Names and addresses of core members and VIPs, which no server may have.
   package struct Reserved: Equatable, Sendable {
@@ -48,14 +48,17 @@ package struct ZoneDesk: Sendable {
   package var reserved: Reserved
   private var lines: [Serial: Line] = [:]
   private var writes: [Serial: Allowance] = [:]
+  private var looks: [Serial: Allowance] = [:]
+  private var joins: [IPAddress: Allowance] = [:]
   private var rivals: [Serial: KeyRivals] = [:]
   private var effects: [Effect] = []
 
-  package init(node: NodeName, register: ZoneRegister, reserved: Reserved, now: Instant) {
+  package init(node: NodeName, register: ZoneRegister, out: Set<Serial> = [], reserved: Reserved, now: Instant) {
     self.node = node
     self.register = register
     self.reserved = reserved
     roster = Roster(now: now)
+    for serial in out where register.counts(serial) { roster.add(out: serial, now: now) }
     for record in register.servers { roster.add(record.serial, now: now) }
   }
 
@@ -87,6 +90,7 @@ package struct ZoneDesk: Sendable {
     dismiss(serial, why)
     roster.remove(serial)
     writes[serial] = nil
+    looks[serial] = nil
     rivals[serial] = nil
   }
 
@@ -103,6 +107,17 @@ package struct ZoneDesk: Sendable {
   /// Each write costs every core member a trip to its disk, so a server gets 20 at once and then one every 5 s.
   package mutating func mayWrite(_ serial: Serial, now: Instant) -> Bool {
     writes[serial, default: Allowance(burst: 20, interval: .seconds(5))].take(now: now)
+  }
+
+  /// A server's question about itself costs a walk through the pools.
+  package mutating func mayLook(_ serial: Serial, now: Instant) -> Bool {
+    looks[serial, default: Allowance(burst: 100, interval: .milliseconds(100))].take(now: now)
+  }
+
+  /// One machine with an invitation must not fill the register, or push the ends of others out of it.
+  private mutating func mayJoin(from address: IPAddress, now: Instant) -> Bool {
+    if joins.count > ZoneRegister.maximumEndedCount { joins = [:] }
+    return joins[address, default: Allowance(burst: 20, interval: .seconds(600))].take(now: now)
   }
 
   // MARK: Servers
@@ -123,7 +138,9 @@ package struct ZoneDesk: Sendable {
     let stamp = WriteStamp(time: unixNow, author: node)
     let record = ServerRecord(
       serial: serial, name: name, labels: invitation.labels, address: address, facts: facts, stamp)
-    write(try vacating(address, stamp) + [record], now: now)
+    let displaced = try vacating(address, stamp)
+    guard mayJoin(from: address, now: now) else { throw .tooManyJoins }
+    write(displaced + [record], now: now)
   }
 
   /// A server introduces itself on a new line, or has new facts on its present one.
@@ -156,6 +173,7 @@ package struct ZoneDesk: Sendable {
     let hasChanged = record != register.records[serial]
     guard !hasChanged || mayWrite(serial, now: now) else { throw .tooFast }
     if lines[serial]?.id != id { dismiss(serial, .twin(address)) }
+    if record.address != register.records[serial]?.address { effects.append(.event(.moved, name)) }
     if hasChanged { write(displaced + [record], now: now) }
     rivals[serial]?.remove(address)
     lines[serial] = Line(id: id, address: address)

@@ -65,17 +65,18 @@ import Zone
   @Test func drainsKeepToSharesAndLeaveNoPoolEmpty() {
     let servers = (UInt8(1)...20).map { server($0, "app", isDrained: $0 == 1) } + [server(21, "db")]
     let name = servers[1].name
+    var losses: [PoolLoss] = []
     var admission = ServerAdmission(
-      register: register(servers), shares: [:], usualLimit: 1, losses: [], isOwnRequest: false)
-    #expect(admission.refusal(of: name)?.contains("(web-1)") == true)
-    #expect(admission.refusal(of: servers[20].name) == nil)
+      servers: servers, shares: [:], usualLimit: 1, isOwnRequest: false)
+    #expect(admission.refusal(of: name, losses: losses)?.contains("(web-1)") == true)
+    #expect(admission.refusal(of: servers[20].name, losses: losses) == nil)
     admission.isOwnRequest = true
     admission.shares = ["app": .percent(9)]
-    #expect(admission.refusal(of: name)?.contains("web-1") == false)
+    #expect(admission.refusal(of: name, losses: losses)?.contains("web-1") == false)
     admission.shares = ["app": .percent(10)]
-    #expect(admission.refusal(of: name) == nil)
-    admission.losses = [PoolLoss(pool: "p", total: 2, left: 0, missing: ["web-1 is drained"])]
-    #expect(admission.refusal(of: name)?.contains("pool p") == true)
+    #expect(admission.refusal(of: name, losses: losses) == nil)
+    losses = [PoolLoss(pool: "p", total: 2, left: 0, missing: ["web-1 is drained"])]
+    #expect(admission.refusal(of: name, losses: losses)?.contains("pool p") == true)
   }
 
   @Test func theLargestPieceOfARegisterFitsAFrame() throws {

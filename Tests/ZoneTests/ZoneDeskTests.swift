@@ -56,6 +56,27 @@ import Zone
     #expect(throws: Dismissal.tooFast) { try self.greet(1, from: 1) }
   }
 
+  @Test func oneAddressCannotFillTheRegister() throws {
+    for server: UInt8 in 10..<30 {
+      try join(server, from: 4)
+      pass(9, hearing: [1, 2, 3])
+    }
+    #expect(throws: Dismissal.tooManyJoins) { try self.join(30, from: 4) }
+    try join(30, from: 5)
+  }
+
+  @Test func onlyTheNewestEndsAreKept() throws {
+    var register = desk.register
+    var part = register.ending([name(1)], at: 1)
+    for number in 1...ZoneRegister.maximumEndedCount {
+      var end = part.ended[0]
+      (end.serial, end.time) = (Serial(bytes: "end \(number)".utf8), 2)
+      part.ended.append(end)
+    }
+    register.merge(part)
+    #expect(register.count == 2 && register.whole.ended.map(\.time) == Array(repeating: 2, count: 10_000))
+  }
+
   @Test func aDeadServerIsShownThenTakenOutAndLosesItsAddressToAnHeir() throws {
     pass(3, hearing: [2, 3])
     #expect(state(1) == .silent)

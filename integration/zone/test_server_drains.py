@@ -1,11 +1,13 @@
 """Drains of servers from anywhere, their shares, and the pools that follow drains and silence."""
 
+import itertools
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from lab import wait_until
-from lab.zone import QUICK_CHECK, ask, pool, refused, succeeded
+from lab.zone import QUICK_CHECK, ask, pool, refused, succeeded, wait_for_words
 
 STATIC = f'{{servers: {{one: "203.0.113.1:8080", two: "203.0.113.2:8080"}}, check: {QUICK_CHECK}}}'
 ZONE = {"pools": {"app": pool(), "unchecked": pool(check="none"), "static": STATIC}, "cluster": {"max_draining": "{app: 40%}"}}
@@ -85,3 +87,58 @@ def test_silence_counts_in_pools_without_checks_and_checks_count_in_the_others(z
     servers[4].application.stop()
     wait_until(lambda: zone.rows()["s5"]["pools"] == {"app": "down", "unchecked": "up"}, 10, "a failed check")
     servers[4].application.start()
+
+
+def test_of_many_drains_at_once_the_share_gets_through(zone, servers):
+    with ThreadPoolExecutor(15) as threads:
+        list(threads.map(lambda pair: pair[0].afloat("drain", pair[1].name, "--detach"), itertools.product(zone.agents, servers)))
+    assert [len(ask(agent, "drains")) for agent in zone.agents] == [2, 2, 2]
+
+
+def test_a_restart_of_a_member_readmits_neither_a_dead_server_nor_a_drained_one(zone, servers):
+    succeeded(zone["n3"].afloat("drain", "s4", "--detach"))
+    servers[4].kill()
+    wait_until(lambda: zone["n3"].server_states("unchecked")["s5"] == "down", 15, "a server that is out")
+    zone["n3"].stop()
+    zone["n3"].start()
+    address = f"http://{zone['n3'].host.address}:81/[1-20]"
+    answers = wait_until(lambda: zone.lan.client.run("curl", "-s", "--noproxy", "*", address, check=False).stdout, 15, "answers")
+    servers[4].start()
+    zone.wait_for_core()
+    assert set(answers.split()) == {"s1", "s2", "s3"}
+
+
+def test_silence_does_not_empty_a_pool(zone, servers):
+    others = [server.name for server in servers[:4]]
+    succeeded(zone["n1"].afloat("label", *others, "--remove", "app"))
+    servers[4].kill()
+    wait_until(lambda: zone.rows()["s5"]["last_heard_ms"] > 5500, 15, "a long silence", every=0.2)
+    zone.wait_for_answers(servers[4:], port=81)
+    servers[4].start()
+    succeeded(zone["n1"].afloat("label", *others, "--add", "app"))
+
+
+def test_a_drain_sees_the_connections_of_a_label_that_was_removed(zone, servers):
+    with zone.lan.client.connect(zone["n1"].host.address, 81) as client:
+        stopped = [server.application.process for server in servers]
+        for process in stopped:
+            process.send_signal(signal.SIGSTOP)
+        try:
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+            (name,) = wait_until(lambda: [one["name"] for group in ask(zone["n1"], "pools") for one in group["servers"]
+                                          if one["connections"]], 5, "a waiting request")
+            succeeded(zone["n1"].afloat("label", name, "--remove", "app"))
+            wait_until(lambda: name not in zone["n1"].server_states("app"), 5, "a pool without it")
+            succeeded(zone["n1"].afloat("drain", name, "--detach", "--force", "--yes"))
+            wait_for_words(zone["n1"], "1 connection")
+        finally:
+            for process in stopped:
+                process.send_signal(signal.SIGCONT)
+    wait_until(lambda: name not in zone["n1"].server_states("unchecked"), 10, "the end of its last connection")
+    succeeded(zone["n1"].afloat("label", name, "--add", "app"))
+
+
+def test_a_server_that_has_left_stays_out_of_pools_that_name_its_address(zone, servers):
+    succeeded(servers[0].afloat("leave"))
+    wait_until(lambda: all(agent.server_states("static")["one"] == "maint" for agent in zone.agents), 5, "maintenance")
+    zone.wait_for_answers(servers[1:2], port=82)

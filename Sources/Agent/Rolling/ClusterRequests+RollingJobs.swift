@@ -15,10 +15,23 @@ extension ClusterRequests {
 
   /// The request names only its author, so it changes nothing in a drain that somebody else has just recorded.
   func drain(_ target: RollingTarget, author: String) async throws {
+    guard canJudgeDrain(of: target.name) else {
+      throw Refusal(503, "\(plan.node) has just started, and cannot judge the drain yet")
+    }
     try keepMajority(without: target.name)
     do { _ = try await drain(APIDrainRequest(node: target.name.text, by: author)) } catch {
       throw Refusal(409, Self.withoutOverride(error))
     }
+  }
+
+  private func canJudgeDrain(of node: NodeName) -> Bool {
+    let view = controls.view
+    return view.elector != nil
+      && (plan.balancer?.pools ?? []).allSatisfy { pool in
+        guard let seen = view.balancer?.pools.first(where: { $0.name == pool.name }) else { return false }
+        let own = pool.servers.filter { $0.member == node }.map(\.name)
+        return !seen.servers.contains { $0.state == .starting && own.contains($0.name) }
+      }
   }
 
   func undrain(_ target: RollingTarget, author: String) async throws {

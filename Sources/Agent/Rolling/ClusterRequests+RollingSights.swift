@@ -48,6 +48,16 @@ extension ClusterRequests {
     sight.blocker = progress.blockers(of: name).first.map {
       "\($0.name)\($0.kind == .node ? "" : " on \($0.node)"): \($0.detail)"
     }
+    // The other servers of a pool may have failed since the drain was admitted.
+    if target.phase == .draining, sight.blocker == nil, let balancer = plan.balancer,
+      let status = controls.view.balancer
+    {
+      let losses = PoolLoss.losses(
+        of: name, balancer, status, intents: store.intents, drains: allDrains, isDrained: true)
+      sight.blocker = losses.first { $0.isOutage && !$0.missing.isEmpty }.map {
+        "pool \($0.pool) has no other server that works"
+      }
+    }
     addChecks(of: name, progress, to: &sight)
     if target.phase == .undraining { sight.idleCause = idleCause(of: name) }
     guard isCore else { return sight }
@@ -59,6 +69,7 @@ extension ClusterRequests {
   }
 
   private func addChecks(of node: NodeName, _ progress: DrainProgress, to sight: inout RollingSight) {
+    let ordered = store.intents.servers
     for member in progress.members where member.alive {
       guard let received = progress.reports[member.name], progress.now - received.at <= DrainProgress.freshFor,
         received.report.draining.contains(node), let servers = received.report.servers
@@ -68,7 +79,8 @@ extension ClusterRequests {
       }
       // Older versions tell nothing of checks, and a run may be their upgrade.
       guard !membersWithoutZone.contains(member.name) else { continue }
-      for server in servers where server.member == node && server.state != .maint {
+      for server in servers
+      where server.member == node && ordered[ServerName(pool: server.pool, server: server.server)] != .maint {
         sight.checks.append(
           ("\(server.pool)/\(server.server) on \(member.name)", server.passedAgo.map { received.at - $0 }))
       }

@@ -93,9 +93,12 @@ actor RollingKeeper: Service {
     return try await obey { $0.resume(skipping: order.skip == true, now: Clock.monotonic) }
   }
 
-  func cancel(_ order: APIRollingOrder) async throws -> APIRolling {
+  func cancel(_ order: APIRollingOrder, isRoot: Bool) async throws -> APIRolling {
     let run = try existing().run
     guard !run.state.isOver else { throw Refusal(409, "the last run is \(run.state) already") }
+    guard isRoot || run.record.wish == .proceed else {
+      throw Refusal(403, "the run is cancelled already, and only root may kill its commands")
+    }
     note("cancelling", "by \(order.by ?? "an operator")")
     if run.record.wish != .proceed { for job in jobs.values { job.cancel() } }
     return try await obey { $0.cancel() }
@@ -126,8 +129,9 @@ actor RollingKeeper: Service {
   private func obey(_ order: (inout RollingRun) -> Void) async throws -> APIRolling {
     let cursor = journal.read(after: .max).cursor
     change(order)
-    _ = await save()
+    let fault = await save()
     wakes.continuation.yield()
+    if let fault { throw Refusal(503, "the order holds only until the agent restarts: \(fault)") }
     var answer = try await show()
     answer.cursor = cursor
     return answer
@@ -161,7 +165,9 @@ actor RollingKeeper: Service {
     let fault = await save()
     for (job, target) in wanted {
       let isAbandoned = job == .act && current?.run.record.wish == .abandon
-      if let fault = isAbandoned ? "the run was cancelled" : fault {
+      // An untouched node gets its work back even while the disk is full.
+      let unwritten = job == .undrain && target.action == .notBegun ? nil : fault
+      if let fault = isAbandoned ? "the run was cancelled" : Task.isCancelled ? "the agent was stopped" : unwritten {
         endings.append((job, target.name, fault))
         continue
       }

@@ -30,6 +30,31 @@ extension ClusterRequests {
     store.intents.drains.filter { !isServer($0.key) }.merging(zone.state.drains) { $1 }
   }
 
+  /// The servers of pools that name these nodes' addresses in the file.
+  func writtenEntries(of nodes: Set<NodeName>) -> [ServerName] {
+    (plan.balancer?.pools ?? []).filter { $0.labelled == nil }.flatMap { pool in
+      pool.servers.filter { $0.member.map(nodes.contains) ?? false }.map {
+        ServerName(pool: pool.name, server: $0.name)
+      }
+    }
+  }
+
+  /// Nil if the drain is admitted.
+  func refusal(ofServer node: NodeName, from origin: NodeName) -> String? {
+    if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
+      return "cannot drain \(node): \(older) runs a version without zones, and would go on sending it clients "
+        + "(upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain)"
+    }
+    let core = zone.plan.reserved.names
+    let servers = zone.register.servers.filter {
+      !core.contains($0.name) && ($0.address.value != nil || $0.name == node)
+    }
+    return ServerAdmission(
+      servers: servers, shares: plan.drainShares, usualLimit: plan.maximumDraining, isOwnRequest: origin == node
+    )
+    .refusal(of: node, losses: losses(of: node, for: origin))
+  }
+
   func progress(of node: NodeName) -> DrainProgress {
     guard isServer(node) else { return DrainProgress(members: members, reports: reports, now: Clock.monotonic) }
     let older = membersWithoutZone
@@ -49,7 +74,7 @@ extension ClusterRequests {
       }
     }
     server.drain.set(intent, zoneStamp)
-    return await record(RegisterPart(records: [server]))
+    return await record(RegisterPart(records: [server])) + membersWithoutZone.map { Unconfirmed(node: $0) }
   }
 
   /// `uses` is nil while the balancer does not report.

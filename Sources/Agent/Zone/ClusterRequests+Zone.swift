@@ -61,7 +61,9 @@ extension ClusterRequests {
 
   func forget(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
     let names = try servers(order.names).map(\.name)
-    let missing = await record(zone.register.ending(names, at: Clock.unixNanoseconds))
+    let ends = zone.register.ending(names, at: Clock.unixNanoseconds)
+    let kept = try await keepOutOfPools(names)
+    let missing = await record(ends)
     if let by = order.by { controls.record("zone_forgotten", subject: PoolLoss.list(order.names), cause: "by \(by)") }
     // A new machine of the same name must not inherit orders.
     let pools = Set((plan.balancer?.pools ?? []).filter { $0.labelled != nil }.map(\.name))
@@ -72,13 +74,32 @@ extension ClusterRequests {
     _ = try await update { [author = plan.node] intents in
       for key in keys where intents.value(of: key) != nil { try intents.set(key, to: nil, author: author) }
     }
-    return APIZoneAnswer(names: names.map(\.text), warnings: Self.words(missing))
+    return APIZoneAnswer(names: names.map(\.text), warnings: kept + Self.words(missing))
   }
 
-  /// `name` is proved, and nothing else in the request names a node.
-  func answer(_ request: ServerRequest, of name: NodeName) async -> CoreAnswer {
+  /// A drain ends with its server's record. Pools that name the machine's address must not send it clients again. Returns warnings.
+  private func keepOutOfPools(_ names: [NodeName]) async throws -> [String] {
+    let entries = writtenEntries(of: Set(names).intersection(zone.state.drains.keys))
+    guard !entries.isEmpty else { return [] }
+    let intents = try await update { [author = plan.node] intents in
+      for entry in entries { try intents.setServer(.maint, entry.server, of: entry.pool, author: author) }
+    }
+    _ = await spread(intents.part(of: try entries.map { try .server($0.server, of: $0.pool) }))
+    return entries.map { entry in
+      let name = "\(entry.pool)/\(entry.server)"
+      controls.record("server_ordered", subject: name, cause: "maint, since its machine has left the zone with a drain")
+      return "\(name) stands in the file, and stays out of its pool until afloat server \(name) ready"
+    }
+  }
+
+  /// `serial` is proved, and nothing else in the request names a node.
+  func answer(_ request: ServerRequest, of serial: Serial) async -> CoreAnswer {
     do {
-      let record = try servers([name.text])[0]
+      let register = zone.register
+      guard register.counts(serial), let record = register.records[serial] else {
+        throw Refusal(404, Dismissal.unknown.description)
+      }
+      let name = record.name
       switch request {
       case .drain(var request):
         guard request.node == nil, request.force != true else {
@@ -97,11 +118,9 @@ extension ClusterRequests {
     } catch { return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)") }
   }
 
-  /// A server's word on its user cannot name another node, or break a line of the log.
+  /// A server's word on its user cannot name another node.
   private static func user(_ claimed: String?) -> String {
-    let text = String(
-      decoding: (claimed ?? "").utf8.filter { (0x20...0x7e).contains($0) && $0 != UInt8(ascii: "@") }.prefix(64),
-      as: UTF8.self)
+    let text = ServerMessage.printable(claimed ?? "", limit: 64).filter { $0 != "@" }
     return text.isEmpty ? "an operator" : text
   }
 

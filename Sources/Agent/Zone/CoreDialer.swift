@@ -106,7 +106,7 @@ final class CoreDialer {
         }
       }
       try line.connection?.flush(now: now, poller)
-    } catch  where connection.phase == .handshaking {
+    } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
       line.keyTurn += 1
       close(
         line,

@@ -5,22 +5,21 @@ internal import Primitives
 internal import Zone
 
 struct ServerAdmission {
-  var register: ZoneRegister
+  var servers: [ServerRecord]
   var shares: [String: DrainShare]
   /// Holds for each label of a server that has none with a share, and among the servers without labels.
   var usualLimit: Int
-  var losses: [PoolLoss]
   /// The server asks by itself, and learns no names of others.
   var isOwnRequest: Bool
 
   /// Nil if the drain is admitted.
-  func refusal(of name: NodeName) -> String? {
-    let labels = register[name]?.labels.value ?? []
+  func refusal(of name: NodeName, losses: @autoclosure () -> [PoolLoss]) -> String? {
+    let labels = servers.first { $0.name == name }?.labels.value ?? []
     let shared = labels.filter { shares[$0] != nil }
     let groups: [String?] = labels.isEmpty ? [nil] : shared.isEmpty ? labels : shared
     let remedy = "override with \(DrainAdmission.override)\(isOwnRequest ? " on a core member" : "")"
     for label in groups {
-      let group = register.servers.filter { record in
+      let group = servers.filter { record in
         label.map { record.labels.value.contains($0) } ?? record.labels.value.isEmpty
       }
       let drained = group.filter { $0.drain.value != nil }.map(\.name.text).sorted()
@@ -31,7 +30,7 @@ struct ServerAdmission {
         + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(PoolLoss.list(drained)))"), and "
         + "cluster.max_draining allows \(share) (wait for an undrain, or \(remedy))"
     }
-    guard let outage = losses.first(where: { $0.isOutage && !$0.missing.isEmpty }) else { return nil }
+    guard let outage = losses().first(where: { $0.isOutage && !$0.missing.isEmpty }) else { return nil }
     return "cannot drain \(name): pool \(outage.pool) has no other server that works: \(PoolLoss.list(outage.missing)) "
       + "(repair one first, or \(remedy): the clients of pool \(outage.pool) are then not served)"
   }

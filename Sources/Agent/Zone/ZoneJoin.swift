@@ -94,7 +94,7 @@ package enum ZoneJoin {
             answer = try ChannelFrame.decode(CoreMessage.self, from: $0)
           }
         }
-      } catch  where connection.phase == .handshaking {
+      } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
         throw StartFailure(
           "the invitation is not accepted: it is of another cluster, or older than the cluster's key (\(error))")
       } catch {

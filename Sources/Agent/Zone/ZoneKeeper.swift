@@ -14,14 +14,14 @@ struct ZoneState: Sendable {
   let register: ZoneRegister
   let drains: [NodeName: DrainIntent]
   /// Servers that pools without checks do without.
-  let out: [NodeName]
+  let out: Set<NodeName>
 
   fileprivate init(_ desk: ZoneDesk, revision: UInt64) {
     self.revision = revision
     register = desk.register
     let servers = desk.register.servers.filter { $0.drain.value != nil && !desk.reserved.names.contains($0.name) }
     drains = servers.reduce(into: [:]) { $0[$1.name] = $1.drain.value }
-    out = desk.roster.out.compactMap { desk.register.records[$0]?.name }
+    out = Set(desk.roster.out.compactMap { desk.register.records[$0]?.name })
   }
 }
 
@@ -30,7 +30,7 @@ final class ZoneKeeper: Sendable {
     var spread: @Sendable (RegisterPart) -> Void
     var record: @Sendable (_ kind: String, _ subject: String, _ cause: String) -> Void
   }
-  typealias Answer = @Sendable (NodeName, ServerRequest) async -> CoreAnswer
+  typealias Answer = @Sendable (Serial, ServerRequest) async -> CoreAnswer
 
   /// Work for the zone's thread.
   enum Call: Sendable {
@@ -70,7 +70,9 @@ final class ZoneKeeper: Sendable {
     self.store = store
     self.ports = ports
     (changes, changed) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
-    let desk = ZoneDesk(node: plan.node, register: store.first, reserved: plan.reserved, now: Clock.monotonic)
+    let desk = ZoneDesk(
+      node: plan.node, register: store.first.register, out: store.first.out, reserved: plan.reserved,
+      now: Clock.monotonic)
     shared = Mutex(Shared(desk: desk, plan: plan))
   }
 
@@ -101,6 +103,10 @@ final class ZoneKeeper: Sendable {
   var plan: ZonePlan { shared.withLock { $0.plan } }
   var desk: ZoneDesk { shared.withLock { $0.desk } }
   var register: ZoneRegister { shared.withLock { $0.desk.register } }
+
+  private var content: ZoneStore.Content {
+    shared.withLock { .init(register: $0.desk.register, out: $0.desk.roster.out) }
+  }
 
   var state: ZoneState {
     shared.withLock {
@@ -133,10 +139,13 @@ final class ZoneKeeper: Sendable {
       let (digest, outCount) = (shared.desk.register.digest, shared.desk.roster.out.count)
       defer {
         for effect in shared.desk.takeEffects() { carryOut(effect, &shared) }
-        if shared.desk.roster.out.count != outCount { shared.revision += 1 }
+        if shared.desk.roster.out.count != outCount {
+          shared.revision += 1
+          store.writeSoon { self.content }
+        }
         if shared.desk.register.digest != digest {
           shared.revision += 1
-          store.writeSoon { self.register }
+          store.writeSoon { self.content }
           changed.yield()
           startThreadIfNeeded(&shared)
         }
@@ -149,7 +158,7 @@ final class ZoneKeeper: Sendable {
 
   /// Returns when the register is on the disk, or with the cause why it is not.
   func write() async -> String? {
-    await withCheckedContinuation { done in store.write({ self.register }, done: { done.resume(returning: $0) }) }
+    await withCheckedContinuation { done in store.write({ self.content }, done: { done.resume(returning: $0) }) }
   }
 
   /// Asks a server to restart its machine. Returns its refusal; a connection that ends instead of answering counts as a yes.
@@ -191,6 +200,7 @@ final class ZoneKeeper: Sendable {
       let labels = record?.labels.value.joined(separator: ", ") ?? ""
       return
         "at \(record?.address.value?.description ?? "no address"), \(labels.isEmpty ? "without labels" : "labelled \(labels)")"
+    case .moved: return "its address is now \(record?.address.value?.description ?? "unknown")"
     case .left: return "its key is void"
     case .silent: return "its reports do not arrive"
     case .back: return "its reports arrive again"

@@ -31,7 +31,7 @@ extension ZoneLoop {
         line.serial = serial
         inform(line)
       case .ask(let id, let request): try ask(id, request, name, serial, on: line, now)
-      case .rebooting(let fault): line.reboot.take()?.yield(fault.map { String($0.prefix(200)) })
+      case .rebooting(let fault): line.reboot.take()?.yield(fault.map { ServerMessage.printable($0, limit: 200) })
       case nil: break
       }
     }
@@ -67,14 +67,14 @@ extension ZoneLoop {
     var isAllowed = line.openRequests <= Self.maximumOpenRequests
     switch request {
     case .drain, .undrain: isAllowed = isAllowed && keeper.withDesk { $0.mayWrite(serial, now: now) }
-    case .leave: line.isEnding = isAllowed
-    case .show: break
+    case .leave: if isAllowed { (line.isEnding, line.leaveID) = (true, id) }
+    case .show: isAllowed = isAllowed && keeper.withDesk { $0.mayLook(serial, now: now) }
     }
     guard isAllowed else {
       return send(.answer(id: id, answer: .refused(status: 503, words: Dismissal.tooFast.description)), on: line)
     }
     Task { [keeper, answer, line = line.id] in
-      keeper.post(.send(line, .answer(id: id, answer: await answer(name, request))))
+      keeper.post(.send(line, .answer(id: id, answer: await answer(serial, request))))
     }
   }
 
@@ -94,8 +94,8 @@ extension ZoneLoop {
   func send(_ message: CoreMessage, on line: ServerLine) {
     if let frame = try? ChannelFrame.frame(of: message) { send(frame: frame, on: line) }
     switch message {
-    case .welcome, .dismissed, .answer(_, .left): close(line)
-    case .answer: line.openRequests -= 1
+    case .welcome, .dismissed: close(line)
+    case .answer(let id, _): if id == line.leaveID { close(line) } else { line.openRequests -= 1 }
     case .standing, .key, .warning, .reboot: break
     }
   }

@@ -14,6 +14,8 @@ final class ServerLine {
   var serial: Serial?
   /// It has asked to join or to leave, and only the answer is left.
   var isEnding = false
+  /// The answer to this request ends the line.
+  var leaveID: UInt64?
   var openRequests = 0
   var reboot: AsyncStream<String?>.Continuation?
   /// Each wake-up and each frame takes a token; the connection ends without one.
@@ -29,6 +31,9 @@ final class ZoneLoop {
   /// Further connections are closed at once.
   private static let maximumLineCount = 3_000
   private static let maximumLinesPerAddress = 8
+  /// Of handshakes from addresses that the register does not have. A further one ends the oldest.
+  private static let maximumStrangerCount = 512
+  private static let maximumHandshakeByteCount = 8 * 1024
   private static let acceptsPerPass = 32
   /// With more lines than this the thread rests between passes, so that one wake-up reads many reports.
   private static let busyLineCount = 16
@@ -48,6 +53,8 @@ final class ZoneLoop {
   private var lines: [UInt64: ServerLine] = [:]
   private var linesByAddress: [IPAddress: Int] = [:]
   private var handshakes: [IPAddress: Allowance] = [:]
+  private var strangers: Set<UInt64> = []
+  private var knownAddresses: (digest: UInt64, all: Set<IPAddress>) = (0, [])
   private var nextToken: UInt64 = 2
   private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: ChannelConnection.readByteCount, alignment: 16)
 
@@ -122,6 +129,10 @@ final class ZoneLoop {
 
   private func inspect(_ now: Instant) {
     if listener == nil { listen() }
+    let register = keeper.register
+    if register.digest != knownAddresses.digest {
+      knownAddresses = (register.digest, Set(register.servers.compactMap(\.address.value)))
+    }
     let overdue = lines.values.filter { line in
       line.serial == nil && !line.isEnding
         ? now >= line.connection.startedAt + ZoneTiming.greeting
@@ -180,13 +191,20 @@ final class ZoneLoop {
     try poller.add(connection.raw, connection.interest, token: connection.token)
     lines[connection.token] = line
     linesByAddress[connection.address, default: 0] += 1
+    if !knownAddresses.all.contains(connection.address) { strangers.insert(connection.token) }
+    if strangers.count > Self.maximumStrangerCount, let oldest = strangers.min().flatMap({ lines[$0] }) {
+      close(oldest)
+    }
   }
 
   private func advance(_ line: ServerLine, _ now: Instant) {
     if line.serial == nil { isInTalks = true }
     do {
       guard line.allowance.take(now: now) else { throw Dismissal.tooFast }
-      _ = try line.connection.advanceHandshake()
+      if try line.connection.advanceHandshake() { strangers.remove(line.id.number) }
+      guard
+        line.connection.isProved || line.connection.session?.receivedByteCount ?? 0 <= Self.maximumHandshakeByteCount
+      else { return close(line) }
       try line.connection.receiveFrames(now: now, into: buffer) { frame in
         guard line.allowance.take(now: now) else { throw Dismissal.tooFast }
         if lines[line.id.number] != nil { try receive(frame, on: line, now) }
@@ -206,6 +224,7 @@ final class ZoneLoop {
 
   func close(_ line: ServerLine) {
     guard lines.removeValue(forKey: line.id.number) != nil else { return }
+    strangers.remove(line.id.number)
     line.connection.sayGoodbye()
     poller.remove(line.connection.raw)
     line.reboot?.finish()

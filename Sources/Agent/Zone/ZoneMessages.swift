@@ -28,6 +28,11 @@ enum ServerMessage: Codable, Sendable {
   case ask(id: UInt64, request: ServerRequest)
   /// The answer to `reboot`.
   case rebooting(fault: String?)
+
+  /// A server's words must not break a line of the log, or steer a terminal.
+  static func printable(_ words: String, limit: Int) -> String {
+    String(decoding: words.utf8.filter { (0x20...0x7e).contains($0) }.prefix(limit), as: UTF8.self)
+  }
 }
 
 enum ServerRequest: Codable, Sendable {

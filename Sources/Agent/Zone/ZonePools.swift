@@ -5,8 +5,16 @@ internal import Primitives
 internal import Zone
 
 enum ZonePools {
-  /// `pools` are as the file says them.
-  static func fill(_ pools: [PoolConfiguration], from register: ZoneRegister?, _ cluster: ElectorConfiguration?)
+  struct Place: Hashable {
+    var pool: String
+    var label: String
+  }
+
+  /// `pools` are as the file says them. A server that has lost the label stays while it is `inUse`, so that a drain sees its connections.
+  static func fill(
+    _ pools: [PoolConfiguration], from register: ZoneRegister?, _ cluster: ElectorConfiguration?,
+    inUse: [Place: Set<String>] = [:]
+  )
     -> [PoolConfiguration]
   {
     guard let register, let cluster, register.count > 0 else { return pools }
@@ -26,7 +34,8 @@ enum ZonePools {
         pool.servers[index].member = owners[pool.servers[index].endpoint.address]?.name
       }
       guard let labelled = pool.labelled else { return pool }
-      let chosen = sorted.filter { $0.value.labels.value.contains(labelled.label) }
+      let busy = inUse[Place(pool: pool.name, label: labelled.label)] ?? []
+      let chosen = sorted.filter { $0.value.labels.value.contains(labelled.label) || busy.contains($0.value.name.text) }
       pool.servers = chosen.prefix(PoolConfiguration.maximumServerCount).map { address, record in
         var server = ServerConfiguration(
           name: record.name.text, endpoint: Endpoint(address: address, port: labelled.port), member: record.name)
@@ -34,6 +43,14 @@ enum ZonePools {
         return server
       }
       return pool
+    }
+  }
+
+  /// True while a pool holds a server only for its connections.
+  static func haveLeavers(_ pools: [PoolConfiguration], _ register: ZoneRegister) -> Bool {
+    pools.contains { pool in
+      guard let label = pool.labelled?.label else { return false }
+      return pool.servers.contains { $0.member.flatMap { register[$0] }?.labels.value.contains(label) != true }
     }
   }
 
@@ -51,7 +68,13 @@ enum ZonePools {
       for name in pool.servers.compactMap(\.member).filter({ !isInPool($0) }) + zone.drains.keys.filter(isInPool) {
         change(name) { if $0.administration == .ready { $0.administration = .drain } }
       }
-      if pool.check.kind == .none { for name in zone.out where isInPool(name) { change(name) { $0.isSilent = true } } }
+      // Silence never empties a pool: the applications may outlive their agents.
+      func serves(_ name: NodeName) -> Bool {
+        !zone.out.contains(name) && orders[name.text].map { $0.administration == .ready && $0.weight != 0 } ?? true
+      }
+      if pool.check.kind == .none, pool.servers.compactMap(\.member).contains(where: serves) {
+        for name in zone.out where isInPool(name) { change(name) { $0.isSilent = true } }
+      }
       return orders.values.sorted { $0.server < $1.server }
     }
   }

@@ -24,7 +24,7 @@ struct DataPlane {
   private(set) var configuration: BalancerConfiguration
   /// As the agent has it.
   private(set) var base: BalancerConfiguration
-  private var adjustments = Adjustments()
+  private var adjustments: Adjustments
   private var maker = SnapshotMaker()
   /// The addresses listened on, by place; nil where a socket has been closed.
   private var binds: [Endpoint?] = []
@@ -45,7 +45,10 @@ struct DataPlane {
 
   var layout: Layout { maker.layout }
 
-  init(_ configuration: BalancerConfiguration, vault: TLSVault = TLSVault()) throws {
+  init(_ configuration: BalancerConfiguration, adjustments: Adjustments = Adjustments(), vault: TLSVault = TLSVault())
+    throws
+  {
+    self.adjustments = adjustments
     self.configuration = configuration
     base = configuration
     let threads = max(1, configuration.threads)

@@ -305,10 +305,11 @@ struct ServerRegistry {
     }
   }
 
-  /// Whether an ejected or unchecked server gets all there is, as there is nobody else.
-  func isLastResort(_ index: Int) -> Bool {
-    guard let server = servers[index] else { return false }
-    return server.availability.isLastResort && server.configuration.weight > 0 && !hasOther(index, orBackup: true)
+  /// The ejected or unchecked servers of a pool that get its clients, since it has no others.
+  func lastResorts(among slots: [Int]) -> Set<Int> {
+    let weighted = slots.lazy.filter { servers[$0]?.configuration.weight ?? 0 > 0 }
+    if weighted.contains(where: { servers[$0]?.availability == .up }) { return [] }
+    return Set(weighted.filter { servers[$0]?.availability.isLastResort == true })
   }
 
   /// Whether the host of a server has gone, as far as checks can tell: it is down because nothing comes back, and another

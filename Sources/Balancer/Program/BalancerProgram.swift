@@ -31,9 +31,9 @@ package enum BalancerProgram {
       if let warning = try Privileges.drop(to: arguments[2], keeping: []) { warnings.append(warning) }
       try Privileges.forbidDumps()
       let vault = TLSVault()
-      let (configuration, sockets) = try awaitStart(control, vault)
-      var plane = try DataPlane(configuration, vault: vault)
       var registry = ServerRegistry(now: Clock.monotonic, seed: UInt64(bitPattern: Clock.unixNanoseconds), vault: vault)
+      let (configuration, adjustments, sockets) = try awaitStart(control, vault, &registry)
+      var plane = try DataPlane(configuration, adjustments: adjustments, vault: vault)
       let (seeds, warning) = try plane.start(
         sockets: sockets, descriptorLimit: Int(clamping: descriptors), registry: &registry)
       if let warning { warnings.append(warning) }
@@ -55,17 +55,22 @@ package enum BalancerProgram {
     }
   }
 
-  /// Certificates come first, so that no client is accepted before them.
-  private static func awaitStart(_ control: borrowing ControlSocket, _ vault: TLSVault) throws -> (
-    BalancerConfiguration, sockets: [Int32]
-  ) {
+  /// Certificates and operators' orders come first, so that no client is accepted before them.
+  private static func awaitStart(
+    _ control: borrowing ControlSocket, _ vault: TLSVault, _ registry: inout ServerRegistry
+  ) throws -> (BalancerConfiguration, Adjustments, sockets: [Int32]) {
+    var adjustments = Adjustments()
     while var packet = try control.receive() {
       switch try MessageCoding.decode(BalancerCommand.self, from: packet.bytes) {
       case .tls(let update): vault.apply(update)
+      case .orders(let orders):
+        _ = registry.apply(orders)
+        adjustments.weights = orders.filter { $0.weight != nil }
+      case .switches(let switches): adjustments.switches = switches
       case .start(let configuration):
         var sockets: [Int32] = []
         while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
-        return (configuration, sockets)
+        return (configuration, adjustments, sockets)
       default: throw BalancerFault("the agent's first message does not say how to start")
       }
     }

@@ -24,6 +24,7 @@ struct StatusAssembly {
     var pools: [PoolStatus] = []
     for (pool, slots) in zip(configuration.pools, layout.servers) {
       var servers: [ServerStatus] = []
+      let lastResorts = registry.lastResorts(among: slots)
       for (server, index) in zip(pool.servers, slots) {
         guard let known = registry.servers[index] else { continue }
         let requests = counters.reduce(0) { $0 + $1.servers[index].requests.current }
@@ -32,7 +33,7 @@ struct StatusAssembly {
             name: server.name, endpoint: server.endpoint, state: registry.state(of: index), weight: server.weight,
             connections: max(0, Int(shared.serverLoads[index].connections.load(ordering: .relaxed))),
             requests: requests, failures: counters.reduce(0) { $0 + $1.servers[index].failures.current },
-            lastCheck: known.condition(now: now, isLastResort: registry.isLastResort(index)),
+            lastCheck: known.condition(now: now, isLastResort: lastResorts.contains(index)),
             requestsPerSecond: rates.rate(index, count: requests, now: now)))
         if known.health.verdict == .up, !known.isSilent {
           servers[servers.count - 1].passedAt = pool.check.kind.isNone ? now : known.passedAt

@@ -157,7 +157,7 @@ final class ZoneMember {
   }
 
   private func compare(_ digest: UInt64, of peer: ZoneMember) {
-    guard repairs.isDue(peer.name, differs: digest != desk.register.digest, now: world.now), world.fault != .noRepair
+    guard repairs.isDue(peer.name, digest: digest, own: desk.register.digest, now: world.now), world.fault != .noRepair
     else { return }
     world.note("repairs", "\(name) to \(peer.name)")
     send(desk.register.whole, to: peer)

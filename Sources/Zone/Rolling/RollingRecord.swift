@@ -30,6 +30,8 @@ package struct RollingTarget: Codable, Equatable, Sendable {
   package internal(set) var boot: String?
   /// The cause of a skip or a failure.
   package internal(set) var cause: String?
+  /// The agent that ran the command has ended before it.
+  var isResultUnknown: Bool?
 
   package init(name: NodeName, serial: Serial?) {
     self.name = name

@@ -45,7 +45,10 @@ package struct RollingRun: Sendable {
     watches = record.targets.map { _ in Watch(since: now) }
     for (index, target) in record.targets.enumerated() where target.phase == .acting {
       // A command for this very node has probably caused the restart, and would do so for ever.
-      if target.name == record.node, !record.reboots { self.record.targets[index].action = .succeeded }
+      if target.name == record.node, !record.reboots {
+        self.record.targets[index].action = .succeeded
+        self.record.targets[index].isResultUnknown = true
+      }
       self.record.targets[index].phase = .draining
     }
   }
@@ -189,10 +192,17 @@ package struct RollingRun: Sendable {
 
   private mutating func awaitClients(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     switch sight.drain {
-    case .ours: insist(on: .undrain, index, now)
+    case .ours:
+      // A restart of this member may lie between the last sign of health and this step.
+      if let lack = sight.lack(after: Instant(nanoseconds: .min)) {
+        return wait(index, "it did not come back", lack, now)
+      }
+      insist(on: .undrain, index, now)
     case .foreign(let author): enter(.done, index, now, cause: "it keeps the drain of \(author)")
     case .absent:
-      if let cause = sight.idleCause { wait(index, "it took no clients", cause, now) } else { enter(.done, index, now) }
+      if let cause = sight.idleCause { return wait(index, "it took no clients", cause, now) }
+      let isUnknown = record.targets[index].isResultUnknown == true
+      enter(.done, index, now, cause: isUnknown ? "its agent ended during the command, so the result is unknown" : nil)
     }
   }
 

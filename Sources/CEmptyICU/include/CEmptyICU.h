@@ -1,0 +1,1 @@
+// This module has no interface. It only has to be linked.
