@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 import xml.etree.ElementTree as ElementTree
+from concurrent.futures import ThreadPoolExecutor
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 RESULTS = os.path.join(ROOT, ".build", "results")
@@ -24,6 +25,9 @@ PYTHON = "/usr/bin/python3"
 # Histories of the simulation, of a minute or more of the cluster's time each.
 SEEDS = 300
 SECOND_CHANCES = 3
+# Most integration tests wait for timers, so their folders run side by side. These need the processors, or measure milliseconds.
+ALONE = ("certificates", "elector", "machines", "package", "postgresql")
+LANES = 3
 TIMED = "^(Agent|Elector|Balancer|Kernel)Tests\\."
 
 
@@ -182,27 +186,43 @@ def failures_in(report):
     return [f"{case.get('classname').replace('.', '/')}.py::{case.get('name')}" for case in failed]
 
 
+def run_folders(command):
+    """Runs pytest once for each folder of tests. Returns (the worst exit status, the reports)."""
+    folders = sorted({os.path.basename(os.path.dirname(path)) for path in glob.glob(f"{ROOT}/integration/*/test_*.py")})
+    reports = {folder: os.path.join(RESULTS, f"integration-{folder}.xml") for folder in folders}
+
+    def one(folder):
+        status, output = run(f"integration-{folder}", [*command, f"integration/{folder}", f"--junitxml={reports[folder]}"], 1500, quiet=True)
+        print(f"     {folder}:", *output.splitlines()[-1:], flush=True)
+        # 5: the expression of -k takes no test of this folder. A run that breaks off gets no second chance.
+        return {0: 0, 5: 0, 1: 1}.get(status, 2) if os.path.exists(reports[folder]) else 2
+
+    # The largest folders begin, so that the lanes end together.
+    shared = sorted(set(folders) - set(ALONE), key=lambda folder: (-len(glob.glob(f"{ROOT}/integration/{folder}/test_*.py")), folder))
+    with ThreadPoolExecutor(LANES) as lanes:
+        statuses = list(lanes.map(one, shared))
+    return max(statuses + [one(folder) for folder in ALONE]), list(reports.values())
+
+
 def integration(tally, options):
     began = time.monotonic()
-    report, second = (os.path.join(RESULTS, f"{name}.xml") for name in ("integration", "integration-again"))
-    for path in (report, second):
-        if os.path.exists(path):
-            os.unlink(path)
+    second = os.path.join(RESULTS, "integration-again.xml")
+    for path in glob.glob(os.path.join(RESULTS, "integration*.xml")):
+        os.unlink(path)
     command = [PYTHON, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider"]
-    choice = ["-k", options.k] if options.k else []
-    status, _ = run("integration", [*command, "integration", f"--junitxml={report}", *choice], 3600)
+    status, reports = run_folders(command + (["-k", options.k] if options.k else []))
     # A machine that stands still for a moment (it is shared) looks like a failure: a few tests get a second chance, by
     # themselves. It is said which, and one that fails again has failed.
-    doubtful = failures_in(report)
+    doubtful = [name for report in reports for name in failures_in(report)]
     if status != 1 or not 1 <= len(doubtful) <= SECOND_CHANCES:
-        settle(tally, "integration", status, [report], began)
+        settle(tally, "integration", status, reports, began)
         return
     status, _ = run("integration-again", [*command, *doubtful, f"--junitxml={second}"], 600)
     again = counts_of([second]) if os.path.exists(second) else (0, 0, 0)
     if status != 0 or again[0] != len(doubtful):
-        settle(tally, "integration", 1, [report], began)
+        settle(tally, "integration", 1, reports, began)
         return
-    passed, _, skipped = counts_of([report])
+    passed, _, skipped = counts_of(reports)
     for name in doubtful:
         print(f"note {name} failed at first, and passed when it ran alone", flush=True)
     tally.add("integration", passed + len(doubtful), 0, began, f", {skipped} skipped, {len(doubtful)} at the second try")

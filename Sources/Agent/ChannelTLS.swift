@@ -19,6 +19,13 @@ package final class ChannelTLS {
       SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, Int(TLS1_3_VERSION), nil)
       // The key's hash is SHA-256, which both suites use.
       SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256")
+      // The system's configuration may put a curve first that costs ten times as much, and a thousand servers dial at once.
+      // Older versions of OpenSSL refuse the second list, and keep the first.
+      for list in ["X25519:P-256:P-384:P-521", "X25519MLKEM768:X25519:P-256:P-384:P-521"] {
+        _ = list.withCString {
+          SSL_CTX_ctrl(context, SSL_CTRL_SET_GROUPS_LIST, 0, UnsafeMutableRawPointer(mutating: $0))
+        }
+      }
       SSL_CTX_set_num_tickets(context, 0)
       SSL_CTX_ctrl(context, SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_OFF), nil)
       let modes = SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS

@@ -294,9 +294,10 @@ package actor ClusterRequests: OperatorRequests, Service {
     if ordersMadeOf.map({ $0 != (digest, state.revision, forced) }) ?? true {
       ordersMadeOf = (digest, state.revision, forced)
       var named: Set<ServerName> = []
-      let orders = [plan.balancer?.pools ?? [], comingPools].flatMap {
-        Self.orders($0, intents, drains, state, forced: forced)
-      }
+      var coming = Self.orders(comingPools, intents, drains, state, forced: forced)
+      // The present pools may still need their silent servers.
+      for index in coming.indices { coming[index].isSilent = nil }
+      let orders = Self.orders(plan.balancer?.pools ?? [], intents, drains, state, forced: forced) + coming
       controls.setOrders(orders.filter { named.insert(ServerName(pool: $0.pool, server: $0.server)).inserted })
     }
     let switches = DrainOrders.switches(intents)
@@ -388,13 +389,18 @@ package actor ClusterRequests: OperatorRequests, Service {
     uses = [:]
     var servers: [NodeReport.Server] = []
     for pool in plan.balancer?.pools ?? [] where !drains.isEmpty {
-      guard let seen = status.pools.first(where: { $0.name == pool.name })?.servers else { continue }
+      let seen = status.pools.first { $0.name == pool.name }?.servers ?? []
       for (place, server) in pool.servers.enumerated() {
+        guard let member = server.member, drains[member] != nil else { continue }
         // Both lists have one order, except for a moment after a change.
-        guard let member = server.member, drains[member] != nil,
+        guard
           let now = seen.dropFirst(place).first(where: { $0.name == server.name })
             ?? seen.first(where: { $0.name == server.name })
-        else { continue }
+        else {
+          // The status lags behind a new server, which may have clients already.
+          servers.append(.init(pool: pool.name, server: server.name, member: member, state: .starting, connections: 0))
+          continue
+        }
         let name = ServerName(pool: pool.name, server: server.name)
         var use = before.removeValue(forKey: name) ?? Use(requests: now.requests, at: seenAt)
         if now.connections > 0 || now.requests != use.requests { use = Use(requests: now.requests, at: seenAt) }

@@ -51,11 +51,15 @@ package struct PoolLoss: Equatable, Sendable {
       case .up, .backup: return "\(server.name) has weight 0"
       }
     }
+    func wouldWork(_ server: ServerConfiguration, in pool: String) -> Bool {
+      guard let known = seen[pool]?[server.name], known.passedAt != nil, known.weight > 0 else { return false }
+      return intents.servers[ServerName(pool: pool, server: server.name)] ?? .ready == .ready
+    }
     return balancer.pools.filter { used.contains($0.name) }.compactMap { pool in
       let own = pool.servers.filter { $0.member == node }
       guard
         own.contains(where: {
-          isDrained ? seen[pool.name]?[$0.name]?.passedAt != nil : obstacle($0, in: pool.name) == nil
+          isDrained ? wouldWork($0, in: pool.name) : obstacle($0, in: pool.name) == nil
         })
       else { return nil }
       let others = pool.servers.filter { $0.member != node }

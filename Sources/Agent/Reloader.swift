@@ -281,9 +281,11 @@ package actor Reloader: ReloadRequests {
   /// By pool with a label. A reload that changes the label lets go at once, as it does of a server that leaves the file.
   private var serversInUse: [ZonePools.Place: Set<String>] {
     let seen = supervisor.view.balancer?.pools ?? []
-    return written.reduce(into: [:]) { all, pool in
+    return board.configuration.pools.reduce(into: [:]) { all, pool in
       guard let label = pool.labelled?.label, let status = seen.first(where: { $0.name == pool.name }) else { return }
-      all[.init(pool: pool.name, label: label)] = Set(status.servers.filter { $0.connections > 0 }.map(\.name))
+      // The status may be older than the server's drain order, so an empty server counts only once it takes no clients.
+      let idle = status.servers.filter { $0.connections == 0 && [.drain, .maint, .down].contains($0.state) }
+      all[.init(pool: pool.name, label: label)] = Set(pool.servers.map(\.name)).subtracting(idle.map(\.name))
     }
   }
 

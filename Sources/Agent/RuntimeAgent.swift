@@ -155,7 +155,8 @@ package enum AgentProgram {
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
     let rolling: [any Service] = environment.rolling.map { [$0] } ?? []
-    let workers: [any Service] = ofCluster + [supervisor] + rolling
+    let ofServer: [any Service] = plan.elector == nil && plan.balancer == nil ? [CodePageRelease()] : []
+    let workers: [any Service] = ofCluster + ofServer + [supervisor] + rolling
     // Stopped from the last to the first: the supervisor hands over while the API still answers.
     let group = ServiceGroupConfiguration(
       services: [api, HangupService(reloader: reloader), accessLog] + workers,

@@ -78,7 +78,7 @@ package struct Roster: Sendable {
     lastSweep = now
     // After a long pause the servers have given their connections up.
     if pause > Self.lateness {
-      excuse(until: now + (pause > ZoneTiming.echo ? ZoneTiming.arrival : ZoneTiming.silence))
+      excuse(until: now + (pause > ZoneTiming.echo - ZoneTiming.report ? ZoneTiming.arrival : ZoneTiming.silence))
     }
     var fallen: [Serial] = []
     var overdue: [Serial] = []

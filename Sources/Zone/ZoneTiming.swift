@@ -9,7 +9,7 @@ package enum ZoneTiming {
   /// The core looks for silent servers at this interval.
   package static let sweep = TimeSpan.milliseconds(250)
   /// The core answers a report at this interval, so that the server knows that it is heard.
-  package static let echo = TimeSpan.seconds(4)
+  package static let echo = TimeSpan.seconds(5)
   /// Both sides give up a connection over which nothing has come for this long.
   package static let connectionSilence = TimeSpan.seconds(12)
   /// For connecting, the handshake and the first message.

@@ -76,6 +76,17 @@ struct RollingRunTests {
     #expect(world.run.state == .finished && world.drained == ["a"])
   }
 
+  @Test func aNodeThatItsPoolNeedsIsUndrainedAndWaits() throws {
+    var world = try RollingWorld()
+    world.proceed { $0.phases[0] == .draining }
+    world.machines["a"]?.isNeeded = true
+    world.proceed { $0.drained.isEmpty }
+    #expect(world.order.isEmpty)
+    world.machines["a"]?.isNeeded = false
+    world.proceed()
+    #expect(world.order == ["a", "b", "c"])
+  }
+
   @Test func aLiftedDrainPreventsTheAction() throws {
     var world = try RollingWorld()
     world.proceed { $0.phases[0] == .draining }

@@ -13,6 +13,7 @@ struct RollingWorld {
     var fault: String?
     var isBroken = false
     var hasLeft = false
+    var isNeeded = false
   }
 
   var run: RollingRun
@@ -85,6 +86,7 @@ struct RollingWorld {
     let machine = machines[name, default: Machine()]
     let isUp = now >= machine.upAt
     var sight = RollingSight()
+    sight.isNeeded = machine.isNeeded && machine.drain == .ours
     sight.hasLeft = machine.hasLeft
     sight.drain = machine.drain
     sight.blocker = now >= machine.emptyAt ? nil : "1 connection"

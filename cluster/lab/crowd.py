@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import time
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -22,6 +23,8 @@ from .zone_wire import ALIVE, PATIENCE, Key, Line
 NETWORK = "2001:db8:2::"
 IP_FREEBIND = 15
 JOINS_AT_ONCE = 48
+# One process does the handshakes of all servers. With more at once, it would miss the deadline of each.
+DIALS_PER_PASS = 48
 # The seconds of ZoneTiming.swift.
 REPORT, GREETING, CONNECTION_SILENCE, DIAL_SPREAD = 1, 5, 12, 2
 
@@ -129,18 +132,25 @@ class _Loop:
             keys = list(threads.map(join, range(1, count + 1)))
         self.links = [_Link(self, number, key, member) for number, key in enumerate(keys, 1) for member in core]
         self.timers: list[tuple[float, int, _Link]] = []
+        self.dials: deque[_Link] = deque()
         self.by_descriptor: dict[int, _Link] = {}
         self.poller = select.epoll()
         self.poller.register(0, select.EPOLLIN)
 
     def run(self) -> None:
         while True:
-            ready = dict(self.poller.poll(max(0, self.timers[0][0] - time.monotonic()) if self.timers else -1))
+            patience = max(0, self.timers[0][0] - time.monotonic()) if self.timers else -1
+            ready = dict(self.poller.poll(0 if self.dials else patience))
             work = [(self.by_descriptor[descriptor], _Link.advance) for descriptor in ready if descriptor != 0]
             while self.timers and self.timers[0][0] <= time.monotonic():
                 due, _, link = heapq.heappop(self.timers)
                 if link.is_wanted and due == link.due:
-                    work.append((link, _Link.keep_time))
+                    if link.line:
+                        work.append((link, _Link.keep_time))
+                    else:
+                        self.dials.append(link)
+            dials = [self.dials.popleft() for _ in range(min(DIALS_PER_PASS, len(self.dials)))]
+            work += [(link, _Link.keep_time) for link in dials if link.is_wanted]
             for link, step in work:
                 try:
                     step(link, time.monotonic())

@@ -96,6 +96,8 @@ for _maker in (_ssl.TLS_client_method, _ssl.SSL_CTX_new, _ssl.SSL_new):
     _maker.restype = ctypes.c_void_p
 _context = ctypes.c_void_p(_ssl.SSL_CTX_new(ctypes.c_void_p(_ssl.TLS_client_method())))
 _ssl.SSL_CTX_set_ciphersuites(_context, b"TLS_AES_128_GCM_SHA256")
+_SET_GROUPS_LIST = 92
+_ssl.SSL_CTX_ctrl(_context, _SET_GROUPS_LIST, ctypes.c_long(0), b"X25519")
 _Offer = ctypes.CFUNCTYPE(ctypes.c_uint, *[ctypes.c_void_p] * 3, ctypes.c_uint, ctypes.c_void_p, ctypes.c_uint)
 
 

@@ -54,9 +54,7 @@ extension ClusterRequests {
     {
       let losses = PoolLoss.losses(
         of: name, balancer, status, intents: store.intents, drains: allDrains, isDrained: true)
-      sight.blocker = losses.first { $0.isOutage && !$0.missing.isEmpty }.map {
-        "pool \($0.pool) has no other server that works"
-      }
+      sight.isNeeded = losses.contains { $0.isOutage && !$0.missing.isEmpty }
     }
     addChecks(of: name, progress, to: &sight)
     if target.phase == .undraining { sight.idleCause = idleCause(of: name) }

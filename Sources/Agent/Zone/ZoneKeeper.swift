@@ -52,9 +52,12 @@ final class ZoneKeeper: Sendable {
     var calls: [Call] = []
     var answer: Answer?
     var hasThread = false
+    /// The time at which changed verdicts of silence go to the disk.
+    var outDue: Instant?
     var listenFault: String?
   }
 
+  private static let outWriteDelay = TimeSpan.seconds(10)
   private static let twinMemory = TimeSpan.seconds(30)
 
   let wake: WakeUp
@@ -141,7 +144,7 @@ final class ZoneKeeper: Sendable {
         for effect in shared.desk.takeEffects() { carryOut(effect, &shared) }
         if shared.desk.roster.out.count != outCount {
           shared.revision += 1
-          store.writeSoon { self.content }
+          shared.outDue = shared.outDue ?? Clock.monotonic + Self.outWriteDelay
         }
         if shared.desk.register.digest != digest {
           shared.revision += 1
@@ -240,6 +243,10 @@ final class ZoneKeeper: Sendable {
   func sweep(now: Instant) {
     withDesk { $0.sweep(now: now) }
     let summaries = shared.withLock {
+      if let due = $0.outDue, now >= due {
+        $0.outDue = nil
+        store.writeSoon { self.content }
+      }
       $0.twins = $0.twins.filter { now < $0.value.until }
       return $0.summary.takeSummaries(now: now)
     }

@@ -37,7 +37,7 @@ final class ZoneLoop {
   private static let acceptsPerPass = 32
   /// With more lines than this the thread rests between passes, so that one wake-up reads many reports.
   private static let busyLineCount = 16
-  private static let rest = TimeSpan.milliseconds(60)
+  private static let rest = TimeSpan.milliseconds(100)
   private static let inspectionInterval = TimeSpan.seconds(1)
   private static let wakeToken: UInt64 = 0
   private static let listenerToken: UInt64 = 1

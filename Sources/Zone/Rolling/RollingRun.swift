@@ -27,6 +27,8 @@ package struct RollingRun: Sendable {
   private struct Watch {
     var since: Instant
     var isBusy = false
+    /// Its pool needs it, so it is undrained and waits for another turn.
+    var isGivenBack = false
     var retryAt: Instant?
     var rebootedAt: Instant?
     var healthySince: Instant?
@@ -126,7 +128,8 @@ package struct RollingRun: Sendable {
       watches[index].rebootedAt = now
     }
     let target = record.targets[index]
-    if isHalted, target.action == .notBegun { return release(index, sight, now) }
+    if sight.isNeeded { watches[index].isGivenBack = true }
+    if isHalted || watches[index].isGivenBack, target.action == .notBegun { return release(index, sight, now) }
     if record.wish == .abandon { return enter(.failed, index, now, cause: "the run was cancelled before it was back") }
     switch target.phase {
     case .admitting: admit(index, sight, now)

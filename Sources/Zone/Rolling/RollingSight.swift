@@ -12,6 +12,8 @@ package struct RollingSight: Sendable {
   package var drain = Drain.absent
   /// Nil once it is drained.
   package var blocker: String?
+  /// A pool has lost all its other servers since the drain was admitted.
+  package var isNeeded = false
   /// The last word of its agent; nil while that is silent.
   package var heardAt: Instant?
   package var boot: String?
