@@ -5,9 +5,13 @@ package import Primitives
 
 /// 128 bits that name one membership, as 32 hexadecimal digits. A server that joins again gets another serial.
 package struct Serial: Codable, Hashable, Comparable, Sendable, CustomStringConvertible {
-  private let value: UInt128
+  // Swift 6.3 passes a 128-bit integer wrongly on the stack of an async call, in release builds for x86-64.
+  private var high: UInt64 = 0
+  private var low: UInt64 = 0
 
-  package init(bytes: some Sequence<UInt8>) { value = bytes.prefix(16).reduce(0) { $0 << 8 | UInt128($1) } }
+  package init(bytes: some Sequence<UInt8>) {
+    for byte in bytes.prefix(16) { (high, low) = (high << 8 | low >> 56, low << 8 | UInt64(byte)) }
+  }
 
   package init?(_ text: some StringProtocol) {
     guard let bytes = Hexadecimal.bytes(text), bytes.count == 16 else { return nil }
@@ -15,10 +19,10 @@ package struct Serial: Codable, Hashable, Comparable, Sendable, CustomStringConv
   }
 
   package var description: String {
-    Hexadecimal.text((0..<16).reversed().map { UInt8(truncatingIfNeeded: value >> (8 * $0)) })
+    Hexadecimal.text([high, low].flatMap { withUnsafeBytes(of: $0.bigEndian) { Array($0) } })
   }
 
-  package static func < (left: Serial, right: Serial) -> Bool { left.value < right.value }
+  package static func < (left: Serial, right: Serial) -> Bool { (left.high, left.low) < (right.high, right.low) }
 
   package init(from decoder: any Decoder) throws {
     guard let serial = Serial(try String(from: decoder)) else {

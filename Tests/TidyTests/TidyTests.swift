@@ -191,6 +191,7 @@ enum Repository {
     for (index, line) in file.lines.enumerated() {
       let code = line.trimmingCharacters(in: .whitespaces)
       #expect(!code.hasPrefix("public ") && !code.hasPrefix("open "), "\(file.path):\(index + 1): use package access")
+      #expect(!code.contains("Int128"), "\(file.path):\(index + 1): Swift 6.3 miscompiles these in async calls")
       #expect(!code.contains("@testable"), "\(file.path):\(index + 1): tests use package access")
     }
   }

@@ -41,7 +41,6 @@ PAUSE = 5
 # A client that waits out a pause has not failed. The longest wait is printed beside each count.
 CLIENT_PATIENCE_MS = 10_000
 PARALLEL = 10
-CLIENTS = 16
 
 
 class Bench:
@@ -67,16 +66,16 @@ class Bench:
                 self.judge(f"{name} broke off", 1, 0, note=str(error))
 
     @contextlib.contextmanager
-    def load(self, zone: Zone, title: str, ports: dict[str, int], bar: int = 0) -> Iterator[None]:
+    def load(self, zone: Zone, title: str, ports: dict[str, int]) -> Iterator[None]:
         with contextlib.ExitStack() as stack:
-            loads = {name: stack.enter_context(zone.traffic(port, self.options.rate, clients=CLIENTS, timeout=CLIENT_PATIENCE_MS))
+            loads = {name: stack.enter_context(zone.traffic(port, self.options.rate, timeout=CLIENT_PATIENCE_MS))
                      for name, port in ports.items()}
             time.sleep(0.5)
             yield
             for name, load in loads.items():
                 seen = load.stop()
                 assert seen["requests"], f"{title}: no request was answered"
-                self.judge(f"{title}, {name}", seen["failed"], bar, " failed",
+                self.judge(f"{title}, {name}", seen["failed"], 0, " failed",
                            f"of {seen['requests']}, {seen['retried']} sent again, slowest {seen['worst_ms']} ms {seen['failures'] or ''}")
 
     def judge_server(self, title: str, usage: dict[str, Usage]) -> None:
@@ -185,8 +184,7 @@ class CrowdParts:
             holder = self.zone.wait_for_holder()
             agent = next(one for one in self.zone.agents if (one is holder) == holds)
             pids = [agent.pid, agent.elector, agent.balancer] if whole else [agent.pid]
-            # A holder that stops whole is fenced, and loses the one request of each connection that its kernel has taken.
-            with self.bench.load(self.zone, f"{title} stands still for {PAUSE} s", self.ports, CLIENTS if holds and whole else 0):
+            with self.bench.load(self.zone, f"{title} stands still for {PAUSE} s", self.ports):
                 try:
                     for pid in pids:
                         os.kill(pid, signal.SIGSTOP)

@@ -41,7 +41,8 @@ def test_a_zone_goes_on_as_it_was(sample):
     token, frames = (sample / "token").read_text().strip(), json.loads((sample / "frames.json").read_text())
     with Zone(key=(sample / "cluster.key").read_text(), cluster={"max_draining": 2}) as zone:
         core = zone["n1"].host.address
-        shutil.copy(sample / "zone.json", Path(zone["n1"].directory, "state"))
+        for name in ("zone.json", "rolling.json"):
+            shutil.copy(sample / name, Path(zone["n1"].directory, "state"))
         serving, _, forgotten, new = (zone.server() for _ in range(4))
         zone.start()
         for server, name in ((serving, "server.key"), (forgotten, "forgotten.key")):
@@ -50,6 +51,7 @@ def test_a_zone_goes_on_as_it_was(sample):
             server.start()
         zone.wait_until_serving(["s1"])
         wait_for_words(forgotten, "forgotten")
+        assert "n2: failed: the command ended with exit status 1" in zone["n1"].afloat("rolling", "--status").stdout
         assert [(one["node"], one["reason"]) for one in ask(zone["n3"], "drains")] == [("s2", "a new disk")]
         succeeded(new.join([core, token]))
         zone.wait_for_answers([serving, new])
