@@ -2,7 +2,7 @@
 // wants to fix a file once.
 
 /// A place in a file, both counted from 1; columns count Unicode scalars, as editors do.
-package struct Position: Equatable, Comparable, Sendable {
+package struct Position: Hashable, Comparable, Sendable {
   package var line: Int
   package var column: Int
 

@@ -5,10 +5,14 @@ import Primitives
 
 extension Reader {
   private static let topLevel = Keys(
-    ["node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api"], notYet: ["alerts"])
+    ["node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults"],
+    notYet: ["alerts"])
 
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
-    let file = Field(path: "", keyPosition: root.position, value: root)
+    let defaults = self.defaults(in: root)
+    let merged = defaults?.applied(to: root)
+    remarks += merged?.remarks ?? []
+    let file = Field(path: "", keyPosition: root.position, value: merged?.root ?? root)
     guard
       let fields = self.fields(file, Self.topLevel, shape: "the keys cluster, vips, listeners, pools at the top level")
     else {
@@ -32,6 +36,7 @@ extension Reader {
       configuration.listeners = listeners(
         field, pools: configuration.pools, hasPools: fields["pools"] != nil, &references)
     }
+    if let defaults { reportOnce(defaults, references) }
     if case .mapping(let pairs)? = fields["vips"]?.value.content { references.vips = pairs.map(\.key) }
     if let field = fields["services"] { services(field, &configuration, &references) }
     if let field = fields["vips"] {

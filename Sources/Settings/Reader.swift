@@ -62,6 +62,8 @@ final class Reader {
     problems.append(Problem(position, message, remedy))
   }
 
+  func keepProblems(where isKept: (Problem) -> Bool) { problems = problems.filter(isKept) }
+
   // MARK: Maps and lists
 
   /// A map with these keys only; an empty value is an empty map. `shape` says what would be right for another type.
