@@ -105,14 +105,21 @@ let package = Package(
         "TLS",
       ]),
     room(
-      "Agent",
+      "API",
       [
-        "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone",
+        "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
         .product(name: "NIOPosix", package: "swift-nio"),
+        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+      ]),
+    room(
+      "Agent",
+      [
+        "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "API",
+        .product(name: "Logging", package: "swift-log"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
       ]),
@@ -165,10 +172,11 @@ let package = Package(
     tests(
       "ElectorTests", ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),
     tests("BalancerTests", ["Balancer", "Balancing", "Health", "HTTP1", "Control", "Primitives", "Kernel"]),
+    tests("APITests", ["API", "Settings", "Control", "Primitives"]),
     tests(
       "AgentTests",
       [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
+        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone", "API",
         .product(name: "Logging", package: "swift-log"),
       ]),
     tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),

@@ -1,6 +1,7 @@
 // What operators ask of the cluster, on a node that is a member: keeps the intents, has this node act on them, tells the
 // other agents, and watches drains. Election and data plane never wait for anything here.
 
+package import API
 internal import Control
 internal import Dispatch
 internal import Intents

@@ -1,6 +1,7 @@
 // The side of `ClusterRequests` that talks to the other agents: intents are merged wherever digests differ, commands are
 // answered, answers find whoever waits for them.
 
+internal import API
 internal import Control
 internal import Intents
 internal import Kernel

@@ -1,5 +1,6 @@
 // The operators' requests themselves: drain, undrain, servers, and moves that another node carries out.
 
+internal import API
 package import Control
 internal import Intents
 internal import Kernel

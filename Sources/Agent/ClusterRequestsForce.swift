@@ -2,6 +2,7 @@
 // are connected to VIPs which it has handed over; each node ends what its own balancer still has on the drained node's servers.
 // A VIP that nobody else can take stays, and so do its clients: they would come back to the same node.
 
+internal import API
 internal import Control
 internal import Dispatch
 internal import Intents

@@ -1,6 +1,7 @@
 // What `ClusterRequests` finds out about the members from all that speak to this node: VIPs that several of them hold, or that have
 // other addresses elsewhere, and drains of nodes that are no members any more.
 
+package import API
 internal import Control
 internal import Intents
 internal import Kernel

@@ -1,5 +1,6 @@
 // Orders to servers and routes: recorded as intents, on every node.
 
+internal import API
 package import Control
 internal import Intents
 internal import Kernel

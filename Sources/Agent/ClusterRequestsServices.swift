@@ -1,5 +1,6 @@
 // Operators' requests about stateful services, and the nodes' reports on these. Pauses are intents; the leader does a move.
 
+package import API
 package import Control
 internal import Intents
 internal import Kernel

@@ -1,5 +1,6 @@
 // Words for the operator who gives a node work again: the servers of that node that are down.
 
+internal import API
 internal import Control
 internal import Intents
 internal import Kernel

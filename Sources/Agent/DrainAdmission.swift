@@ -1,5 +1,6 @@
 // Whether a drain that an operator asks for is refused, and what it would cost to have it all the same.
 
+internal import API
 package import Intents
 package import Primitives
 
@@ -41,7 +42,7 @@ package struct DrainAdmission: Sendable {
     // With a single server a pool has no better moment to wait for.
     if let outage = losses.first(where: { $0.isOutage && !$0.missing.isEmpty }) {
       return "cannot drain \(node): pool \(outage.pool) has no other server that works: "
-        + "\(PoolLoss.list(outage.missing)) (repair one first, or override with \(Self.override): "
+        + "\(outage.missing.shortList) (repair one first, or override with \(Self.override): "
         + "the clients of pool \(outage.pool) are then not served)"
     }
     return nil
@@ -54,6 +55,6 @@ package struct DrainAdmission: Sendable {
       case 1: "only \(left[0]) could hold the VIPs"
       default: "\(left.count) nodes could hold the VIPs"
       }
-    return "then " + PoolLoss.list([holders] + losses.map(\.price))
+    return "then " + ([holders] + losses.map(\.price)).shortList
   }
 }

@@ -2,6 +2,7 @@
 // be minutes apart. Only the difference of its times counts here: the span from the request to the deadline. Each node measures
 // how long ago the request was by its own monotonic clock, and the nodes tell each other that, as a duration.
 
+internal import API
 package import Intents
 package import Primitives
 

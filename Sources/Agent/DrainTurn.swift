@@ -2,6 +2,7 @@
 // drain only while a majority of the voters leaves the decision to it; each of them tells the drains that it knows of. Two
 // majorities share a voter, which knows the first drain when the second is decided.
 
+internal import API
 package import Control
 internal import Intents
 internal import Kernel

@@ -2,17 +2,12 @@
 // `lo`, and looks that it stays there. Interfaces come and go, and other programs clear what they find; a thread of its own sees to
 // that, because every look takes the kernel's rtnl lock.
 
+package import API
 package import Control
 internal import Gate
 package import Kernel
 internal import Primitives
 internal import Synchronization
-
-/// How this node is kept from answering for a VIP that another one holds.
-package enum FenceLevel: String, Sendable {
-  case kernelGate = "kernel-gate"
-  case addressLifetime = "address-lifetime"
-}
 
 package final class GateWarden: Sendable {
   /// How often it looks without news, and how often at the most with them.
@@ -308,18 +303,4 @@ package final class GateWarden: Sendable {
       view: GateView(fenced: fenced, warnings: state.warnings), slots: state.gate == nil ? nil : state.offered)
     shown.withLock { $0 = now }
   }
-}
-
-/// The gate as `status` shows it.
-package struct GateView: Equatable, Sendable {
-  /// VIPs behind it; the others have addresses that expire. And, by `LeasedService.slotName`, services whose ports are.
-  package var fenced: Set<String> = []
-  package var warnings: [String] = []
-
-  package init(fenced: Set<String> = [], warnings: [String] = []) {
-    self.fenced = fenced
-    self.warnings = warnings
-  }
-
-  package func fence(of vip: String) -> FenceLevel { fenced.contains(vip) ? .kernelGate : .addressLifetime }
 }

@@ -1,5 +1,6 @@
 // The guardian's thread.
 
+internal import API
 internal import Control
 internal import Cryptography
 internal import Kernel

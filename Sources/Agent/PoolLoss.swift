@@ -1,5 +1,6 @@
 // Servers that pools lose by the drain of a node. A pure judgement of the states that this node's balancer reports.
 
+internal import API
 package import Control
 package import Intents
 package import Primitives
@@ -76,15 +77,10 @@ package struct PoolLoss: Equatable, Sendable {
   /// For the steps of a drain; nil while enough is left.
   package var warning: String? {
     guard left == 0 else { return nil }
-    let what = missing.isEmpty ? "has no other server" : "has no other server that works (\(Self.list(missing)))"
+    let what = missing.isEmpty ? "has no other server" : "has no other server that works (\(missing.shortList))"
     return "warning: pool \(pool) \(what): " + (standIn.map { "pool \($0) stands in" } ?? "its clients are not served")
   }
 
   /// `pool app would have 1 of 3 servers`.
   package var price: String { "pool \(pool) would have \(left) of \(total) servers" }
-
-  static func list(_ parts: [String]) -> String {
-    let shown = parts.prefix(4).joined(separator: ", ")
-    return parts.count > 4 ? "\(shown) and \(parts.count - 4) more" : shown
-  }
 }

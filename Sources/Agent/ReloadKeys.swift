@@ -1,6 +1,7 @@
 // Other keys for the running agent: refused where members that are heard would not accept them any more, since that splits the
 // cluster. Keys are exchanged by way of both.
 
+internal import API
 internal import Control
 internal import Cryptography
 internal import Primitives

@@ -1,6 +1,7 @@
 // Another configuration for the running agent: read, compared, refused with what to do where it cannot be had without a
 // restart, opened, handed to the children, kept. Whatever fails before the children have it changes nothing.
 
+internal import API
 package import Control
 internal import Kernel
 internal import Logging
@@ -8,14 +9,6 @@ internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
 internal import UnixSignals
-
-/// What operators ask of the configuration of this node. Throws `Refusal`.
-package protocol ReloadRequests: Sendable {
-  func reload(_ request: APIReloadRequest) async throws -> APIReloadAnswer
-  func accepted() async throws -> [APIAcceptedConfiguration]
-  func text(of number: Int) async throws -> APIConfigurationText
-  func rollBack(_ request: APIRollbackRequest) async throws -> APIReloadAnswer
-}
 
 package actor Reloader: ReloadRequests {
   private let options: AgentOptions

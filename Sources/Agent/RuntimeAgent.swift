@@ -1,6 +1,7 @@
 // The agent from start to end: read and validate, take the run folder, open what needs power, start everything, stop it in
 // order.
 
+internal import API
 internal import Certificates
 internal import Control
 internal import Cryptography
@@ -149,12 +150,16 @@ package enum AgentProgram {
     await reloader.keepFirst()
     var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
-      events: events, accessLog: accessLog, certificates: certificates, acme: acme, stateDirectory: directories.state)
-    environment.rolling = cluster.map { RollingKeeper(core: $0, node: node, directory: directories.state) }
+      events: events, certificates: certificates, stateDirectory: directories.state)
+    let rollingKeeper = cluster.map { RollingKeeper(core: $0, node: node, directory: directories.state) }
+    environment.rolling = rollingKeeper
+    environment.zone = cluster.map { CoreZone(core: $0) }
+    environment.membership = (requests as? LoneRequests)?.membership
+    environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
-    let rolling: [any Service] = environment.rolling.map { [$0] } ?? []
+    let rolling: [any Service] = rollingKeeper.map { [$0] } ?? []
     let ofServer: [any Service] = plan.elector == nil && plan.balancer == nil ? [CodePageRelease()] : []
     let workers: [any Service] = ofCluster + ofServer + [supervisor] + rolling
     // Stopped from the last to the first: the supervisor hands over while the API still answers.

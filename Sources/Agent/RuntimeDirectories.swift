@@ -1,5 +1,6 @@
 // The folders of a running agent: the run folder with its lock and socket, the state folder with what must outlive it.
 
+internal import API
 internal import Cryptography
 internal import Glibc
 internal import Kernel

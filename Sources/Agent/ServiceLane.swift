@@ -1,6 +1,7 @@
 // One stateful service at this node: the state machine of room Services with a disk, hooks, a clock and the other agents. It decides
 // nothing. Everything happens on a queue of its own; hooks run on another one, one after the other.
 
+internal import API
 package import Control
 internal import Dispatch
 internal import Kernel

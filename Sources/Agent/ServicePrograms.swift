@@ -1,20 +1,10 @@
 // Hooks that are programs: Afloat's own for PostgreSQL, and those of operators (`run:`). docs/SERVICE_HOOKS.md is their contract.
 
+internal import API
 package import Control
 internal import FoundationEssentials
 package import Primitives
 package import Services
-
-extension ServiceConfiguration {
-  /// Nodes hold copies of its data. Otherwise any node may lead, and the service ends with the lease.
-  package var hasCopies: Bool {
-    switch kind {
-    case .postgresql: true
-    case .unit: false
-    case .run: programs?.follow != nil
-    }
-  }
-}
 
 package final class ProgramHooks: ServiceHooks {
   /// Context for the programs, besides their service.

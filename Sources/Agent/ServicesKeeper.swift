@@ -1,6 +1,7 @@
 // This node's part in all stateful services of the configuration: a lane for each, and what they have in common, such as the voters and
 // drains.
 
+internal import API
 package import Control
 internal import Kernel
 package import Primitives

@@ -2,24 +2,9 @@
 // (believed or not) and sees claimed on the network, and what the agents report by their channel, which may work where heartbeats
 // do not.
 
+package import API
 internal import Control
 package import Primitives
-
-package struct Dispute: Equatable, Sendable {
-  package var vip: String
-  package var holders: [NodeName]
-  package var cause: String
-
-  package init(vip: String, holders: [NodeName], cause: String) {
-    self.vip = vip
-    self.holders = holders
-    self.cause = cause
-  }
-
-  package var words: String {
-    "\(MemberFault.list(holders)) \(holders.count == 2 ? "both" : "all") hold VIP \(vip): \(cause)"
-  }
-}
 
 package struct DisputeBook: Sendable {
   /// Reports are up to a second old, so for a moment two nodes seem to hold what one has handed to the other.

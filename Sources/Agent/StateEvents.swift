@@ -1,6 +1,7 @@
 // The durable log of transitions: one JSON object per line in events.jsonl, the newest kept in memory for the API. Written
 // on a queue of its own, so that a slow disk delays nothing; at 8 MiB the file becomes events.jsonl.1.
 
+internal import API
 package import Control
 internal import Dispatch
 internal import FoundationEssentials
@@ -8,7 +9,7 @@ internal import Kernel
 package import Logging
 internal import Synchronization
 
-package final class EventLog: Sendable {
+package final class EventLog: EventSource {
   package static let maximumByteCount = 8 * 1024 * 1024
   /// What the API can show.
   package static let maximumInMemory = 2_000
@@ -17,6 +18,8 @@ package final class EventLog: Sendable {
 
   private struct Shown {
     var events: [APIEvent] = []
+    /// Events that have left `events`.
+    var droppedCount = 0
     /// Said by `status` while the log cannot be written.
     var failure: String?
   }
@@ -27,6 +30,7 @@ package final class EventLog: Sendable {
   private let queue = DispatchQueue(label: "events")
   private let waiting = Atomic<Int>(0)
   private let file: LogFile
+  private let followers = Followers()
 
   /// Reads what is there. A file that cannot be read or written is a warning of `failure`, not an error: the node must serve.
   package init(directory: String, node: String, logger: Logger) {
@@ -49,6 +53,14 @@ package final class EventLog: Sendable {
     }
   }
 
+  package func events(after cursor: Int) -> (events: [APIEvent], cursor: Int) {
+    shown.withLock { shown in
+      (Array(shown.events.dropFirst(max(0, cursor - shown.droppedCount))), shown.droppedCount + shown.events.count)
+    }
+  }
+
+  package func changes() -> AsyncStream<Void> { followers.add() }
+
   /// Never blocks on the disk.
   package func record(
     _ kind: String, subject: String, cause: String, unixNanoseconds: Int64 = Clock.unixNanoseconds,
@@ -64,9 +76,11 @@ package final class EventLog: Sendable {
       shown.events.append(event)
       // In blocks, so that the array is not shifted for every event.
       if shown.events.count > Self.maximumInMemory + 256 {
+        shown.droppedCount += shown.events.count - Self.maximumInMemory
         shown.events.removeFirst(shown.events.count - Self.maximumInMemory)
       }
     }
+    followers.wake()
     guard waiting.add(1, ordering: .relaxed).newValue <= Self.maximumWaiting else {
       waiting.subtract(1, ordering: .relaxed)
       return

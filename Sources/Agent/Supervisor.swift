@@ -2,6 +2,7 @@
 // the children's sockets, so that a planned handover never waits for a queue of tasks; everybody else leaves a command and
 // wakes it.
 
+package import API
 package import Control
 internal import Kernel
 package import Logging

@@ -1,5 +1,6 @@
 // Questions to the balancer for all its figures, and its answers.
 
+internal import API
 package import Control
 internal import Kernel
 internal import Primitives

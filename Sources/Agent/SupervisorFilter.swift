@@ -1,6 +1,7 @@
 // The filter on the listening sockets that lets SYNs to a leaving address go unanswered. The balancer puts it there itself
 // where the kernel lets it; some let only the privileged, and then it asks.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Logging

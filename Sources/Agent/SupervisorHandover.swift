@@ -1,6 +1,7 @@
 // Planned handovers: the balancer quietens a VIP before the elector swaps it, and serves again afterwards; and the moves that
 // operators wait for.
 
+internal import API
 internal import Control
 internal import Glibc
 internal import Kernel

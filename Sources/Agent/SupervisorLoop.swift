@@ -1,6 +1,7 @@
 // The supervisor's thread: one epoll loop over both children's control sockets, the balancer's pidfd, commands and one timer.
 // It makes no call that can block: log lines and events are written elsewhere, a dead elector's addresses are the guardian's.
 
+internal import API
 internal import Control
 internal import Glibc
 internal import Kernel

@@ -2,6 +2,7 @@
 // when all its workers go by it, it is in force, and the elector is told and says when it goes by it too. Sockets of addresses
 // that are no longer listened on are closed last.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Logging

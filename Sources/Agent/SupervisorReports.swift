@@ -1,5 +1,6 @@
 // Starting the children, and what follows from what they report and from their end.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Logging

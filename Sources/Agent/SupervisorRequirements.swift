@@ -1,6 +1,7 @@
 // What VIPs require at this node and what is run when they come and go: the supervisor's side. Balancer and pools are known here, the rest comes from
 // `RequirementWatch`; the elector hears of each VIP whether this node may hold it.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Logging

@@ -1,6 +1,7 @@
 // The last bytes of a stop. A balancer that has ended leaves the kernel with answers that slow clients have still to get; those
 // that go through a VIP need its address, which the elector takes away when it ends.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Logging

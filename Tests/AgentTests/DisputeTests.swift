@@ -1,5 +1,6 @@
 // Two holders of a VIP, and members with another key: what every node makes of what it knows.
 
+import API
 import Agent
 import Control
 import Primitives

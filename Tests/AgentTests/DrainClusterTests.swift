@@ -1,6 +1,7 @@
 // Three agents' worth of requests over real channels on loopback addresses, with children that are played: a drain from
 // recorded to drained, over restarts, and what it refuses.
 
+import API
 import Agent
 import Control
 import Intents

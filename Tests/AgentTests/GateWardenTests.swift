@@ -1,6 +1,7 @@
 // Services behind the kernel gate, as the agent's warden keeps them. Needs root and eBPF; what the gate lets through is tested in
 // GateTests.
 
+import API
 import Agent
 import Control
 import Glibc

@@ -1,5 +1,6 @@
 // Hooks of services as real programs: what they are told, how long they may take, and what their end means.
 
+import API
 import Agent
 import Control
 import Foundation

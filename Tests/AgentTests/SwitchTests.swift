@@ -1,5 +1,6 @@
 // Switches that operators made, and configurations that have no place for them.
 
+import API
 import Control
 import Intents
 import Primitives

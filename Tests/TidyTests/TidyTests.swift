@@ -85,9 +85,12 @@ enum Repository {
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
     ],
+    "API": [
+      "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
+    ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone",
+      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "API",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
@@ -111,11 +114,8 @@ enum Repository {
     // Atomics for what is worked out when it is first asked for: the same whoever asks.
     "Balancing": ["Synchronization"],
     "Settings": ["Yams", "FoundationEssentials", "Foundation"],
-    "Agent": [
-      "Hummingbird", "HTTPTypes", "Logging", "NIOCore", "NIOPosix", "ServiceLifecycle", "FoundationEssentials",
-      "Foundation",
-      "Dispatch", "UnixSignals",
-    ],
+    "API": ["Hummingbird", "HTTPTypes", "Logging", "NIOCore", "NIOPosix", "ServiceLifecycle", "FoundationEssentials"],
+    "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "ACMEClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],

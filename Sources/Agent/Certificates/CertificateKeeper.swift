@@ -1,6 +1,7 @@
 // Keeps the balancer supplied with certificates, trust files and ticket keys. All reading happens on a queue of its own, which rests
 // while the configuration has no TLS. Files are polled, because that also sees turned symbolic links and network file systems.
 
+internal import API
 internal import Certificates
 internal import Control
 internal import Cryptography
@@ -11,7 +12,7 @@ internal import Primitives
 internal import Settings
 internal import Synchronization
 
-final class CertificateKeeper: Sendable {
+final class CertificateKeeper: CertificateShowing {
   typealias Renewal = (renewer: String?, note: String?, isTrouble: Bool)
 
   /// The pause between two looks is this many times the length of an idle look, within `pauses`.

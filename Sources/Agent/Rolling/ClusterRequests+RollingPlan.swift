@@ -1,5 +1,6 @@
 // Turns a request into a rolling run, and refuses one that cannot work before any node is drained.
 
+internal import API
 internal import Control
 internal import Cryptography
 internal import Intents
@@ -65,7 +66,7 @@ extension ClusterRequests {
     let free = record.targets.filter { drains[$0.name] == nil }
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
-      throw Refusal(409, "every node of the run has a drain already: \(PoolLoss.list(taken)) (afloat undrain ends one)")
+      throw Refusal(409, "every node of the run has a drain already: \(taken.shortList) (afloat undrain ends one)")
     }
     if free.contains(where: { $0.serial != nil }), let older = membersWithoutZone.first {
       throw Refusal(409, "\(older) runs a version that follows no server's drain (upgrade it first)")
@@ -85,9 +86,9 @@ extension ClusterRequests {
       throw Refusal(409, "\(target.name) tells no boot id, so its reboot could not be seen (upgrade it first)")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
-    if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(PoolLoss.list(taken))") }
+    if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(taken.shortList)") }
     if !silent.isEmpty {
-      warnings.append("the run stops at a node that stays silent: \(PoolLoss.list(silent.map(\.name.text)))")
+      warnings.append("the run stops at a node that stays silent: \(silent.map(\.name.text).shortList)")
     }
     do { try admitDrain(of: first.name, from: plan.node) } catch {
       warnings.append("the run has to wait: \(Self.withoutOverride(error))")

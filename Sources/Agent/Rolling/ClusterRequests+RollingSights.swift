@@ -1,5 +1,6 @@
 // Gathers the evidence on the targets of a rolling run from the register, the elector and the reports of all core members.
 
+internal import API
 internal import Control
 internal import Intents
 internal import Kernel

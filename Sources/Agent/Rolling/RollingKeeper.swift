@@ -1,13 +1,14 @@
 // Drives a core member's rolling run: it shows the cluster to `RollingRun`, writes the record, and then begins the jobs.
 // Without an active run it waits on a stream, and has neither timer nor thread.
 
+internal import API
 internal import Control
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
 internal import Zone
 
-actor RollingKeeper: Service {
+actor RollingKeeper: Service, RollingRequests {
   private static let stepInterval = Duration.milliseconds(100)
   /// Between tries to write the end of a run to a disk that refuses it.
   private static let writeInterval = Duration.seconds(2)

@@ -1,5 +1,6 @@
 // The last rolling run in the state folder. Only root may read the file, since it holds the caller's environment until the run is over.
 
+internal import API
 internal import Dispatch
 internal import FoundationEssentials
 internal import Kernel

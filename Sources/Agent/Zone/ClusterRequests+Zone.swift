@@ -1,5 +1,6 @@
 // Operators' and servers' requests that change the register, and its exchange between core members.
 
+internal import API
 internal import Control
 internal import Cryptography
 internal import Intents
@@ -55,7 +56,7 @@ extension ClusterRequests {
     let missing = await record(RegisterPart(records: records))
     let change = (order.add.map { "+\($0)" } + order.remove.map { "-\($0)" }).joined(separator: " ")
     controls.record(
-      "zone_labelled", subject: PoolLoss.list(order.names), cause: "\(change), by \(order.by ?? "an operator")")
+      "zone_labelled", subject: order.names.shortList, cause: "\(change), by \(order.by ?? "an operator")")
     return APIZoneAnswer(names: records.map(\.name.text), warnings: Self.words(missing))
   }
 
@@ -64,7 +65,7 @@ extension ClusterRequests {
     let ends = zone.register.ending(names, at: Clock.unixNanoseconds)
     let kept = try await keepOutOfPools(names)
     let missing = await record(ends)
-    if let by = order.by { controls.record("zone_forgotten", subject: PoolLoss.list(order.names), cause: "by \(by)") }
+    if let by = order.by { controls.record("zone_forgotten", subject: order.names.shortList, cause: "by \(by)") }
     // A new machine of the same name must not inherit orders.
     let pools = Set((plan.balancer?.pools ?? []).filter { $0.labelled != nil }.map(\.name))
     let ordered = serverOrders().filter { pools.contains($0.pool) && order.names.contains($0.server) }

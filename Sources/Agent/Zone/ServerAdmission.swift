@@ -1,5 +1,6 @@
 // Judges the drain of a zone's server by the shares of its labels and by the pools that it would leave empty.
 
+internal import API
 internal import Control
 internal import Primitives
 internal import Zone
@@ -27,11 +28,11 @@ struct ServerAdmission {
       guard drained.count >= share.limit(of: group.count) else { continue }
       return
         "cannot drain \(name): \(drained.count) of \(group.count) servers \(label.map { "with label \($0)" } ?? "without labels") "
-        + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(PoolLoss.list(drained)))"), and "
+        + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(drained.shortList))"), and "
         + "cluster.max_draining allows \(share) (wait for an undrain, or \(remedy))"
     }
     guard let outage = losses().first(where: { $0.isOutage && !$0.missing.isEmpty }) else { return nil }
-    return "cannot drain \(name): pool \(outage.pool) has no other server that works: \(PoolLoss.list(outage.missing)) "
+    return "cannot drain \(name): pool \(outage.pool) has no other server that works: \(outage.missing.shortList) "
       + "(repair one first, or \(remedy): the clients of pool \(outage.pool) are then not served)"
   }
 }

@@ -1,11 +1,12 @@
 // Operators' requests on a server of a zone. A server speaks for itself only, so each goes to the core without a name.
 
+internal import API
 internal import Control
 internal import Intents
 internal import Kernel
 internal import Primitives
 
-actor ZoneMembership {
+actor ZoneMembership: MembershipRequests {
   private static let orderPatience = Duration.seconds(12)
   private static let lookPatience = Duration.seconds(1)
 
@@ -44,7 +45,7 @@ actor ZoneMembership {
     guard let node, node != link.credentials.name.text else { return link }
     throw Refusal(
       409,
-      "a server speaks for itself only: for \(node), run this on \(PoolLoss.list(link.membership.core.map(\.name)))")
+      "a server speaks for itself only: for \(node), run this on \(link.membership.core.map(\.name).shortList)")
   }
 
   func look() async throws -> APIMembership {

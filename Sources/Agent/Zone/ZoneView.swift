@@ -1,19 +1,11 @@
 // The zone as the API shows it: a summary, and rows in pages. Values in, values out.
 
+internal import API
 internal import Control
 internal import Primitives
 internal import Zone
 
 struct ZoneView: Sendable {
-  struct Filter: Sendable {
-    var label: String?
-    var state: APIZoneServer.State?
-    var oldKey = false
-    var nameStart = ""
-    var after = ""
-    var limit = APIZonePage.defaultLimit
-  }
-
   var desk: ZoneDesk
   /// Of the cluster's first key.
   var keyID: String
@@ -41,7 +33,7 @@ struct ZoneView: Sendable {
     return summary
   }
 
-  func page(_ filter: Filter) -> APIZonePage {
+  func page(_ filter: ZoneFilter) -> APIZonePage {
     let chosen = desk.register.servers.filter { record in
       record.name.text.hasPrefix(filter.nameStart) && record.name.text > filter.after
         && filter.label.map { record.labels.value.contains($0) } ?? true

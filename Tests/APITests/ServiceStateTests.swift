@@ -1,6 +1,6 @@
 // Stateful services in the API and in the verdict, from what the nodes say of their parts.
 
-import Agent
+import API
 import Control
 import Primitives
 import Settings

@@ -106,7 +106,7 @@ package enum Verdict {
       let down = pool.servers.filter { $0.state == .down }
       if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
         degraded.append(
-          "\(down.count) of \(pool.servers.count) servers of pool \(pool.name) are down: \(PoolLoss.list(down.map(\.name)))"
+          "\(down.count) of \(pool.servers.count) servers of pool \(pool.name) are down: \(down.map(\.name).shortList)"
         )
         continue
       }

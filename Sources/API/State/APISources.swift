@@ -24,7 +24,7 @@ package struct APISources: Sendable {
   /// How far the clocks of other nodes are ahead of this node's.
   package var clocksAhead: [NodeName: TimeSpan] = [:]
   package var serviceViews = ServiceViews()
-  var certificates = CertificateView()
+  package var certificates = CertificateView()
   package var zone: APIZoneSummary?
   package var membership: APIMembership?
   package var rolling: APIRolling?
@@ -210,9 +210,9 @@ package struct APISources: Sendable {
     }
   }
 
-  static func milliseconds(_ span: TimeSpan) -> Double { Double(span.nanoseconds / 1_000) / 1_000 }
+  package static func milliseconds(_ span: TimeSpan) -> Double { Double(span.nanoseconds / 1_000) / 1_000 }
 
-  static func hexadecimal(_ value: UInt64) -> String {
+  package static func hexadecimal(_ value: UInt64) -> String {
     let digits = String(value, radix: 16)
     return String(repeating: "0", count: 16 - digits.count) + digits
   }

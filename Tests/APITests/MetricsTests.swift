@@ -5,7 +5,7 @@ import Primitives
 import Settings
 import Testing
 
-@testable import Agent
+@testable import API
 
 struct MetricsTests {
   private func sources() throws -> APISources {

@@ -1,6 +1,6 @@
 // Whose orders are recorded, and why a VIP cannot be moved.
 
-import Agent
+import API
 import Control
 import Primitives
 import Testing

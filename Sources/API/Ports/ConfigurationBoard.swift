@@ -1,6 +1,6 @@
 // The configuration in force, for whoever answers questions about it, and what became of the last attempt to change it.
 
-internal import Control
+package import Control
 package import Settings
 internal import Synchronization
 
@@ -24,7 +24,7 @@ package final class ConfigurationBoard: Sendable {
     state.withLock { $0 = State(configuration: configuration) }
   }
 
-  func take(pools: [PoolConfiguration]) { state.withLock { $0.configuration.pools = pools } }
+  package func take(pools: [PoolConfiguration]) { state.withLock { $0.configuration.pools = pools } }
 
   package func refuse(_ why: String) { state.withLock { $0.refusal = why } }
 }

@@ -19,7 +19,7 @@ extension Verdict {
     if deaf.count == membership.core.count {
       critical.append("no core member hears this server")
     } else if !deaf.isEmpty {
-      degraded.append("\(PoolLoss.list(deaf)) \(deaf.count == 1 ? "does" : "do") not hear this server")
+      degraded.append("\(deaf.shortList) \(deaf.count == 1 ? "does" : "do") not hear this server")
     }
     for drain in sources.drains {
       degraded.append("\(drain.node) is \(drain.phase == .drained ? "drained" : "being drained")")

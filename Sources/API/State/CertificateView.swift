@@ -1,21 +1,21 @@
 // The certificates as status and metrics show them, worked out once per change.
 
-internal import Certificates
-internal import Control
+package import Certificates
+package import Control
 
-struct CertificateView: Sendable {
+package struct CertificateView: Sendable {
   /// The verdict is one line, so it names only a few.
   private static let maximumReasons = 3
 
-  var rows: [APICertificate] = []
-  var summaries: [APICertificateSummary] = []
+  package var rows: [APICertificate] = []
+  package var summaries: [APICertificateSummary] = []
   /// These findings make handshakes fail, and degrade the verdict.
-  var reasons: [String] = []
-  var warnings: [String] = []
+  package var reasons: [String] = []
+  package var warnings: [String] = []
 
-  init() {}
+  package init() {}
 
-  init(_ survey: CertificateSurvey) {
+  package init(_ survey: CertificateSurvey) {
     rows = survey.rows
     summaries = APICertificateSummary.all(of: rows)
     reasons = survey.findings.filter(\.failsClients).lines(limit: Self.maximumReasons)
@@ -23,7 +23,7 @@ struct CertificateView: Sendable {
   }
 
   /// A listener without any certificate degrades the verdict once ACME fails for one of its names.
-  mutating func addReasons(failingNames: Set<String>) {
+  package mutating func addReasons(failingNames: Set<String>) {
     guard !failingNames.isEmpty else { return }
     let failing = Set(rows.filter { failingNames.contains($0.acmeName ?? "") }.compactMap { $0.listener })
     for name in failing.subtracting(summaries.map(\.listener)).sorted().prefix(Self.maximumReasons) {

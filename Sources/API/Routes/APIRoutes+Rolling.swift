@@ -1,10 +1,10 @@
-// The local API's handlers for rolling runs. The agent runs their commands as root, so the socket's group may only look and cancel.
+// The API's handlers for rolling runs. The agent runs their commands as root, so the socket's group may only look and cancel.
 
 internal import Control
 internal import Hummingbird
 
 extension APIEnvironment {
-  func rollingKeeper() async throws -> RollingKeeper {
+  func rollingKeeper() async throws -> any RollingRequests {
     _ = try await core()
     guard let rolling else { preconditionFailure("every core member has a keeper of rolling runs") }
     return rolling

@@ -1,20 +1,18 @@
-// The local API's handlers for the zone: some belong to core members, the others to servers.
+// The API's handlers for the zone: some belong to core members, the others to servers.
 
 internal import Control
 internal import Hummingbird
 
 extension APIEnvironment {
-  var membership: ZoneMembership? { (requests as? LoneRequests)?.membership }
-
-  func core() async throws -> ClusterRequests {
-    if let core = requests as? ClusterRequests { return core }
+  func core() async throws -> any ZoneRequests {
+    if let zone { return zone }
     guard let names = await membership?.shown?.core.map(\.name) else {
       throw Refusal(409, "this node has no cluster, so it has no servers (add cluster: to its configuration)")
     }
-    throw Refusal(409, "a server speaks for itself only: run this on a core member (\(PoolLoss.list(names)))")
+    throw Refusal(409, "a server speaks for itself only: run this on a core member (\(names.shortList))")
   }
 
-  func server() throws -> ZoneMembership {
+  func server() throws -> any MembershipRequests {
     guard let membership else {
       throw Refusal(404, "\(node) is a core member: it comes and goes by cluster.members of the configuration")
     }
@@ -25,7 +23,7 @@ extension APIEnvironment {
 extension APIRoutes {
   static func zone(_ request: Request, _ environment: APIEnvironment) async throws -> APIZonePage {
     let parameters = request.uri.queryParameters
-    var filter = ZoneView.Filter(label: parameters["label"].map(String.init))
+    var filter = ZoneFilter(label: parameters["label"].map(String.init))
     filter.nameStart = String(parameters["name"] ?? "")
     filter.after = String(parameters["after"] ?? "")
     if let text = parameters["state"] {
@@ -40,7 +38,7 @@ extension APIRoutes {
       guard let limit = Int(text), limit >= 0 else { throw Refusal(400, "limit is not a number: \(text)") }
       filter.limit = limit
     }
-    return try await environment.core().zoneView().page(filter)
+    return try await environment.core().page(filter)
   }
 
   static func join(_ environment: APIEnvironment) async throws -> APIMembership {

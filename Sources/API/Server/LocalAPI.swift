@@ -1,7 +1,7 @@
 // The local API's server: HTTP over the Unix socket RUN_DIR/afloat.sock, for root and the socket's group.
 
 internal import Hummingbird
-internal import Kernel
+package import Kernel
 package import Logging
 internal import ServiceLifecycle
 internal import Settings
@@ -24,7 +24,7 @@ package struct LocalAPI: Service {
   }
 
   /// Gives the socket to the members of `group`; nil: to those of the usual one where there is one, else to root alone.
-  static func grant(_ path: String, to group: String?) throws(SystemError) {
+  package static func grant(_ path: String, to group: String?) throws(SystemError) {
     let wanted = group ?? Configuration.API.usualGroup
     // A group that is missing is said by the configuration's warnings.
     try Files.changeGroup(path, to: Files.faultOfGroup(wanted) == nil ? wanted : "root")

@@ -1,12 +1,12 @@
 // What is said of switches, and of orders to servers, that the configuration in force has no place for, and of what a reload
 // does to them: a route must not change its pool, nor a server come back in maintenance, without a word.
 
-internal import Control
-internal import Settings
+package import Control
+package import Settings
 
-enum SwitchNotes {
+package enum SwitchNotes {
   /// Of every switch that is kept and not in force.
-  static func warnings(_ switches: [RouteSwitch], _ configuration: Configuration) -> [String] {
+  package static func warnings(_ switches: [RouteSwitch], _ configuration: Configuration) -> [String] {
     switches.compactMap { change in
       change.obstacle(in: configuration).map { obstacle in
         "the switch of route \(change.route) to pool \(change.pool) is not in force: \(words(obstacle, change)) "
@@ -26,7 +26,7 @@ enum SwitchNotes {
 
   /// Why a reload may not be: switches in force that would end, or whose place would become another route's. A pool or a
   /// named route that is removed is meant to be.
-  static func obstacles(
+  package static func obstacles(
     _ switches: [RouteSwitch], _ before: Configuration, _ after: Configuration
   ) -> [String] {
     switches.compactMap { change in
@@ -52,7 +52,7 @@ enum SwitchNotes {
 
   /// What a reload changes, and does not, by what operators asked before: switches that come into force or end, or hide
   /// what the file says; servers that come back.
-  static func changes(
+  package static func changes(
     _ switches: [RouteSwitch], _ orders: [ServerOrder], _ before: Configuration, _ after: Configuration
   ) -> [String] {
     switches.compactMap { change in

@@ -1,4 +1,4 @@
-// The local API's handlers for stateful services.
+// The API's handlers for stateful services.
 
 internal import Control
 internal import Hummingbird

@@ -1,6 +1,6 @@
 // What `status` says, from what the children report.
 
-import Agent
+import API
 import Control
 import Primitives
 import Settings

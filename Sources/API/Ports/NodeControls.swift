@@ -1,0 +1,56 @@
+// The port to this node's supervision: the reports of its children, and orders to them.
+
+package import Control
+package import Primitives
+package import Quorum
+
+/// This node as its children report it, at one moment.
+package struct NodeView: Sendable {
+  /// Nil while the elector has not reported, or is down.
+  package var elector: ElectorStatus?
+  /// Nil while the balancer has not reported, or is down.
+  package var balancer: BalancerStatus?
+  /// The arrival of that status.
+  package var balancerAt: Instant?
+  package var balancerReady = false
+  package var processes: [APIProcess] = []
+  /// VIPs that this node has handed over, and whose connections go on here.
+  package var keptVIPs: Set<String> = []
+  /// Who hears whom, among the members that are alive.
+  package var links: [LinkStatus] = []
+  /// By VIP: what it requires of this node, and what of it is there.
+  package var requirements: [String: [APIRequirement]] = [:]
+  /// From the agent itself and from the guardian.
+  package var warnings: [String] = []
+  /// Nil for a lone balancer.
+  package var gate: GateView?
+
+  package init() {}
+}
+
+/// What the operators' side may see of this node and have it do. None of it blocks.
+package protocol NodeControls: AnyObject, Sendable {
+  var view: NodeView { get }
+  /// Yields after each change of `view`; bursts are merged.
+  func changes() -> AsyncStream<Void>
+  /// The whole list of orders that differ from `ready`, drains of members included. Kept over restarts of the balancer.
+  func setOrders(_ orders: [ServerOrder])
+  /// The whole list of routes that operators sent elsewhere. Kept over restarts of the balancer.
+  func setSwitches(_ switches: [RouteSwitch])
+  /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
+  func setDraining(_ draining: Bool)
+  /// The digest of the intents that heartbeats carry, so that nodes notice a difference. Kept over restarts of the elector.
+  func setIntentsDigest(_ digest: UInt64)
+  /// This node's standing as a voter, from its disk. Kept over restarts of the elector.
+  func setVoters(_ standing: VoterStanding)
+  /// This node's wishes about a service's lease. Kept over restarts of the elector.
+  func setService(_ wish: ServiceWish)
+  /// `handler` hears of leases from now on, see `ElectorReport.lease`; it must not wait.
+  func watchLeases(_ handler: @escaping @Sendable (_ service: String, _ number: UInt64) -> Void)
+  /// Moves a VIP that this node holds and waits for the result.
+  func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
+  /// Writes to the durable log; the time is now.
+  func record(_ kind: String, subject: String, cause: String)
+  /// All that the balancer has counted. Throws `Refusal` where it does not answer.
+  func figures() async throws -> BalancerFigures
+}

@@ -1,0 +1,117 @@
+// The handlers that move VIPs, switch routes and set servers.
+
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension APIRoutes {
+  /// Words about an order that takes the last server of a pool which still gets new clients.
+  static func cost(of order: APIServerRequest, _ sources: APISources) -> String? {
+    guard order.state == .drain || order.state == .maint || order.weight == 0,
+      let pool = sources.pools.first(where: { $0.name == order.pool }),
+      !pool.servers.contains(where: { $0.name != order.server && $0.takesNewClients })
+    else { return nil }
+    return "no other server of pool \(pool.name) takes new clients"
+  }
+
+  /// A move is carried out by the holder, wherever it was asked for.
+  static func move(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> APIMoveAnswer {
+    let configuration = environment.configuration
+    let service = configuration.service(movedBy: request.vip)
+    guard service != nil || configuration.vips.contains(where: { $0.name == request.vip }) else {
+      let known = configuration.vips.map(\.name).joined(separator: ", ")
+      let services = configuration.services.map(\.name).joined(separator: ", ")
+      throw Refusal(
+        404,
+        "there is no VIP \(services.isEmpty ? "" : "or service ")\(request.vip)"
+          + "\(known.isEmpty ? "" : " (VIPs are \(known)\(services.isEmpty ? "" : "; services are \(services)"))")")
+    }
+    let members = configuration.cluster?.members ?? []
+    guard members.contains(where: { $0.name.text == request.to }) else {
+      let known = members.map(\.name.text).joined(separator: ", ")
+      throw Refusal(404, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
+    }
+    if let service { return try await moveService(service, request, environment) }
+    guard let elector = environment.controls.view.elector else {
+      throw Refusal(503, "the elector of this node does not run, so the holder of \(request.vip) is not known")
+    }
+    guard let holder = elector.vips.first(where: { $0.name == request.vip })?.holder else {
+      throw Refusal(409, "nobody holds \(request.vip), so there is nothing to move; see afloat status")
+    }
+    if holder.text == request.to { throw Refusal(409, "\(request.to) holds \(request.vip) already") }
+    if holder == environment.node { return try await environment.controls.move(request) }
+    return try await environment.requests.forwardMove(request, to: holder)
+  }
+
+  static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws
+    -> APISwitchAnswer
+  {
+    let configuration = environment.configuration
+    let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
+    let goesBack = request.back == true
+    guard (request.pool == nil) == goesBack else {
+      throw Refusal(400, "either pool, or back: true for the pool of the configuration")
+    }
+    let configured = routes[request.route]
+    let isKept = await environment.requests.switches().contains { $0.route == request.route }
+    guard configured != nil || goesBack && isKept else {
+      let known = routes.keys.sorted().joined(separator: ", ")
+      throw Refusal(
+        404, "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (there are \(known))")")
+    }
+    var change: RouteSwitch?
+    if let pool = request.pool, pool != configured {
+      let listener = configuration.listeners.first { $0.poolsByRoute[request.route] != nil }
+      change = RouteSwitch(
+        route: request.route, pool: pool, identity: listener?.identity(of: request.route))
+      try refuse(change?.obstacle(configuration.listeners, configuration.pools), request.route, pool, configuration)
+    }
+    var answer = try await environment.requests.switchRoute(request.route, to: change, by: request.by)
+    answer.pool = request.pool ?? configured ?? ""
+    let sources = await environment.sources()
+    if let pool = sources.pools.first(where: { $0.name == answer.pool }) {
+      switch Verdict.shortage(of: pool, sources) {
+      case .passing(let words)?, .lasting(let words)?: answer.warning = words
+      case .none: break
+      }
+    }
+    return answer
+  }
+
+  private static func refuse(
+    _ obstacle: SwitchObstacle?, _ route: String, _ pool: String, _ configuration: Configuration
+  ) throws {
+    switch obstacle {
+    case .noPool:
+      let known = configuration.pools.map(\.name).joined(separator: ", ")
+      throw Refusal(404, "there is no pool \(pool) (pools are \(known))")
+    case .misfit(let misfit): throw Refusal(409, "route \(route): \(misfit.fault) (\(misfit.remedy))")
+    case .noRoute, .otherRoute, nil: break
+    }
+  }
+
+  static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
+    guard let pool = configuration.pools.first(where: { $0.name == request.pool }) else {
+      let known = configuration.pools.map(\.name).joined(separator: ", ")
+      throw Refusal(404, "there is no pool \(request.pool)\(known.isEmpty ? "" : " (pools are \(known))")")
+    }
+    let isKnown =
+      pool.discovery == nil
+      ? pool.servers.contains { $0.name == request.server }
+      : PoolConfiguration.Discovery.isServerName(request.server)
+    guard isKnown else {
+      if let name = pool.discovery?.name {
+        throw Refusal(404, "the servers of pool \(request.pool) are called by the addresses of \(name)")
+      }
+      let names = pool.servers.map(\.name)
+      let known = pool.labelled == nil ? names.joined(separator: ", ") : names.shortList
+      throw Refusal(404, "pool \(request.pool) has no server \(request.server) (it has \(known))")
+    }
+    guard request.state != nil || request.weight != nil else {
+      throw Refusal(400, "state (drain, maint or ready) or weight is missing")
+    }
+    guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
+      throw Refusal(400, "a weight is 0 to 1000, or -1 for what the configuration says")
+    }
+  }
+}
