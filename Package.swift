@@ -13,7 +13,8 @@ let swift: [SwiftSetting] = [
 /// A room in plain Swift. `inlined`: its small functions are inlined into the rooms above it, in release builds; for what runs
 /// with every heartbeat. (Without these flags nothing with `package` access is, not even what is marked `@inlinable`.)
 func room(
-  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, plugins: [Target.PluginUsage] = []
+  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, plugins: [Target.PluginUsage] = [],
+  exclude: [String] = []
 ) -> Target {
   let flags = SwiftSetting.unsafeFlags(
     [
@@ -22,7 +23,8 @@ func room(
     ],
     .when(configuration: .release))
   return .target(
-    name: name, dependencies: dependencies, swiftSettings: swift + (inlined ? [flags] : []), plugins: plugins)
+    name: name, dependencies: dependencies, exclude: exclude, swiftSettings: swift + (inlined ? [flags] : []),
+    plugins: plugins)
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -57,6 +59,7 @@ let package = Package(
     .target(
       name: "CGate", dependencies: ["CNetlink"], exclude: ["kernel"], linkerSettings: [.linkedLibrary("bpf")]),
     .plugin(name: "CompileGate", capability: .buildTool()),
+    .plugin(name: "EmbedStatic", capability: .buildTool()),
     .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
     .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
     .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
@@ -111,9 +114,10 @@ let package = Package(
         .product(name: "Hummingbird", package: "hummingbird"),
         .product(name: "Logging", package: "swift-log"),
         .product(name: "NIOCore", package: "swift-nio"),
+        .product(name: "NIOHTTP1", package: "swift-nio"),
         .product(name: "NIOPosix", package: "swift-nio"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-      ]),
+      ], plugins: ["EmbedStatic"], exclude: ["Static"]),
     room(
       "Agent",
       [

@@ -5,28 +5,14 @@ pip fetches the versions that integration/lint-requirements.txt pins, at the fir
 
 import os
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
+
+from python_tools import environment
 
 ROOT = Path(__file__).resolve().parent.parent
 REQUIREMENTS = ROOT / "integration" / "lint-requirements.txt"
 ENVIRONMENT = ROOT / ".build" / "lint"
-
-
-def _python() -> Path:
-    """The environment's interpreter, made or brought up to date first where necessary."""
-    python = ENVIRONMENT / "bin" / "python"
-    # Written last, so an installation that broke off is repeated.
-    installed = ENVIRONMENT / "installed.txt"
-    wanted = REQUIREMENTS.read_text()
-    if not python.exists() or not installed.exists() or installed.read_text() != wanted:
-        print(f"lint: installing ruff and mypy into {ENVIRONMENT.relative_to(ROOT)}", flush=True)
-        subprocess.run([sys.executable, "-m", "venv", "--clear", str(ENVIRONMENT)], check=True)
-        pip = [str(python), "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-        subprocess.run([*pip, "--requirement", str(REQUIREMENTS)], check=True)
-        installed.write_text(wanted)
-    return python
 
 
 def _is_test(name: str) -> bool:
@@ -39,7 +25,7 @@ def faults(files: Sequence[str]) -> list[str]:
     if not files:
         return []
     try:
-        python = str(_python())
+        python = str(environment(ENVIRONMENT.name, REQUIREMENTS))
     except (OSError, subprocess.CalledProcessError) as error:
         return [f"ruff and mypy cannot be installed into {ENVIRONMENT}: {error}"]
     commands = [("ruff", ["check", "--quiet", "--no-cache", *files])]

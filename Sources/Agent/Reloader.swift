@@ -23,6 +23,7 @@ package actor Reloader: ReloadRequests {
   private let certificates: CertificateKeeper
   private let acme: ACMEKeeper
   private let log: LogSink
+  private let network: NetworkAPI
   /// The one in force.
   private var plan: SupervisorPlan
   /// The pools as the file in force says them, without the zone's servers.
@@ -36,13 +37,14 @@ package actor Reloader: ReloadRequests {
     options: AgentOptions, directories: Directories, plan: SupervisorPlan, written: [PoolConfiguration],
     board: ConfigurationBoard,
     supervisor: Supervisor, cluster: ClusterRequests?, requests: any OperatorRequests, events: EventLog,
-    accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink
+    accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink, network: NetworkAPI
   ) {
     self.requests = requests
     self.accessLog = accessLog
     self.certificates = certificates
     self.acme = acme
     self.log = log
+    self.network = network
     self.options = options
     self.directories = directories
     self.plan = plan
@@ -121,7 +123,7 @@ package actor Reloader: ReloadRequests {
     var configuration = AgentProgram.noting(next, in: loaded.configuration)
     var before = board.configuration
     before.pools = written
-    let differences = before.changes(to: configuration)
+    let differences = try await before.changes(to: configuration) + network.check(loaded)
     before = board.configuration
     configuration.pools = ZonePools.fill(
       configuration.pools, from: cluster?.zone.register, next.elector, inUse: serversInUse)
@@ -164,6 +166,7 @@ package actor Reloader: ReloadRequests {
     written = loaded.configuration.pools
     acme.take(next)
     board.accept(configuration)
+    await network.take(loaded)
     if let clusterPlan = AgentProgram.clusterPlan(next, configuration) { await cluster?.take(clusterPlan) }
     if let warning = keep(file) { answer.warnings.append(warning) }
     let who = by.map { ", asked by \($0)" } ?? ""

@@ -143,10 +143,12 @@ package enum AgentProgram {
     let board = ConfigurationBoard(configuration)
     let accessLog = AccessLogKeeper(logger: logger) { supervisor.post(.accessLog($0)) }
     accessLog.begin(configuration.log.access?.target)
+    let network = NetworkAPI(certificates: certificates.ofAPI, logger: logger)
     let reloader = Reloader(
       options: options, directories: directories, plan: plan, written: loaded.configuration.pools, board: board,
       supervisor: supervisor, cluster: cluster,
-      requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink)
+      requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink,
+      network: network)
     await reloader.keepFirst()
     var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
@@ -156,6 +158,7 @@ package enum AgentProgram {
     environment.zone = cluster.map { CoreZone(core: $0) }
     environment.membership = (requests as? LoneRequests)?.membership
     environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
+    environment.warners.append { await network.warnings }
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
@@ -167,6 +170,7 @@ package enum AgentProgram {
       services: [api, HangupService(reloader: reloader), accessLog] + workers,
       gracefulShutdownSignals: [.sigterm, .sigint],
       logger: quiet(logger))
+    await network.start(environment, loaded)
     try await ServiceGroup(configuration: group).run()
     events.record("agent_stopped", subject: node.text, cause: "asked to stop")
     events.flush(milliseconds: 1_000)

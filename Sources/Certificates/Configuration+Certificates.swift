@@ -14,7 +14,7 @@ extension Configuration {
 
   /// Checks every file of TLS and returns the warnings. `mayLackFiles`: this machine need not be one of the nodes.
   package func checkCertificates(file: String, mayLackFiles: Bool) throws(SettingsError) -> [String] {
-    let findings = CertificateStock.findings(listeners, pools)
+    let findings = CertificateStock.findings(listenersAndAPI, pools)
     try refuse(findings.filter { $0.isError && !(mayLackFiles && $0.fault.isAbsent) }, file: file)
     return findings.lines(limit: SettingsError.maximumCount)
   }

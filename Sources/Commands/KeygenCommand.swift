@@ -6,7 +6,7 @@ internal import Settings
 
 struct KeygenCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "keygen", abstract: "Make a new key for a cluster.",
+    commandName: "keygen", abstract: "Make a new key for a cluster, or a token for the API.",
     discussion: "Example: (umask 077; afloat keygen > cluster.key), then copy the file to every node.")
 
   func run() throws {

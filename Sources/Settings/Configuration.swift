@@ -59,14 +59,6 @@ package struct Configuration: Equatable, Sendable {
     package var access: AccessLogConfiguration?
   }
 
-  /// The local API's socket.
-  package struct API: Equatable, Sendable {
-    /// Has the socket where the file names no group, if this machine has such a group.
-    package static let usualGroup = "afloat-admin"
-    /// Members of it may use the API, besides root.
-    package var group: String?
-  }
-
   /// `node:`, where the file says it.
   package var node: NodeName?
   package var nodePosition: Position?

@@ -72,6 +72,8 @@ package struct LoadedConfiguration: Sendable {
   package var keys: [[UInt8]]
   /// Key files that were not there, where that was allowed.
   package var absentKeys: [String]
+  /// In the order of `api.token`.
+  package var apiTokens: [[UInt8]] = []
 
   /// Reads and validates the file at `path` and the keys that it names. Throws all errors at once.
   /// `mayLackKeys`: an absent key file is no error, as when a configuration is checked away from its nodes. `networks`: see
@@ -109,6 +111,7 @@ package struct LoadedConfiguration: Sendable {
         }
       }
     }
+    problems += loaded.loadTokens(besides: path, mayLack: mayLackKeys, read: read)
     if loaded.keys.count == 2, loaded.keys[0] == loaded.keys[1],
       let position = configuration.cluster?.keyFiles.last?.position
     {

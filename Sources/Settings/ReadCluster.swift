@@ -99,20 +99,21 @@ extension Reader {
     return name
   }
 
-  private func keyFiles(_ field: Field) -> [Configuration.KeyFile]? {
-    guard let items = list(field, orOne: true, item: "file:new.key, file:old.key") else { return nil }
+  func keyFiles(_ field: Field, kind: String = "key", example: String = "file:cluster.key") -> [Configuration.KeyFile]?
+  {
+    guard let items = list(field, orOne: true, item: "file:new.\(kind), file:old.\(kind)") else { return nil }
     guard (1...2).contains(items.count) else {
       add(
         field.position, "\(field.path) names \(items.count) files",
-        "one, or two while keys are exchanged: the new one first")
+        "one, or two while \(kind)s are exchanged: the new one first")
       return nil
     }
     var files: [Configuration.KeyFile] = []
     for item in items {
-      guard let text = self.text(item, "file:PATH", example: "file:cluster.key") else { continue }
+      guard let text = self.text(item, "file:PATH", example: example) else { continue }
       guard text.hasPrefix("file:"), text.utf8.count > 5, !text.utf8.contains(0) else {
-        let message = "\(item.path) must be file:PATH, not the key itself or another kind of source"
-        add(item.position, message, "for instance file:cluster.key, relative to this file")
+        let message = "\(item.path) must be file:PATH, not the \(kind) itself or another kind of source"
+        add(item.position, message, "for instance \(example), relative to this file")
         continue
       }
       let path = String(text.dropFirst(5))

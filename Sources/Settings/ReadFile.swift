@@ -29,7 +29,6 @@ extension Reader {
     }
     if let field = fields["balancer"] { configuration.balancer = balancer(field) }
     if let field = fields["log"] { configuration.log = log(field) }
-    if let field = fields["api"] { api(field, &configuration) }
     if let field = fields["pools"] { configuration.pools = pools(field, &references) }
     configuration.checkScripts = references.checkScripts
     if let field = fields["listeners"] {
@@ -58,6 +57,7 @@ extension Reader {
     {
       add(position, "node: \"\(node)\" is not among the members", nearestMember(node.text, references))
     }
+    if let field = fields["api"] { api(field, &configuration, hasCluster: references.hasCluster) }
     remarkOnDoubleTLS(configuration.listeners, configuration.pools)
     configuration.tlsPositions = tlsPositions
     configuration.warnings += remarks
@@ -135,13 +135,6 @@ extension Reader {
       balancer.stopTimeout = span
     }
     return balancer
-  }
-
-  private func api(_ field: Field, _ configuration: inout Configuration) {
-    let keys = Keys(["group"], notYet: ["listen", "token", "tls", "metrics"])
-    guard let fields = self.fields(field, keys, shape: "{group: afloat-admin}") else { return }
-    configuration.api.group = text(fields["group"], "the name of a group", example: Configuration.API.usualGroup)
-    configuration.apiGroupPosition = fields["group"]?.position
   }
 
   private func log(_ field: Field) -> Configuration.Log {

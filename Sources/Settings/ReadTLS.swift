@@ -71,17 +71,19 @@ extension Reader {
     }
   }
 
-  private func isNo(_ field: Field) -> Bool { ["no", "false", "off", "none"].contains(field.word?.lowercased()) }
+  func isNo(_ field: Field) -> Bool { ["no", "false", "off", "none"].contains(field.word?.lowercased()) }
 
   private func source(_ field: Field, _ fields: Fields) -> ListenerTLS.Source? {
     if field.text == "acme" { return required(fields, "acme", Self.acmeShape) { acme($0) }.map { .acme($0) } }
-    let paths = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) {
-      certificatePath($0)
-    }
+    let paths = certificatePaths(field)
     if paths != nil, let acme = fields["acme"] {
       add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
     }
     return paths.map { .paths($0) }
+  }
+
+  func certificatePaths(_ field: Field) -> [String]? {
+    distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) { certificatePath($0) }
   }
 
   private func certificatePath(_ field: Field) -> String? {
@@ -119,7 +121,7 @@ extension Reader {
   }
 
   /// One value or a list of them, in order and without repetitions.
-  private func distinct<Value: Hashable>(
+  func distinct<Value: Hashable>(
     _ field: Field, atMost limit: Int, item: String, _ read: (Field) -> Value?
   ) -> [Value]? {
     guard let items = list(field, orOne: true, item: item) else { return nil }

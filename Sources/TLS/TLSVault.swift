@@ -80,6 +80,9 @@ package final class TLSVault: Sendable {
     for terms in wanted where prepared(terms) == nil { make(terms) }
   }
 
+  /// Makes the context of a listener outside any balancer.
+  package func prepare(_ listener: SecureListener) { make(.listener(listener.terms)) }
+
   private func make(_ terms: Terms) {
     let made = Prepared(terms, files.withLock { $0 })
     _ = contexts.withLock { $0.updateValue(made, forKey: terms) }

@@ -128,7 +128,6 @@ import Testing
         "1:21: balancer.threads must be a whole number, not \"many\" (from 1 to 64, without quotes)"
       ),
       ("balancer: {threads: 0}\n" + web, "1:21: balancer.threads is 0 (it must be from 1 to 64)"),
-      ("api: {listen: none}\n" + web, "1:7: \"listen\" is not supported yet (remove it)"),
       (
         "log: {level: loud}\n" + web,
         "1:14: log.level cannot be \"loud\" (choose from trace, debug, info, notice, warning, error, critical)"

@@ -114,7 +114,10 @@ enum Repository {
     // Atomics for what is worked out when it is first asked for: the same whoever asks.
     "Balancing": ["Synchronization"],
     "Settings": ["Yams", "FoundationEssentials", "Foundation"],
-    "API": ["Hummingbird", "HTTPTypes", "Logging", "NIOCore", "NIOPosix", "ServiceLifecycle", "FoundationEssentials"],
+    "API": [
+      "Hummingbird", "HTTPTypes", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "ServiceLifecycle",
+      "FoundationEssentials",
+    ],
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "ACMEClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],

@@ -1,13 +1,14 @@
 // The handler of the events.
 
 internal import Control
+internal import HTTPTypes
 internal import Hummingbird
 
 extension APIRoutes {
   /// Of a request without `limit`.
   private static let defaultEventCount = 200
 
-  static func events(_ request: Request, _ log: any EventSource) throws -> [APIEvent] {
+  static func events(_ request: Request, _ log: any EventSource, _ status: SharedStatus) throws -> Response {
     let parameters = request.uri.queryParameters
     var limit = defaultEventCount
     if let text = parameters["limit"] {
@@ -21,6 +22,18 @@ extension APIRoutes {
       }
       since = time
     }
-    return log.newest(limit, since: since)
+    let (follows, wantsStatus) = try (flag("follow", of: request), flag("status", of: request))
+    guard follows else { return try json(log.newest(limit, since: since)) }
+    let lastID = request.headers.first { $0.name.canonicalName == "last-event-id" && !$0.value.isEmpty }?.value
+    return EventStream(log: log, status: wantsStatus ? status : nil, lastID: lastID, limit: limit, since: since)
+      .response
+  }
+
+  private static func flag(_ name: Substring, of request: Request) throws -> Bool {
+    switch request.uri.queryParameters[name]?.lowercased() ?? "false" {
+    case "", "true", "1": return true
+    case "false", "0": return false
+    default: throw Refusal(400, "\(name) stands alone, or is true or false")
+    }
   }
 }

@@ -16,6 +16,24 @@ extension APIRoutes {
 
   /// A move is carried out by the holder, wherever it was asked for.
   static func move(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> APIMoveAnswer {
+    switch try mover(request, environment) {
+    case .service(let service): try await moveService(service, request, environment)
+    case .holder(environment.node): try await environment.controls.move(request)
+    case .holder(let holder): try await environment.requests.forwardMove(request, to: holder)
+    }
+  }
+
+  static func preflight(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> Preflight {
+    _ = try mover(request, environment)
+    return try Preflight(request, await environment.sources())
+  }
+
+  private enum Mover {
+    case service(ServiceConfiguration)
+    case holder(NodeName)
+  }
+
+  private static func mover(_ request: APIMoveRequest, _ environment: APIEnvironment) throws -> Mover {
     let configuration = environment.configuration
     let service = configuration.service(movedBy: request.vip)
     guard service != nil || configuration.vips.contains(where: { $0.name == request.vip }) else {
@@ -31,7 +49,7 @@ extension APIRoutes {
       let known = members.map(\.name.text).joined(separator: ", ")
       throw Refusal(404, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
     }
-    if let service { return try await moveService(service, request, environment) }
+    if let service { return .service(service) }
     guard let elector = environment.controls.view.elector else {
       throw Refusal(503, "the elector of this node does not run, so the holder of \(request.vip) is not known")
     }
@@ -39,12 +57,26 @@ extension APIRoutes {
       throw Refusal(409, "nobody holds \(request.vip), so there is nothing to move; see afloat status")
     }
     if holder.text == request.to { throw Refusal(409, "\(request.to) holds \(request.vip) already") }
-    if holder == environment.node { return try await environment.controls.move(request) }
-    return try await environment.requests.forwardMove(request, to: holder)
+    return .holder(holder)
   }
 
-  static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws
-    -> APISwitchAnswer
+  static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> APISwitchAnswer {
+    let (change, pool) = try await plan(request, environment)
+    var answer = try await environment.requests.switchRoute(request.route, to: change, by: request.by)
+    answer.pool = pool
+    answer.warning = shortage(of: pool, await environment.sources())
+    return answer
+  }
+
+  static func preflight(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> Preflight {
+    let (_, pool) = try await plan(request, environment)
+    return Preflight(
+      steps: ["on every node, route \(request.route) " + (pool.isEmpty ? "loses its switch" : "goes to pool \(pool)")],
+      warnings: [shortage(of: pool, await environment.sources())].compactMap { $0 })
+  }
+
+  private static func plan(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws
+    -> (change: RouteSwitch?, pool: String)
   {
     let configuration = environment.configuration
     let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
@@ -66,16 +98,14 @@ extension APIRoutes {
         route: request.route, pool: pool, identity: listener?.identity(of: request.route))
       try refuse(change?.obstacle(configuration.listeners, configuration.pools), request.route, pool, configuration)
     }
-    var answer = try await environment.requests.switchRoute(request.route, to: change, by: request.by)
-    answer.pool = request.pool ?? configured ?? ""
-    let sources = await environment.sources()
-    if let pool = sources.pools.first(where: { $0.name == answer.pool }) {
-      switch Verdict.shortage(of: pool, sources) {
-      case .passing(let words)?, .lasting(let words)?: answer.warning = words
-      case .none: break
-      }
+    return (change, request.pool ?? configured ?? "")
+  }
+
+  private static func shortage(of name: String, _ sources: APISources) -> String? {
+    switch sources.pools.first(where: { $0.name == name }).flatMap({ Verdict.shortage(of: $0, sources) }) {
+    case .passing(let words)?, .lasting(let words)?: words
+    case nil: nil
     }
-    return answer
   }
 
   private static func refuse(

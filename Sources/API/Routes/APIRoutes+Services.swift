@@ -58,6 +58,24 @@ extension APIRoutes {
     guard let from = request.from else {
       return try await environment.requests.pauseService(request, isPaused: false)
     }
+    try await checkChoice(of: from, request, environment)
+    let unreached = try await environment.requests.chooseCopy(request)
+    var answer = try await environment.requests.pauseService(request, isPaused: false)
+    answer.pending = Set(answer.pending + unreached).sorted()
+    return answer
+  }
+
+  static func preflight(_ request: APIPauseRequest, isPaused: Bool, _ environment: APIEnvironment) async throws
+    -> Preflight
+  {
+    _ = try service(request.service, environment)
+    if let from = request.from, !isPaused { try await checkChoice(of: from, request, environment) }
+    return Preflight(request, isPaused: isPaused, await environment.sources())
+  }
+
+  private static func checkChoice(of from: String, _ request: APIPauseRequest, _ environment: APIEnvironment)
+    async throws
+  {
     let service = try service(request.service, environment)
     let leaders = environment.configuration.cluster?.leaders ?? []
     guard leaders.contains(where: { $0.text == from }) else {
@@ -76,10 +94,6 @@ extension APIRoutes {
           + "the nodes that afloat services \(service.name) names; if they are lost for good, accept that loss",
         override: "--accept-loss")
     }
-    let unreached = try await environment.requests.chooseCopy(request)
-    var answer = try await environment.requests.pauseService(request, isPaused: false)
-    answer.pending = Set(answer.pending + unreached).sorted()
-    return answer
   }
 
   private static func service(_ name: String, _ environment: APIEnvironment) throws -> ServiceConfiguration {

@@ -9,8 +9,12 @@ internal import Settings
 
 extension APIRoutes {
   static func table(_ e: APIEnvironment) -> [Route] {
-    [
+    let status = SharedStatus(e)
+    return [
       .get("/healthz", .open) { _ in Health(node: e.node.text, version: Software.version) },
+      Route(method: .get, path: "/v1/access", access: .open) { _, caller in
+        try await Self.json(["view": caller.refusal(of: .view) == nil, "operate": caller.refusal(of: .operate) == nil])
+      },
       .get("/v1/status") { _ in await e.status() },
       .get("/v1/members") { _ in await e.sources().members },
       .get("/v1/vips") { _ in await e.sources().vips },
@@ -28,17 +32,37 @@ extension APIRoutes {
           body: ResponseBody(byteBuffer: ByteBuffer(string: metrics.description)))
       },
       .get("/v1/drains") { _ in await e.requests.drains() },
-      .get("/v1/events") { request in try Self.events(request, e.events) },
-      .post("/v1/move") { (body: APIMoveRequest) in (.ok, try await Self.move(body, e)) },
-      .post("/v1/pause") { (body: APIPauseRequest) in (.ok, try await Self.pause(body, e)) },
-      .post("/v1/resume") { (body: APIPauseRequest) in (.ok, try await Self.resume(body, e)) },
+      Route(method: .get, path: "/v1/events", access: .view) { request, _ in try Self.events(request, e.events, status)
+      },
+      .post("/v1/move") { (body: APIMoveRequest) in
+        (.ok, try await Self.move(body, e))
+      } preflight: {
+        try await Self.preflight($0, e)
+      },
+      .post("/v1/pause") { (body: APIPauseRequest) in
+        (.ok, try await Self.pause(body, e))
+      } preflight: {
+        try await Self.preflight($0, isPaused: true, e)
+      },
+      .post("/v1/resume") { (body: APIPauseRequest) in
+        (.ok, try await Self.resume(body, e))
+      } preflight: {
+        try await Self.preflight($0, isPaused: false, e)
+      },
       .post("/v1/server") { (body: APIServerRequest) in
         try Self.checkServer(body, e.configuration)
         var answer = try await e.requests.setServer(body)
         answer.warning = Self.cost(of: body, await e.sources())
         return (.ok, answer)
+      } preflight: {
+        try Self.checkServer($0, e.configuration)
+        return Preflight($0, await e.sources())
       },
-      .post("/v1/switch") { (body: APISwitchRequest) in (.ok, try await Self.switchRoute(body, e)) },
+      .post("/v1/switch") { (body: APISwitchRequest) in
+        (.ok, try await Self.switchRoute(body, e))
+      } preflight: {
+        try await Self.preflight($0, e)
+      },
       .post("/v1/drain") { (body: APIDrainRequest) in
         let answer = try await e.requests.drain(body)
         return (answer.recorded ? .accepted : .ok, answer)
@@ -47,7 +71,11 @@ extension APIRoutes {
       .get("/v1/config") { _ in try await e.reloads.accepted() },
       .get("/v1/config/text", .local) { request in try await e.reloads.text(of: Self.number(request)) },
       .post("/v1/config/rollback", .local) { (body: APIRollbackRequest) in (.ok, try await e.reloads.rollBack(body)) },
-      .post("/v1/undrain") { (body: APIUndrainRequest) in (.ok, try await e.requests.undrain(body)) },
+      .post("/v1/undrain") { (body: APIUndrainRequest) in
+        (.ok, try await e.requests.undrain(body))
+      } preflight: {
+        Preflight($0, await e.sources())
+      },
       .get("/v1/zone") { request in try await Self.zone(request, e) },
       .post("/v1/invite") { (body: APIInviteRequest) in (.ok, try await e.core().invite(body)) },
       .post("/v1/label") { (body: APIZoneOrder) in (.ok, try await e.core().label(body)) },
@@ -62,7 +90,9 @@ extension APIRoutes {
         (.ok, try await e.rollingKeeper().resume(body))
       },
       Route(method: .post, path: "/v1/rolling/cancel", access: .operate) { request, caller in
-        try await Self.json(e.rollingKeeper().cancel(caller.sign(Self.body(of: request)), isRoot: caller.isRoot))
+        try await Route.post(request.uri.path) { (body: APIRollingOrder) in
+          (.ok, try await e.rollingKeeper().cancel(body, isRoot: caller.isRoot))
+        }.handler(request, caller)
       },
     ]
   }

@@ -21,27 +21,35 @@ struct APIRoutes: HTTPResponder {
     return request.method == .head ? response.createHeadResponse() : response
   }
 
+  func route(for request: Request) -> Route? {
+    candidates(request.uri.path).first { $0.method == (request.method == .head ? .get : request.method) }
+  }
+
+  private func candidates(_ path: String) -> [Route] {
+    StaticFile.route(path).map { [$0] } ?? routes.filter { $0.takes(path) }
+  }
+
+  private func refuseUnknown(_ path: String) throws -> Response {
+    let allowed = candidates(path).map(\.method.rawValue).joined(separator: ", ")
+    guard !allowed.isEmpty else {
+      let known = routes.map { "\($0.method.rawValue) \($0.path)" }.joined(separator: ", ")
+      throw Refusal(404, "there is no \(path); there are GET /, GET /openapi.json, \(known)")
+    }
+    var response = try Self.refuse(Refusal(405, "\(path) answers to \(allowed) only"))
+    response.headers[.allow] = allowed
+    return response
+  }
+
   private func answer(_ request: Request, _ context: Context) async throws -> Response {
     do {
-      let here = routes.filter { $0.takes(request.uri.path) }
-      guard !here.isEmpty else {
-        let known = routes.map { "\($0.method.rawValue) \($0.path)" }.joined(separator: ", ")
-        throw Refusal(404, "there is no \(request.uri.path); there are \(known)")
-      }
-      let method: HTTPRequest.Method = request.method == .head ? .get : request.method
-      guard let route = here.first(where: { $0.method == method }) else {
-        let allowed = here.map(\.method.rawValue).joined(separator: ", ")
-        var refusal = try Self.json(
-          APIError(error: "\(request.uri.path) answers to \(allowed) only"), .methodNotAllowed)
-        refusal.headers[.allow] = allowed
-        return refusal
-      }
-      if route.access == .root, await !context.isRoot {
-        throw Refusal(403, "only root may ask for this, since the agent carries it out as root (use sudo)")
+      guard let route = route(for: request) else { return try refuseUnknown(request.uri.path) }
+      if let refusal = await context.refusal(of: route.access) { throw refusal }
+      if route.method == .post, request.uri.queryParameters["check"] != nil {
+        throw Refusal(400, "check belongs into the body, so nothing is done (send \"check\": true)")
       }
       return try await route.handler(request, context)
     } catch let refusal as Refusal {
-      return try Self.json(refusal.body, .init(code: refusal.status))
+      return try Self.refuse(refusal)
     } catch is NIOTooManyBytesError {
       return try Self.json(
         APIError(error: "the body is longer than \(Self.maximumBodyByteCount) bytes"), .contentTooLarge)
@@ -54,6 +62,9 @@ struct APIRoutes: HTTPResponder {
 
   static func body<Body: Decodable>(of request: Request) async throws -> Body {
     let buffer = try await request.body.collect(upTo: maximumBodyByteCount)
+    guard buffer.readableBytes <= maximumBodyByteCount else {
+      throw NIOTooManyBytesError(maxBytes: maximumBodyByteCount)
+    }
     do {
       return try JSONDecoder().decode(Body.self, from: Data(buffer.readableBytesView))
     } catch let error as DecodingError {
@@ -74,12 +85,21 @@ struct APIRoutes: HTTPResponder {
     }
   }
 
-  static func json(_ value: some Encodable, _ status: HTTPResponse.Status = .ok) throws -> Response {
+  /// JSON in one line, with its end.
+  static func line(_ value: some Encodable) throws -> String {
     let encoder = JSONEncoder()
     encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-    var buffer = ByteBuffer(bytes: try encoder.encode(value))
-    buffer.writeString("\n")
-    return Response(
-      status: status, headers: [.contentType: "application/json"], body: ResponseBody(byteBuffer: buffer))
+    return String(decoding: try encoder.encode(value), as: UTF8.self) + "\n"
+  }
+
+  static func json(_ value: some Encodable, _ status: HTTPResponse.Status = .ok) throws -> Response {
+    let body = ResponseBody(byteBuffer: ByteBuffer(string: try line(value)))
+    return Response(status: status, headers: [.contentType: "application/json"], body: body)
+  }
+
+  static func refuse(_ refusal: Refusal) throws -> Response {
+    var response = try json(refusal.body, .init(code: refusal.status))
+    if refusal.status == 401 { response.headers[.wwwAuthenticate] = "Bearer realm=\"afloat\"" }
+    return response
   }
 }

@@ -3,19 +3,6 @@
 internal import HTTPTypes
 internal import Hummingbird
 
-/// The Unix socket admits its users to all but `root`. The other cases differ on the network only.
-package enum RouteAccess: Sendable {
-  case open
-  /// These two need the token unless `api.metrics` or `api.view` is open.
-  case metrics, view
-  /// Needs the token.
-  case operate
-  /// The Unix socket only: the route shows secrets or changes root's files.
-  case local
-  /// Root on the Unix socket only.
-  case root
-}
-
 struct Route: Sendable {
   var method: HTTPRequest.Method
   /// A segment in capitals stands for any name.
@@ -36,14 +23,34 @@ struct Route: Sendable {
     Route(method: .get, path: path, access: access) { request, _ in try APIRoutes.json(await handler(request)) }
   }
 
+  /// `preflight` answers a body with `check: true`, unless the body has that field itself.
   static func post<Body: Decodable & SendableMetatype>(
     _ path: String, _ access: RouteAccess = .operate,
-    _ handler: @escaping @Sendable (Body) async throws -> (HTTPResponse.Status, any Encodable)
+    _ handler: @escaping @Sendable (Body) async throws -> (HTTPResponse.Status, any Encodable),
+    preflight: (@Sendable (Body) async throws -> Preflight)? = nil
   ) -> Route {
     Route(method: .post, path: path, access: access) { request, caller in
-      let body: Body = try await APIRoutes.body(of: request)
-      let (status, value) = try await handler(await caller.sign(body))
+      let order: Order<Body> = try await APIRoutes.body(of: request)
+      if order.needsPreflight {
+        guard let preflight else { throw Refusal(400, "\(path) has no preflight, so nothing is done (remove check)") }
+        return try APIRoutes.json(await preflight(order.body))
+      }
+      let (status, value) = try await handler(await caller.sign(order.body))
       return try APIRoutes.json(value, status)
     }
+  }
+}
+
+/// Unknown fields are ignored, but an ignored `check` would carry out an order that was only meant as a question.
+private struct Order<Body: Decodable>: Decodable {
+  private struct Flag: Decodable { var check: Bool? }
+
+  let body: Body
+  let needsPreflight: Bool
+
+  init(from decoder: any Decoder) throws {
+    let body = try Body(from: decoder)
+    needsPreflight = try Flag(from: decoder).check == true && Mirror(reflecting: body).descendant("check") == nil
+    self.body = body
   }
 }

@@ -1,12 +1,16 @@
-// Whose orders the local API takes: the kernel knows the user at the other end of a Unix socket, and a request cannot change that.
+// The other end of a request. The kernel knows the user behind a Unix socket; on the network there is only an address and the token.
 
 internal import Control
 internal import Hummingbird
 internal import Kernel
 internal import NIOCore
+internal import Primitives
+internal import Settings
 
-/// The other end of a connection.
-struct APICaller: InitializableFromSource {
+enum APICaller: InitializableFromSource, Sendable {
+  case socket(any Channel)
+  case network(Primitives.IPAddress, hasToken: Bool, Configuration.API)
+
   /// As the kernel fills it in (struct ucred).
   private struct Credentials {
     var process: Int32 = 0
@@ -16,9 +20,13 @@ struct APICaller: InitializableFromSource {
   /// SO_PEERCRED.
   private static let peerCredentials: Int32 = 17
 
-  private let channel: any Channel
+  init(source: ApplicationRequestContextSource) { self = .socket(source.channel) }
 
-  init(source: ApplicationRequestContextSource) { channel = source.channel }
+  func refusal(of access: RouteAccess) async -> Refusal? {
+    if case .network(_, let hasToken, let api) = self { return access.refusalOnNetwork(hasToken: hasToken, api) }
+    guard access == .root, await !isRoot else { return nil }
+    return Refusal(403, "only root may ask for this, since the agent carries it out as root (use sudo)")
+  }
 
   /// The order with the user of the connection as its author.
   func sign<Body>(_ body: Body) async -> Body {
@@ -30,12 +38,13 @@ struct APICaller: InitializableFromSource {
   var isRoot: Bool { get async { await user() == 0 } }
 
   private func author(claimed: String?) async -> String? {
-    await user().map { OrderAuthor.name(Users.name($0), isRoot: $0 == 0, claimed: claimed) }
+    if case .network(let source, _, _) = self { return OrderAuthor.name("token from \(source)", for: claimed) }
+    return await user().map { OrderAuthor.name(Users.name($0), isRoot: $0 == 0, claimed: claimed) }
   }
 
   /// Nil where the kernel does not tell.
   private func user() async -> UInt32? {
-    guard let options = channel as? any SocketOptionProvider,
+    guard case .socket(let channel) = self, let options = channel as? any SocketOptionProvider,
       let peer: Credentials = try? await options.unsafeGetSocketOption(
         level: .socket, name: .init(rawValue: Self.peerCredentials)
       ).get()
@@ -50,7 +59,13 @@ package enum OrderAuthor {
 
   /// Behind root there is often somebody else (sudo, a script that deploys), whom only the request can name.
   package static func name(_ user: String, isRoot: Bool, claimed: String?) -> String {
-    guard isRoot, let claimed, !claimed.isEmpty, claimed != user else { return user }
-    return "\(user) (for \(claimed.prefix(maximumNameLength)))"
+    name(user, for: isRoot ? claimed : nil)
+  }
+
+  /// The name ends up in logs and terminals, so it loses its control characters.
+  static func name(_ user: String, for claimed: String?) -> String {
+    guard let claimed, !claimed.isEmpty, claimed != user else { return user }
+    let clean = claimed.unicodeScalars.filter { $0.properties.generalCategory != .control }.prefix(maximumNameLength)
+    return "\(user) (for \(String(String.UnicodeScalarView(clean))))"
   }
 }

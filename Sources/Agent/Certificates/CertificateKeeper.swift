@@ -36,6 +36,7 @@ final class CertificateKeeper: CertificateShowing {
     lazy var loneSecret = SecureRandom.bytes(32)
   }
 
+  let ofAPI = APICertificates()
   private let queue = DispatchQueue(label: "certificates")
   /// Locked for as long as files are read, so only `queue` takes it.
   private let work: Mutex<Work>
@@ -179,6 +180,8 @@ final class CertificateKeeper: CertificateShowing {
     let now = CertificatePlan.now
     var material = work.plan.survey.material
     if let staged = work.staged { material.include(staged.survey.material) }
+    // The balancer must not hold the API's keys.
+    ofAPI.serve(material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:])
     for name in material.listeners.keys {
       let secrets = work.plan.secrets.isEmpty ? [work.loneSecret] : work.plan.secrets
       material.listeners[name]?.ticketKeys = TicketKeys.derive(from: secrets, listener: name, unixSeconds: now)

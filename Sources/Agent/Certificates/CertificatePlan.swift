@@ -30,7 +30,7 @@ struct CertificatePlan: Sendable {
     let configuration = loaded.configuration
     secrets = loaded.keys
     stock = CertificateStock(
-      uses: CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory))
+      uses: CertificateUse.all(configuration.listenersAndAPI, configuration.pools, stateDirectory: stateDirectory))
     stock.look(now: Self.now, budget: Self.startBudget)
     survey = CertificateSurvey(stock, now: Self.now)
     do { try configuration.refuse(survey.findings.filter { $0.kind == .lacking }, file: file) } catch {
@@ -45,7 +45,8 @@ struct CertificatePlan: Sendable {
     let configuration = loaded.configuration
     secrets = loaded.keys
     stock = present.stock
-    stock.change(to: CertificateUse.all(configuration.listeners, configuration.pools, stateDirectory: stateDirectory))
+    stock.change(
+      to: CertificateUse.all(configuration.listenersAndAPI, configuration.pools, stateDirectory: stateDirectory))
     stock.look(now: Self.now, budget: Self.reloadBudget)
     survey = CertificateSurvey(stock, now: Self.now)
     let known = Set(present.stock.uses.map(\.path))
