@@ -31,6 +31,8 @@ package enum ChannelMessage: Codable, Equatable, Sendable {
   case zone(RegisterPart)
   /// Each report concerns the drain of the one server in its `draining`.
   case serverReports([NodeReport])
+  /// The sender's part in the adoption of keepalived's addresses. `asks`: it wants a fresh report back.
+  case adoption(AdoptionReport, asks: Bool)
   /// Nothing else was said for a while.
   case keepAlive
 }
@@ -75,12 +77,15 @@ package enum ChannelCommand: Codable, Equatable, Sendable {
   case chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)
   /// Restart your machine, if it is drained and still has this boot id.
   case reboot(boot: String)
+  /// One step of a reload of all members.
+  case reload(id: UInt64, JointReloadStep)
 }
 
 package enum ChannelAnswer: Codable, Equatable, Sendable {
   /// On the disk; the digest of the whole document there.
   case recorded(digest: UInt64)
   case moved(APIMoveAnswer)
+  case reloaded(APIReloadAnswer)
   /// The drains that are known there; nil while somebody else decides.
   case drainTurn(Intents?)
   /// `status` as in HTTP.
@@ -142,6 +147,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var zoneDigest: UInt64?
   /// The kernel's boot id. Nil from versions that do not know `ChannelCommand.reboot`.
   package var boot: String?
+  /// Nil from versions that do not know `ChannelCommand.reload`.
+  package var reloadsJointly: Bool?
   /// Clients of the own balancer on the addresses of VIPs that this node holds.
   package var clientConnections: Int
   /// By draining node: connections that this node has reset because the deadline had passed. Nil: none, or an older version.

@@ -52,6 +52,8 @@ package actor ClusterRequests: OperatorRequests, Service {
   var lastPush: [NodeName: Instant] = [:]
   var pending: [UInt64: Pending] = [:]
   var nextCommand: UInt64 = 1
+  var adoption: AdoptionKeeper?
+  var jointReload: JointReload?
   var drainTurn = DrainTurn()
   /// The drains that wait behind the one being decided here; nil while none is.
   var drainQueue: [CheckedContinuation<Void, Never>]?
@@ -365,6 +367,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs
     report.boot = bootID
+    report.reloadsJointly = true
     report.services = plan.services.isEmpty ? nil : services.views
     report.servers = uses.map { Array($0.prefix(NodeReport.maximumServerCount)) }
     if drains[plan.node] != nil, let balancer = plan.balancer {

@@ -11,6 +11,7 @@ internal import Zone
 extension ClusterRequests {
   /// Call before `run`.
   func pass(to acme: ACMEKeeper) { self.acme = acme }
+  func pass(to reload: JointReload, _ keeper: AdoptionKeeper?) { (jointReload, adoption) = (reload, keeper) }
 
   func handle(_ event: ClusterLink.Event) async {
     switch event {
@@ -30,6 +31,7 @@ extension ClusterRequests {
         pending[id] = nil
         waiting.continuation.resume(returning: nil)
       }
+      await adoption?.disconnected(peer)
     case .message(let peer, let message): await receive(message, from: peer)
     }
   }
@@ -47,6 +49,10 @@ extension ClusterRequests {
       let state = zone.state
       if drains != nil { send(RegisterPart(records: state.drains.keys.compactMap { state.register[$0] }), to: peer) }
       link.send(.answer(id: id, .drainTurn(drains)), to: peer)
+    case .adoption(let report, let asks): await adoption?.receive(report, asks: asks, from: peer)
+    case .command(let id, .reload(let reload, let step)):
+      guard let jointReload else { return }
+      Task { link.send(.answer(id: id, await jointReload.answer(step, reload, from: peer)), to: peer) }
     case .zone(let part): zone.merge(part)
     case .serverReports(let reports): receive(serverReports: reports, from: peer)
     case .command(let id, .recordZone(let part)):

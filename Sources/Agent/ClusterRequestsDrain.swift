@@ -105,7 +105,7 @@ extension ClusterRequests {
     switch await self.request(.move(request), of: holder, timeout: .seconds(15)) {
     case .moved(let answer): return answer
     case .refused(let status, let error): throw Refusal(status, error.error, override: error.override)
-    case .recorded, .drainTurn, nil:
+    case .recorded, .reloaded, .drainTurn, nil:
       let known = link.warnings.first { $0.hasPrefix("agent of \(holder) ") }
       throw Refusal(503, "\(holder) holds \(request.vip) and gave no answer (\(known ?? "it may still move"))")
     }

@@ -61,7 +61,7 @@ extension ClusterRequests {
     switch await self.request(.moveService(request), of: leader, timeout: Self.moveLimit) {
     case .moved(let answer): return answer
     case .refused(let status, let error): throw Refusal(status, error.error, override: error.override)
-    case .recorded, .drainTurn, nil:
+    case .recorded, .reloaded, .drainTurn, nil:
       throw Refusal(503, "\(leader) leads \(name) and gave no answer: it may still move (afloat services \(name))")
     }
   }

@@ -25,6 +25,7 @@ package final class GateWarden: Sendable {
     /// not guarded.
     var known: [String: Int]?
     var guarded: [IPAddress: Int] = [:]
+    var exempt: Set<String> = []
     /// Interfaces that it is attached to, by the index that they had then.
     var attached: [String: UInt32] = [:]
     /// Why it cannot be had at all, or not for these VIPs.
@@ -107,6 +108,15 @@ package final class GateWarden: Sendable {
     wakeUp.signal()
   }
 
+  /// These VIPs keep their slots, but their addresses are not guarded. The elector opens a slot all the same, so an exemption
+  /// begins and ends without a gap. May block.
+  func exempt(_ vips: Set<String>) {
+    state.withLock { state in
+      guard exchange(&state.exempt, with: vips) != vips, state.gate != nil else { return }
+      guardAddresses(&state)
+    }
+  }
+
   /// This configuration is in force, or stays so after a reload that was refused: what it does not have is guarded no more.
   /// Does not block; the gate's thread sees to it.
   package func settle(on configuration: ElectorConfiguration) {
@@ -162,7 +172,9 @@ package final class GateWarden: Sendable {
 
   /// Has the kernel guard the addresses of the VIPs that are offered and known to the elector, and no others.
   private func guardAddresses(_ state: inout State, unattachedToo: Bool = false) {
-    let offered = unattachedToo ? state.slots : state.offered
+    let offered = (unattachedToo ? state.slots : state.offered).filter { [exempt = state.exempt] in
+      !exempt.contains($0.key)
+    }
     let fenced = state.known.map { known in offered.filter { known[$0.key] == $0.value } } ?? offered
     var wanted: [IPAddress: Int] = [:]
     for vip in state.parts.vips {

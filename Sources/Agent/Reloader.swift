@@ -6,29 +6,31 @@ package import Control
 internal import Kernel
 internal import Logging
 internal import Primitives
-internal import ServiceLifecycle
 internal import Settings
-internal import UnixSignals
 
 package actor Reloader: ReloadRequests {
-  private let options: AgentOptions
+  let options: AgentOptions
   private let directories: Directories
-  private let board: ConfigurationBoard
-  private let supervisor: Supervisor
-  private let cluster: ClusterRequests?
+  let board: ConfigurationBoard
+  let supervisor: Supervisor
+  let cluster: ClusterRequests?
   private let requests: any OperatorRequests
   private let events: EventLog
   private let history: ConfigurationHistory
   private let accessLog: AccessLogKeeper
   private let certificates: CertificateKeeper
-  private let acme: ACMEKeeper
+  let acme: ACMEKeeper
   private let log: LogSink
   private let network: NetworkAPI
   /// The one in force.
-  private var plan: SupervisorPlan
+  var plan: SupervisorPlan
+  /// The file's plan. With `cluster.adopt`, `plan` is only the part of it that `shape` allows.
+  private(set) var wholePlan: SupervisorPlan
+  var shape: AdoptionShape?
+  private(set) var fileInForce: FileContents?
   /// The pools as the file in force says them, without the zone's servers.
   private var written: [PoolConfiguration]
-  private var isBusy = false
+  var isBusy = false
   /// A change of the zone's servers that is on its way to the balancer.
   private var following: Task<Bool, Never>?
   private var followingFault: String?
@@ -48,6 +50,7 @@ package actor Reloader: ReloadRequests {
     self.options = options
     self.directories = directories
     self.plan = plan
+    wholePlan = plan
     self.written = written
     self.board = board
     self.supervisor = supervisor
@@ -57,7 +60,8 @@ package actor Reloader: ReloadRequests {
   }
 
   /// Keeps what the agent has started with.
-  func keepFirst() {
+  func keepFirst(whole: SupervisorPlan, shape: AdoptionShape?) {
+    (wholePlan, self.shape) = (whole, shape)
     guard let file = try? ConfigurationFiles.read(options.configurationFile) else { return }
     keep(file)
   }
@@ -65,6 +69,7 @@ package actor Reloader: ReloadRequests {
   /// Returns a warning where the disk does not take it.
   @discardableResult
   private func keep(_ file: FileContents) -> String? {
+    fileInForce = file
     do {
       try history.keep(file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds)
       return nil
@@ -94,13 +99,13 @@ package actor Reloader: ReloadRequests {
     }
   }
 
-  private func begin() async throws {
+  func begin() async throws {
     guard !isBusy else { throw Refusal(503, "another reload is under way") }
     isBusy = true
     _ = await following?.value
   }
 
-  private func contents() throws -> FileContents {
+  func contents() throws -> FileContents {
     do throws(FileFault) {
       return try ConfigurationFiles.read(options.configurationFile)
     } catch {
@@ -108,7 +113,7 @@ package actor Reloader: ReloadRequests {
     }
   }
 
-  private func noteRefusal(_ refusal: Refusal) {
+  func noteRefusal(_ refusal: Refusal) {
     let first = refusal.body.lines?.first ?? refusal.body.error
     let more = (refusal.body.lines?.count ?? 1) - 1
     let words = first + (more > 0 ? " (and \(more) more; see afloat check)" : "")
@@ -117,7 +122,7 @@ package actor Reloader: ReloadRequests {
     events.record("reload_refused", subject: plan.node.text, cause: words, level: .warning)
   }
 
-  private func take(_ file: FileContents, check: Bool, by: String?) async throws -> APIReloadAnswer {
+  func take(_ file: FileContents, check: Bool, by: String?) async throws -> APIReloadAnswer {
     let (loaded, prepared, nextCertificates) = try await prepare(file)
     var next = prepared
     var configuration = AgentProgram.noting(next, in: loaded.configuration)
@@ -128,6 +133,8 @@ package actor Reloader: ReloadRequests {
     configuration.pools = ZonePools.fill(
       configuration.pools, from: cluster?.zone.register, next.elector, inUse: serversInUse)
     if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
+    let whole = next
+    next = try shaped(whole, by: configuration)
     let switches = await requests.switches()
     let obstacles = SwitchNotes.obstacles(switches, before, configuration)
     guard obstacles.isEmpty else { throw Refusal(409, obstacles.joined(separator: "; ")) }
@@ -162,7 +169,7 @@ package actor Reloader: ReloadRequests {
     if configuration.api.group != before.api.group {
       try? LocalAPI.grant(directories.socketPath, to: configuration.api.group)
     }
-    plan = next
+    (plan, wholePlan) = (next, whole)
     written = loaded.configuration.pools
     acme.take(next)
     board.accept(configuration)
@@ -174,7 +181,7 @@ package actor Reloader: ReloadRequests {
     events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
     if let complaint {
       events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
-      throw LateReload(complaint: complaint)
+      throw LateReload(complaint: complaint, answer: answer)
     }
     answer.applied = true
     return answer
@@ -237,7 +244,7 @@ package actor Reloader: ReloadRequests {
   /// An interface that VIPs name anew must be there: more often than not it is a typing error. One that they have named before
   /// may be away for a while.
   private func checkInterfaces(_ next: SupervisorPlan) throws {
-    let before = Set((plan.elector?.vips ?? []).map(\.interface))
+    let before = Set((wholePlan.elector?.vips ?? []).map(\.interface))
     let vips = (next.elector?.vips ?? []).filter { !before.contains($0.interface) }
     guard !vips.isEmpty, let links = try? NetlinkConnection().links() else { return }
     let known = links.sorted { $0.index < $1.index }.map(\.name)
@@ -247,7 +254,7 @@ package actor Reloader: ReloadRequests {
       "interface \(vip.interface) of VIP \(vip.name) does not exist; this machine has \(known.joined(separator: ", "))")
   }
 
-  private func sockets(_ next: SupervisorPlan) throws -> ListeningSockets? {
+  func sockets(_ next: SupervisorPlan) throws -> ListeningSockets? {
     try naming { try next.balancer.map { try ListeningSockets(for: $0, before: supervisor.sockets) } }
   }
 
@@ -286,8 +293,7 @@ package actor Reloader: ReloadRequests {
   }
 
   /// The orders for these pools reach the balancer before `change` hands it the pools.
-  private func announcing<Value>(_ pools: [PoolConfiguration], _ change: () async throws -> Value) async throws -> Value
-  {
+  func announcing<Value>(_ pools: [PoolConfiguration], _ change: () async throws -> Value) async throws -> Value {
     await cluster?.expect(pools: pools)
     do { return try await change() } catch {
       await cluster?.expect(pools: [])
@@ -365,7 +371,10 @@ package actor Reloader: ReloadRequests {
 }
 
 /// The new configuration is in force, but a child has not said in time that it goes by it.
-private struct LateReload: Error { let complaint: Refusal }
+struct LateReload: Error {
+  let complaint: Refusal
+  let answer: APIReloadAnswer
+}
 
 /// What cannot change while the agent runs.
 enum ReloadObstacles {
@@ -398,18 +407,5 @@ enum ReloadObstacles {
     }
     next.balancer = after
     return found
-  }
-}
-
-/// SIGHUP: as `afloat reload`.
-struct HangupService: Service {
-  let reloader: Reloader
-
-  func run() async throws {
-    let signals = await UnixSignalsSequence(trapping: .sighup)
-    for await _ in signals.cancelOnGracefulShutdown() {
-      // Refusals are in the log, in the events and in `status`.
-      _ = try? await reloader.reload(APIReloadRequest(by: "SIGHUP"))
-    }
   }
 }

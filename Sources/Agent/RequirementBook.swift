@@ -29,6 +29,8 @@ package struct RequirementBook: Sendable {
   package var lackingCertificates: [String: [String]] = [:]
   /// The listeners whose paths hold no usable certificate.
   package var bareListeners: Set<String> = []
+  /// VIPs that pass between keepalived and Afloat on another node.
+  package var withheld: Set<String> = []
 
   package init() {}
 
@@ -102,7 +104,7 @@ package struct RequirementBook: Sendable {
   /// The standings that the elector has to be told.
   package mutating func changes() -> [VIPStanding] {
     var changed: [VIPStanding] = []
-    for vip in vips where !vip.requires.isEmpty {
+    for vip in vips where !vip.requires.isEmpty || withheld.contains(vip.name) {
       let standing = standing(of: vip)
       guard told[vip.name] != standing else { continue }
       told[vip.name] = standing
@@ -112,6 +114,9 @@ package struct RequirementBook: Sendable {
   }
 
   private func standing(of vip: VIPConfiguration) -> VIPStanding {
+    if withheld.contains(vip.name) {
+      return VIPStanding(vip: vip.name, eligible: false, strict: true, cause: "an adoption keeps it on another node")
+    }
     let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
     let causes =
       missing.map { "\($0.words): \(cause(of: $0))" } + certificates(of: vip).map { "\($0.requirement): \($0.cause)" }

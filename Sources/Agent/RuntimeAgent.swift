@@ -111,9 +111,13 @@ package enum AgentProgram {
     }
 
     // First: an agent that finds another one at work must not touch the other's gate.
-    var sockets = try await openSockets(plan.balancer, InheritedSockets(count: manager.inheritedCount), logger)
+    let (record, wholePlan) = (
+      try configuration.cluster?.adopt.map { _ in try AdoptionRecord(directory: directories.state) }, plan
+    )
+    var (shape, sockets) = try await openSockets(&plan, record, InheritedSockets(count: manager.inheritedCount), logger)
     let gate = try plan.elector.map { elector in
       let gate = try GateWarden()
+      gate.exempt(plan.ungatedVIPs)
       gate.guardVIPs(of: elector)
       return gate
     }
@@ -149,12 +153,25 @@ package enum AgentProgram {
       supervisor: supervisor, cluster: cluster,
       requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink,
       network: network)
-    await reloader.keepFirst()
+    await reloader.keepFirst(whole: wholePlan, shape: shape.take())
     var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
       events: events, certificates: certificates, stateDirectory: directories.state)
     let rollingKeeper = cluster.map { RollingKeeper(core: $0, node: node, directory: directories.state) }
     environment.rolling = rollingKeeper
+    var adopting: [any Service] = []
+    if let cluster {
+      let jointReload = JointReload(node: node, reloader: reloader, cluster: cluster)
+      let adoption = record.map {
+        AdoptionKeeper(
+          $0, directory: directories.state, board: board, supervisor: supervisor, reloader: reloader, link: cluster.link
+        )
+      }
+      await cluster.pass(to: jointReload, adoption)
+      environment.jointReloads = jointReload
+      environment.adoption = adoption
+      if let adoption { adopting = [adoption] }
+    }
     environment.zone = cluster.map { CoreZone(core: $0) }
     environment.membership = (requests as? LoneRequests)?.membership
     environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
@@ -164,7 +181,7 @@ package enum AgentProgram {
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
     let rolling: [any Service] = rollingKeeper.map { [$0] } ?? []
     let ofServer: [any Service] = plan.elector == nil && plan.balancer == nil ? [CodePageRelease()] : []
-    let workers: [any Service] = ofCluster + ofServer + [supervisor] + rolling
+    let workers: [any Service] = ofCluster + ofServer + [supervisor] + rolling + adopting
     // Stopped from the last to the first: the supervisor hands over while the API still answers.
     let group = ServiceGroupConfiguration(
       services: [api, HangupService(reloader: reloader), accessLog] + workers,
@@ -275,6 +292,15 @@ package enum AgentProgram {
       throw StartFailure("\(name) is missing: it is neither \(places[0]) nor \(places[1])")
     }
     return found
+  }
+
+  /// Beside keepalived the plan first shrinks to the part that the adoption's phase allows.
+  private static func openSockets(
+    _ plan: inout SupervisorPlan, _ record: AdoptionRecord?, _ inherited: InheritedSockets, _ logger: Logger
+  ) async throws -> (AdoptionShape?, ListeningSockets?) {
+    let shape = record.map { AdoptionShape($0, plan, inherited) }
+    plan = shape?.applied(to: plan) ?? plan
+    return (shape, try await openSockets(plan.balancer, inherited, logger))
   }
 
   /// Nil where nothing is listened on. A predecessor that was killed may still be letting go of its ports.

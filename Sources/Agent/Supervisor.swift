@@ -167,6 +167,7 @@ package final class Supervisor: NodeControls, Service {
   /// `Refusal`; then everything is as it was. Returns one where a child has not said in time that it goes by the plan, which is
   /// in force all the same.
   package func reload(_ plan: SupervisorPlan, sockets: ListeningSockets?) async throws -> Refusal? {
+    gate?.exempt(plan.ungatedVIPs)
     if let elector = plan.elector { gate?.guardVIPs(of: elector) }
     return try await withCheckedThrowingContinuation { continuation in post(.reload(plan, sockets, continuation)) }
   }

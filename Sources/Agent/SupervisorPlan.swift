@@ -21,6 +21,12 @@ package struct SupervisorPlan: Sendable {
   package var drainOnStop: TimeSpan
   /// What the elector is given afterwards to give up the VIPs that nobody has taken.
   package var handoverOnStop = TimeSpan.seconds(3)
+  /// With `cluster.adopt`: the VIPs whose requirements are looked at, although the elector may know none of them.
+  var judgedVIPs: [VIPConfiguration]?
+  /// This node may not hold these, whatever they require.
+  var withheldVIPs: Set<String> = []
+  /// The kernel gate lets their packets pass, also while it is shut.
+  var ungatedVIPs: Set<String> = []
 
   package init(
     node: NodeName, elector: ElectorConfiguration?, balancer: BalancerConfiguration?, electorPath: String,

@@ -10,7 +10,10 @@ internal import Primitives
 extension SupervisorLoop {
   /// At the start, and when the configuration has changed.
   func configureRequirements() {
-    requirements.configure(plan.elector?.vips ?? [], listeners: plan.balancer?.listeners ?? [])
+    requirements.configure(plan.judgedVIPs ?? plan.elector?.vips ?? [], listeners: plan.balancer?.listeners ?? [])
+    requirements.withheld = plan.withheldVIPs
+    // The elector forgets the standings of VIPs that it does not have.
+    if plan.judgedVIPs != nil { requirements.forgetTold() }
     let outside = requirements.outside
     if requirementWatch == nil, !outside.isEmpty {
       do {

@@ -35,6 +35,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat check afloat.yaml
         afloat doctor                 what on this host or network would not work
         afloat agent --config afloat.yaml
+        afloat adopt keepalived       take the virtual IPs over from keepalived
 
       Commands that look or maintain ask the agent of this machine over its
       socket: --socket, AFLOAT_SOCKET, or \(AgentClient.defaultSocket).
@@ -44,7 +45,7 @@ package struct AfloatCommand: ParsableCommand {
       ListenersCommand.self, CertificatesCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
-      ReloadCommand.self, RollingCommand.self,
+      ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
       ConfigCommand.self,
       InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
       CheckCommand.self, DoctorCommand.self, RecoverCommand.self,

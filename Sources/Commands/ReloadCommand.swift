@@ -12,15 +12,40 @@ struct ReloadCommand: ParsableCommand {
       A file with errors is refused with all of them, and the configuration stays as it was. What needs a restart (the
       node's name, the cluster's name, interface or group, the number of threads) is refused as well. Connections of
       removed servers and listeners finish. SIGHUP to the agent does the same.
+      With --all every member checks its own copy of the file, and all apply it or none does. Copy the file to them first.
       Exit status: 0 applied, 2 refused.
       """)
 
   @Flag(help: "Only say what would change.")
   var check = false
 
+  @Flag(help: "Check the file on every member, then apply it everywhere or nowhere.")
+  var all = false
+
+  @Flag(help: "With --all: the members' files may differ.")
+  var allowDifferent = false
+
   @OptionGroup var connection: ConnectionOptions
 
+  func validate() throws {
+    if allowDifferent, !all { throw ValidationError("--allow-different needs --all") }
+  }
+
+  private func reloadAll() throws {
+    let (client, path) = (connection.client(timeout: .seconds(60)), "/v1/reload/all")
+    let bytes = try connection.post(
+      path, APIJointReloadRequest(check: check, allowDifferent: allowDifferent, by: Operator.name), by: client)
+    if connection.json { return Terminal.write(connection.line(bytes)) }
+    let answer: APIJointReloadAnswer = try client.decode(bytes, path)
+    let alike = Dictionary(grouping: answer.members) { ReloadAnswer.text($0.value) }
+    Terminal.write(
+      alike.map { text, members in "\(members.map(\.key).sorted().joined(separator: ", ")): \(text)" }.sorted().joined()
+    )
+    for name in answer.skipped { Terminal.write("\(name): not asked, since the file adds or removes it\n") }
+  }
+
   func run() throws {
+    if all { return try reloadAll() }
     try ReloadAnswer.show(connection, "/v1/reload", APIReloadRequest(check: check ? true : nil, by: Operator.name))
   }
 }
@@ -29,17 +54,10 @@ struct ReloadCommand: ParsableCommand {
 enum ReloadAnswer {
   static func show(_ connection: ConnectionOptions, _ path: String, _ request: some Encodable) throws {
     let client = connection.client(timeout: .seconds(30))
-    do {
-      let bytes = try client.post(path, request)
-      if connection.json { return Terminal.write(connection.line(bytes)) }
-      let answer: APIReloadAnswer = try client.decode(bytes, path)
-      Terminal.write(text(answer))
-    } catch let fault as ClientFault {
-      guard case .refused(_, let error) = fault else { throw fault }
-      if connection.json { error.show() }
-      for line in error.lines ?? [] { Terminal.write(Words.printable(line) + "\n", toError: true) }
-      throw CommandFailure(fault.description, exitStatus: 2)
-    }
+    let bytes = try connection.post(path, request, by: client)
+    if connection.json { return Terminal.write(connection.line(bytes)) }
+    let answer: APIReloadAnswer = try client.decode(bytes, path)
+    Terminal.write(text(answer))
   }
 
   static func text(_ answer: APIReloadAnswer) -> String {

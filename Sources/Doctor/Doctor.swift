@@ -175,7 +175,10 @@ package struct Doctor: Sendable {
   }
 
   private func judgeGate() -> [Finding] {
-    if let agent { return [KernelLook.judge(fences: agent.vips.map { ($0.name, $0.fence) })].compactMap { $0 } }
+    // An agent that only watches keepalived fences nothing.
+    if let agent, !agent.vips.contains(where: { $0.fence == "none" }) {
+      return [KernelLook.judge(fences: agent.vips.map { ($0.name, $0.fence) })].compactMap { $0 }
+    }
     return [KernelLook.judge(KernelLook.tryGate())]
   }
 
@@ -188,6 +191,12 @@ package struct Doctor: Sendable {
           try ListeningSocket.checkIsFree(endpoint)
           good.append(endpoint.description)
         } catch {
+          if configuration.cluster?.adopt != nil, error.code == SystemError.addressInUse {
+            findings.append(
+              Finding(.listeners, .note, "listener \(listener.name) opens after the adoption, once \(endpoint) is free")
+            )
+            continue
+          }
           let remedy =
             switch error.code {
             case SystemError.addressInUse: "ss -ltnp says who has it"

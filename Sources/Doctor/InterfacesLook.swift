@@ -197,7 +197,8 @@ package enum InterfacesLook {
             Finding(
               .interfaces, .warning,
               "the address \(prefix.address) of VIP \(vip.name) is on this machine already, and not by Afloat",
-              "remove it from the system's network configuration (or stop keepalived): the election gives it to its holder"
+              "remove it from the system's network configuration (keepalived's may stay, with cluster.adopt): "
+                + "the election gives it to its holder"
             ))
         }
       }

@@ -24,9 +24,13 @@ package struct Configuration: Equatable, Sendable {
     /// By label: how many servers of the zone may be drained at once. `maximumDraining` holds for servers without such a label.
     package var drainShares: [String: DrainShare] = [:]
     package var zonePort = ZoneTerms.usualPort
+    /// The agents leave the VIPs to this program until `afloat adopt`.
+    package var adopt: Predecessor?
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
   }
+
+  package enum Predecessor: String, Sendable { case keepalived }
 
   package struct KeyFile: Equatable, Sendable, CustomStringConvertible {
     package var path: String

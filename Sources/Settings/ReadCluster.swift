@@ -10,7 +10,7 @@ extension Reader {
   private static let clusterKeys = Keys(
     [
       "name", "interface", "key", "alone_after", "transport", "group", "heartbeat", "dead_after", "max_draining",
-      "members", "profile", "zone_port",
+      "members", "profile", "zone_port", "adopt",
     ])
   private static let clusterShape = "name, interface, key and members"
 
@@ -33,6 +33,7 @@ extension Reader {
     var shares = drainShares(fields["max_draining"])
     let coreShare = shares.removeValue(forKey: ZoneTerms.coreLabel)
     let zonePort = self.zonePort(fields["zone_port"], group: group)
+    let adopt = choice(fields["adopt"], ["keepalived": Configuration.Predecessor.keepalived])
     let members = required(fields, "members", "NAME: ADDRESS for each node") {
       self.members($0, interfaces ?? [], &references)
     }
@@ -43,7 +44,7 @@ extension Reader {
       group: group ?? .heartbeats(of: first.address.family), heartbeat: heartbeat,
       lease: profile.lease, deadAfter: deadAfter, aloneAfter: aloneAfter,
       maximumDraining: coreShare?.limit(of: members.count) ?? 1, members: members, drainShares: shares,
-      zonePort: zonePort)
+      zonePort: zonePort, adopt: adopt)
   }
 
   /// A key that must be there.

@@ -45,6 +45,13 @@ extension Reader {
         add(field.keyPosition, "vips need a cluster", "add cluster: with the members, or remove vips")
       }
     }
+    if configuration.cluster?.adopt != nil, let field = fields["services"],
+      let service = configuration.services.first(where: { $0.vip != nil })
+    {
+      add(
+        field.keyPosition, "service \"\(service.name)\" has a VIP, which cannot be adopted from keepalived",
+        "adopt first; then remove cluster.adopt and add the service")
+    }
     // `*` means the VIPs too; without one of IPv6 a host need not have IPv6 at all.
     if configuration.vips.contains(where: { $0.addresses.contains { $0.address.family == .v6 } }) {
       addIPv6(to: &configuration.listeners)

@@ -18,6 +18,10 @@ package struct APIEnvironment: Sendable {
   /// Both are nil except on core members.
   package var zone: (any ZoneRequests)?
   package var rolling: (any RollingRequests)?
+  /// Nil unless the agent has started with `cluster.adopt`.
+  package var adoption: (any AdoptionRequests)?
+  /// Nil without a cluster.
+  package var jointReloads: (any JointReloadRequests)?
   /// Nil on core members.
   package var membership: (any MembershipRequests)?
   /// Further sources of the warnings in `status`.

@@ -24,6 +24,8 @@ package struct NodeView: Sendable {
   package var warnings: [String] = []
   /// Nil for a lone balancer.
   package var gate: GateView?
+  /// Nil without `cluster.adopt`.
+  package var adoption: APIAdoption?
 
   package init() {}
 }

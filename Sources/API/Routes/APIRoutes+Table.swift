@@ -68,6 +68,9 @@ extension APIRoutes {
         return (answer.recorded ? .accepted : .ok, answer)
       },
       .post("/v1/reload") { (body: APIReloadRequest) in (.ok, try await e.reloads.reload(body)) },
+      .post("/v1/reload/all") { (body: APIJointReloadRequest) in (.ok, try await e.reloadAll(body)) },
+      .get("/v1/adoption") { _ in try await e.adopter().shown() },
+      .post("/v1/adoption", .root) { (body: APIAdoptionRequest) in (.ok, try await e.adopter().adopt(body)) },
       .get("/v1/config") { _ in try await e.reloads.accepted() },
       .get("/v1/config/text", .local) { request in try await e.reloads.text(of: Self.number(request)) },
       .post("/v1/config/rollback", .local) { (body: APIRollbackRequest) in (.ok, try await e.reloads.rollBack(body)) },

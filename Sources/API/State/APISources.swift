@@ -116,6 +116,7 @@ package struct APISources: Sendable {
         holders: disputes.first { $0.vip == vip.name }?.holders.map(\.text) ?? status?.holder.map { [$0.text] } ?? [],
         keptForClients: view.keptVIPs.contains(vip.name))
       shown.follows = configuration.services.first { $0.vip == vip.name }?.name
+      view.adoption?.amend(&shown)
       return shown
     }
   }
@@ -184,6 +185,7 @@ package struct APISources: Sendable {
     var all = configuration.warnings(besides: poolsInUse) + view.warnings + warnings
     all += SwitchNotes.warnings(switches, configuration)
     all += certificates.warnings
+    all += view.adoption?.warnings(of: node.text) ?? []
     all += view.gate?.warnings ?? []
     all += view.elector?.warnings ?? []
     all += view.elector.flatMap { LeaseAdvice.words(configuration, stall: $0.worstStall) }.map { [$0] } ?? []

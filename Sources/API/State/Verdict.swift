@@ -29,6 +29,7 @@ package enum Verdict {
 
   private static func judgeVIPs(_ sources: APISources, _ critical: inout [String], _ degraded: inout [String]) {
     guard sources.view.elector != nil else { return }
+    if let adoption = sources.view.adoption, adoption.phase != .adopted { return adoption.judge(&critical, &degraded) }
     let services = sources.services
     for vip in sources.vips where vip.holder == nil {
       // Without a leader of its service there is no holder, and that is said of the service.

@@ -1,0 +1,48 @@
+// The work of a keepalived that Afloat does not take over. This is a search for keywords, which only leads to warnings.
+
+package import Primitives
+
+package enum KeepalivedDuties {
+  /// Further losses are not named.
+  private static let maximumCount = 16
+  private static let ending: Set<Substring> = [
+    "virtual_server", "virtual_routes", "virtual_rules", "static_ipaddress", "static_routes", "static_rules",
+  ]
+
+  package static func file(in arguments: [String]) -> String {
+    for (word, next) in zip(arguments, arguments.dropFirst() + [""]) {
+      if word.hasPrefix("--use-file=") { return String(word.drop { $0 != "=" }.dropFirst()) }
+      if word == "--use-file" { return next }
+      guard word.hasPrefix("-") else { continue }
+      // Options without a value may come first in the same word.
+      let rest = word.dropFirst().drop { "PCBlDXVIRndm".contains($0) }
+      if rest.first == "f" { return rest.count > 1 ? String(rest.dropFirst()) : next }
+    }
+    return "/etc/keepalived/keepalived.conf"
+  }
+
+  package static func losses(in configuration: String, besides adopted: Set<IPAddress>) -> [String] {
+    var found: Set<String> = []
+    var isInAddresses = false
+    for whole in configuration.split(whereSeparator: \.isNewline) {
+      let line = whole.prefix { $0 != "#" && $0 != "!" }
+      var words = line.split { $0.isWhitespace || $0 == "{" || $0 == "}" }[...]
+      guard let first = words.first ?? (line.contains("}") ? "" : nil) else { continue }
+      if ending.contains(first) { found.insert("keepalived's \(first) would end with it (set that up by other means)") }
+      if first == "notify_stop" {
+        found.insert("keepalived would run its notify_stop (make sure that this stops no service)")
+      }
+      if first.hasPrefix("virtual_ipaddress") {
+        isInAddresses = true
+        words.removeFirst()
+      }
+      if isInAddresses, let word = words.first, let address = IPAddress(word.prefix { $0 != "/" }),
+        !adopted.contains(address)
+      {
+        found.insert("keepalived's address \(address) is in no VIP (add it to vips)")
+      }
+      if line.contains("}") { isInAddresses = false }
+    }
+    return Array(found.sorted().prefix(maximumCount))
+  }
+}

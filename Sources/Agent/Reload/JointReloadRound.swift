@@ -1,0 +1,60 @@
+// The steps of `reload --all`, and the judgement of the members' answers to one of them.
+
+package import API
+package import Control
+package import Primitives
+
+/// Each step may be repeated.
+package enum JointReloadStep: Codable, Equatable, Sendable {
+  /// Read and check the file, and keep its bytes.
+  case prepare
+  /// Apply those bytes.
+  case commit(by: String)
+  /// Go back to the configuration before them.
+  case revert
+  case finish
+}
+
+package struct JointReloadRound: Sendable {
+  package private(set) var accepted: [NodeName: APIReloadAnswer] = [:]
+  /// Each line begins with a member's name.
+  package private(set) var faults: [String] = []
+
+  /// A member without an entry in `answers` was silent.
+  package init(members: [NodeName], answers: [NodeName: ChannelAnswer]) {
+    for member in members {
+      switch answers[member] {
+      case .reloaded(let answer)?: accepted[member] = answer
+      case .recorded?: break
+      case .refused(_, let error)?: faults += (error.lines ?? [error.error]).map { "\(member): \($0)" }
+      default:
+        faults.append("\(member): its agent does not answer (start it, or run afloat reload on each of the others)")
+      }
+    }
+  }
+
+  /// Of the step `prepare`: nil if the files may be applied.
+  package func refusal(allowsDifferent: Bool) -> Refusal? {
+    guard faults.isEmpty else {
+      return Refusal(409, "not every member accepts its file, so nothing was applied", lines: faults)
+    }
+    let files = Dictionary(grouping: accepted, by: \.value.configuration)
+    guard files.count > 1, !allowsDifferent else { return nil }
+    let lines = files.map { digest, members in
+      "\(members.map(\.key.text).sorted().joined(separator: ", ")): file \(digest)"
+    }
+    return Refusal(
+      409, "the members' files differ, so nothing was applied; copy one file to all", override: "--allow-different",
+      lines: lines.sorted())
+  }
+
+  /// Of a step `commit` with faults.
+  package func refusal(after revert: Self) -> Refusal {
+    if revert.faults.isEmpty {
+      return Refusal(409, "the reload failed half-way, and every member runs its former configuration", lines: faults)
+    }
+    return Refusal(
+      503, "the reload failed half-way, and some members may run the new file (afloat members shows each one's)",
+      lines: faults + revert.faults.map { "not taken back on \($0)" })
+  }
+}

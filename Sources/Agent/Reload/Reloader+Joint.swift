@@ -1,0 +1,46 @@
+// One member's steps in `reload --all`. They work on bytes in memory, so an edit between check and commit changes nothing.
+
+internal import API
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Reloader {
+  /// A file with errors counts as one with the present members, so that all of them report their errors.
+  func membersNowAndNext() -> (Set<NodeName>, Set<NodeName>) {
+    let now = board.configuration.cluster?.members ?? []
+    let next = (try? ConfigurationFiles.load(options.configurationFile))?.configuration.cluster?.members ?? now
+    return (Set(now.map(\.name)), Set(next.map(\.name)))
+  }
+
+  func check(_ file: FileContents) async throws -> APIReloadAnswer {
+    try await begin()
+    defer { isBusy = false }
+    return try await take(file, check: true, by: nil)
+  }
+
+  /// Throws only if nothing has changed.
+  func apply(_ file: FileContents, by: String) async throws -> (answer: APIReloadAnswer, before: FileContents?) {
+    try await begin()
+    defer { isBusy = false }
+    let before = fileInForce
+    do {
+      return (try await take(file, check: false, by: by), before)
+    } catch let late as LateReload {
+      var answer = late.answer
+      answer.applied = true
+      answer.warnings.append(late.complaint.description)
+      return (answer, before)
+    } catch let refusal as Refusal {
+      noteRefusal(refusal)
+      throw refusal
+    }
+  }
+
+  /// The file on the disk stays as it is, so `status` warns of it.
+  func revert(to file: FileContents?, for leader: NodeName) async throws {
+    guard let file else { throw Refusal(409, "the former configuration is not known (see afloat config rollback)") }
+    _ = try await apply(file, by: "\(leader), which takes a reload back")
+    noteRefusal(Refusal(409, "another member could not apply its file"))
+  }
+}

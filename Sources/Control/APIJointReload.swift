@@ -1,0 +1,34 @@
+// The API's models for a reload of all members.
+
+/// POST /v1/reload/all.
+package struct APIJointReloadRequest: Codable, Equatable, Sendable, OperatorOrder {
+  package var check: Bool?
+  /// The members' files need not be the same.
+  package var allowDifferent: Bool?
+  package var by: String?
+
+  package init(check: Bool? = nil, allowDifferent: Bool? = nil, by: String? = nil) {
+    self.check = check
+    self.allowDifferent = allowDifferent
+    self.by = by
+  }
+
+  enum CodingKeys: String, CodingKey {
+    case check, by
+    case allowDifferent = "allow_different"
+  }
+}
+
+package struct APIJointReloadAnswer: Codable, Equatable, Sendable {
+  /// False for a check.
+  package var applied: Bool
+  package var members: [String: APIReloadAnswer]
+  /// Members that the file adds or removes; they take no part.
+  package var skipped: [String]
+
+  package init(applied: Bool, members: [String: APIReloadAnswer], skipped: [String]) {
+    self.applied = applied
+    self.members = members
+    self.skipped = skipped
+  }
+}
