@@ -2,6 +2,7 @@
 // by older versions.
 
 package import ACME
+package import API
 package import Control
 package import Intents
 package import Primitives
@@ -19,6 +20,8 @@ package enum ChannelMessage: Codable, Equatable, Sendable {
   /// Answered by `answer` with the same number.
   case command(id: UInt64, ChannelCommand)
   case answer(id: UInt64, ChannelAnswer)
+  /// A part of the answer to the command `tellActivity` with this number.
+  case activity(id: UInt64, NodeActivity)
   /// Whose votes count.
   case voters(VotersMessage)
   /// The sender has decided about a drain.
@@ -67,6 +70,8 @@ package enum ChannelCommand: Codable, Equatable, Sendable {
   case record(Intents)
   /// The same for the register of servers.
   case recordZone(RegisterPart)
+  /// Send your activity in parts, and then answer `recorded`.
+  case tellActivity
   /// Hand over a VIP that you hold.
   case move(APIMoveRequest)
   /// Let the sender alone decide about drains until it says `endDrainTurn` with the same number.
@@ -134,6 +139,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
   /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees. Nil from versions that do not
   /// tell.
   package var rivals: [String: [NodeName]]?
+  /// Nil from versions that do not know `ChannelCommand.tellActivity`.
+  package var network: NetworkSights?
   /// By VIP: the addresses of this node's configuration, where another member has others, of `maximumVIPCount` at most.
   package var vipAddresses: [String: [String]]?
   /// Nodes with a drain that this node's configuration does not list as members. Nil where there are none, and from versions that

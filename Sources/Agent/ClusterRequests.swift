@@ -74,6 +74,10 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// Authors of undrains that this node was asked for, until the event is written.
   var undrainedBy: [NodeName: String] = [:]
   var disputeBook = DisputeBook()
+  var networkBook = NetworkBook()
+  var sharedEvents: (any EventSource)?
+  /// By the number of the command that waits for it.
+  var arrivingActivity: [UInt64: NodeActivity] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
   var addressesTold: [NodeName: [String: [String]]] = [:]
   /// Whose drains this node has ended, or has tried to, since its configuration changed.
@@ -248,6 +252,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     let now = Clock.monotonic
     let intents = store.intents
     noteDisputes(now)
+    noteNetwork(now)
     noteLeaders(now)
     let state = zone.state
     let drains = allDrains
@@ -363,6 +368,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.zoneDigest = zone.register.digest
     report.vipsHeld = view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
     report.rivals = rivals(view)
+    report.network = NetworkSights(view.elector, usesMulticast: plan.cluster.transport == .multicast)
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs

@@ -53,6 +53,8 @@ extension ClusterRequests {
     case .command(let id, .reload(let reload, let step)):
       guard let jointReload else { return }
       Task { link.send(.answer(id: id, await jointReload.answer(step, reload, from: peer)), to: peer) }
+    case .command(let id, .tellActivity): tellActivity(id, to: peer)
+    case .activity(let id, let part): receive(part, for: id, from: peer)
     case .zone(let part): zone.merge(part)
     case .serverReports(let reports): receive(serverReports: reports, from: peer)
     case .command(let id, .recordZone(let part)):

@@ -143,6 +143,7 @@ package enum AgentProgram {
     let acme = ACMEKeeper(
       plan, stateDirectory: directories.state,
       .init(link: cluster?.link, certificates: certificates, supervisor: supervisor))
+    await cluster?.share(events)
     await cluster?.pass(to: acme)
     let board = ConfigurationBoard(configuration)
     let accessLog = AccessLogKeeper(logger: logger) { supervisor.post(.accessLog($0)) }

@@ -13,12 +13,15 @@ struct ForeignClaims: Sendable {
   static let grace = TimeSpan.seconds(1)
   /// `status` tells of it for so long.
   static let shownFor = TimeSpan.seconds(30)
+  /// Shorter than `shownFor`, so that a lasting duplicate stays in `status`.
+  static let probeInterval = TimeSpan.seconds(12)
 
   private(set) var claimant = MACAddress(0)
   /// The member that it is, if it is one.
   var member: MemberIndex?
   private(set) var seenAt: Instant?
   private var defendedAt: Instant?
+  private var probedAt: Instant?
   /// Since the last defence.
   private var count = 0
 
@@ -32,6 +35,13 @@ struct ForeignClaims: Sendable {
     defer { count = 0 }
     defendedAt = now
     return count
+  }
+
+  /// Whether a probe is due. It then counts as sent.
+  mutating func takeProbe(heldSince: Instant, now: Instant) -> Bool {
+    guard now >= max(heldSince, probedAt ?? heldSince) + Self.probeInterval else { return false }
+    probedAt = now
+    return true
   }
 
   func isShown(now: Instant) -> Bool { seenAt.map { now < $0 + Self.shownFor } ?? false }

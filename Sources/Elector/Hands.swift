@@ -136,6 +136,7 @@ final class Hands: @unchecked Sendable {
       if shared.status.isOffered {
         reportStatus()
         shared.status.giveBack()
+        probeForDuplicates(now: Clock.monotonic)
       }
       reporter.flush()
     }

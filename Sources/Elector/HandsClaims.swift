@@ -24,6 +24,25 @@ extension Hands {
     }
   }
 
+  /// Linux neither announces nor defends an IPv4 address, so a duplicate shows only when it is asked for.
+  func probeForDuplicates(now: Instant) {
+    for slot in held.indices {
+      guard let addresses = held[slot], let since = acquiringSince[slot],
+        claims[slot].takeProbe(heldSince: since, now: now)
+      else { continue }
+      for address in addresses {
+        guard let value = address.prefix.address.v4Value,
+          let link = interfaces.links.first(where: { $0.index == address.interface }), link.hardwareAddress != 0
+        else { continue }
+        withUnsafeTemporaryAllocation(byteCount: ARPAnnouncement.paddedByteCount, alignment: 8) { frame in
+          ARPAnnouncement.encodeProbe(address: value, mac: MACAddress(link.hardwareAddress), into: frame)
+          // The next probe makes up for a lost one.
+          try? packets.send(UnsafeRawBufferPointer(frame), interface: link.index)
+        }
+      }
+    }
+  }
+
   /// A claim that was read, and by which interface it came.
   struct HeardClaim {
     let claim: NeighbourClaim

@@ -49,6 +49,12 @@ package enum ARPAnnouncement {
     buffer.set(mac: operation == .reply ? mac : MACAddress(0), at: 32)
     buffer.set(address, at: 38)
   }
+
+  /// Writes a probe (RFC 5227 section 2.1.1). It has no sender address, so it changes no cache, and every owner of `address` answers.
+  package static func encodeProbe(address: UInt32, mac: MACAddress, into buffer: UnsafeMutableRawBufferPointer) {
+    encode(.request, address: address, mac: mac, into: buffer)
+    buffer.set(UInt32(0), at: 28)
+  }
 }
 
 extension UnsafeMutableRawBufferPointer {

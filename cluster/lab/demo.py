@@ -14,7 +14,7 @@ import time
 
 sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")))
 
-from lab import Backend, Cluster, Lan, Probe, Traffic, pki, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab import Backend, Cluster, Lan, Probe, Traffic, dashboard, pki, sweep, wait_until  # noqa: E402  (the path comes first)
 from lab.agent import ROOT, VIP  # noqa: E402
 from lab.lan import become_root  # noqa: E402
 
@@ -99,7 +99,8 @@ class Demo:
         self.cluster = Cluster(
             lan, self.backends, heartbeat=HEARTBEAT, vip_options={"prefer": "[n1, n2, n3]"},
             listener=f'{{bind: ["*:80", "*:443"], tls: {tls}, pool: app, served_by_header: X-Served-By}}',
-            pool_options={"affinity": "{cookie: {}}", "sticky_grace": "2s"})
+            pool_options={"affinity": "{cookie: {}}", "sticky_grace": "2s"}, extra=[dashboard.section()])
+        dashboard.write_token(self.cluster.agents)
         self.probe = self.traffic = None
 
     def agreed(self):
@@ -272,6 +273,7 @@ def how_to_play(lan, cluster):
     print(f"""
 The cluster stays up as {lan.id}. Play with it:
 
+  {tool} dashboard {lan.id} n1                       prints a URL for your browser, and the token
   {tool} exec {lan.id} n1 afloat status              any command of afloat, on any node
   {tool} exec {lan.id} client curl -i http://{cluster.vip}/
   {tool} exec {lan.id} client curl -i --cacert {lan.directory}/ca.crt https://{cluster.vip}/

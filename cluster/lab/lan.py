@@ -51,6 +51,13 @@ def become_root():
     os.execvp(command[0], command)
 
 
+def enter(namespace):
+    """Moves the calling thread into a lab's network namespace."""
+    with open(f"/run/netns/{namespace}", "rb") as file:
+        if _libc.setns(file.fileno(), CLONE_NEWNET) != 0:
+            raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
+
+
 class Host:
     """One machine on the LAN: a namespace with `eth0` (and `eth1` on a second switch, where asked for)."""
 
@@ -95,11 +102,8 @@ class Host:
         made = []
 
         def make():
-            with open(f"/run/netns/{self.namespace}", "rb") as namespace:
-                if _libc.setns(namespace.fileno(), CLONE_NEWNET) != 0:
-                    made.append(OSError(ctypes.get_errno(), f"cannot enter {self.namespace}"))
-                    return
             try:
+                enter(self.namespace)
                 made.append(socket.socket(family, kind, protocol))
             except OSError as error:
                 made.append(error)

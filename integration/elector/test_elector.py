@@ -295,7 +295,7 @@ def test_a_stranger_with_our_address_is_told_of_and_answered_within_bounds(stage
     assert [(event["subject"], event["cause"]) for event in said] == [
         ("web", f"{VIP} is claimed by 02:00:5e:00:53:99 too: announced again")]
     with open(os.path.join(lan.nodes[1].directory, "arp.log"), encoding="utf-8") as log:
-        ours = [line for line in log if lan.nodes[0].mac() in line.split(">")[0] and f"who-has {VIP}" in line]
+        ours = [line for line in log if lan.nodes[0].mac() in line.split(">")[0] and f"tell {VIP}" in line]
     assert len(ours) == 1, "one announcement (its request) for a hundred claims\n" + "".join(ours)
     assert electors["n1"].holds("web")
 

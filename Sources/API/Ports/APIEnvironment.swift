@@ -15,6 +15,7 @@ package struct APIEnvironment: Sendable {
   package var events: any EventSource
   package var certificates: any CertificateShowing
   package var stateDirectory: String
+  let activity = ActivityCollector()
   /// Both are nil except on core members.
   package var zone: (any ZoneRequests)?
   package var rolling: (any RollingRequests)?
@@ -57,6 +58,7 @@ package struct APIEnvironment: Sendable {
       drains: await requests.drains(), switches: await requests.switches(), warnings: warnings,
       electorsRunElsewhere: await requests.electorsRunElsewhere(), disputes: await requests.disputes(),
       addressDifferences: await requests.addressDifferences())
+    sources.network = await requests.networkFaults()
     sources.clocksAhead = await requests.clocksAhead()
     sources.serviceViews = await requests.serviceViews()
     sources.certificates = certificates.view

@@ -25,6 +25,9 @@ package protocol OperatorRequests: Sendable {
   func electorsRunElsewhere() async -> Bool
   /// VIPs that several members hold.
   func disputes() async -> [Dispute]
+  func networkFaults() async -> NetworkFaults
+  /// Asks every other member, and names those that give no answer.
+  func activityOfOthers() async -> (nodes: [NodeActivity], missing: [String])
   /// VIPs that have other addresses in the files of other members.
   func addressDifferences() async -> [AddressDifference]
   /// How far the clocks of other nodes are ahead of this node's, where that is known.
@@ -42,6 +45,8 @@ package protocol OperatorRequests: Sendable {
 extension OperatorRequests {
   /// Of a node that has no cluster.
   package func disputes() async -> [Dispute] { [] }
+  package func networkFaults() async -> NetworkFaults { NetworkFaults() }
+  package func activityOfOthers() async -> (nodes: [NodeActivity], missing: [String]) { ([], []) }
   package func addressDifferences() async -> [AddressDifference] { [] }
   package func clocksAhead() async -> [NodeName: TimeSpan] { [:] }
   package func serviceViews() async -> ServiceViews { ServiceViews() }

@@ -23,6 +23,7 @@ extension APIRoutes {
       .get("/v1/pools") { _ in await e.sources().pools },
       .get("/v1/listeners") { _ in await e.sources().listeners },
       .get("/v1/certificates") { _ in e.certificates.rows },
+      .get("/v1/activity") { _ in await e.activity.collect(e) },
       .get("/v1/figures") { _ in try await e.controls.figures() },
       Route(method: .get, path: "/metrics", access: .metrics) { _, _ in
         // Without a balancer the rest is worth knowing all the more.

@@ -20,6 +20,7 @@ package struct APISources: Sendable {
   package var electorsRunElsewhere: Bool
   /// VIPs that several members hold.
   package var disputes: [Dispute]
+  package var network = NetworkFaults()
   package var addressDifferences: [AddressDifference]
   /// How far the clocks of other nodes are ahead of this node's.
   package var clocksAhead: [NodeName: TimeSpan] = [:]
@@ -111,7 +112,7 @@ package struct APISources: Sendable {
         quorum: vip.lease == nil ? "none" : "majority",
         fence: view.gate?.fence(of: vip.name).rawValue ?? "none",
         ineligible: status == nil ? electorDown : status?.ineligible,
-        eligible: status?.eligible.map(\.text) ?? [], claimedBy: status?.claimedBy,
+        eligible: status?.eligible.map(\.text) ?? [], claimedBy: status?.claimedBy ?? network.claims[vip.name],
         requires: view.requirements[vip.name] ?? [], holderToldBy: status?.toldBy?.text,
         holders: disputes.first { $0.vip == vip.name }?.holders.map(\.text) ?? status?.holder.map { [$0.text] } ?? [],
         keptForClients: view.keptVIPs.contains(vip.name))
@@ -183,6 +184,7 @@ package struct APISources: Sendable {
 
   private var allWarnings: [String] {
     var all = configuration.warnings(besides: poolsInUse) + view.warnings + warnings
+    if let blocked = network.multicast { all.insert(blocked, at: 0) }
     all += SwitchNotes.warnings(switches, configuration)
     all += certificates.warnings
     all += view.adoption?.warnings(of: node.text) ?? []

@@ -20,6 +20,7 @@ package enum Verdict {
     degraded += sources.certificates.reasons
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
+    degraded += sources.network.links
     judgeZone(sources, &critical, &degraded)
     if let run = sources.rolling, run.state == .stopped { degraded.append(run.summary) }
     degraded += sources.addressDifferences.map(\.words)
@@ -54,7 +55,7 @@ package enum Verdict {
         degraded.append("VIP \(vip.name) is kept by \(holder), which should not hold it (afloat vips there says why)")
       }
       if let other = vip.claimedBy, vip.holders.count < 2 {
-        degraded.append("VIP \(vip.name) is claimed by \(other) too")
+        degraded.append("VIP \(vip.name) is claimed by \(other) too: remove the duplicate address from that machine")
       }
       if vip.follows == nil, voters.count > 1, allAreHere, !vip.eligible.contains(where: { $0 != holder }) {
         degraded.append("no other node may take VIP \(vip.name)")

@@ -1,0 +1,12 @@
+// Faults of the network that the cluster survives, so that nothing else would show them before the next failure.
+
+package struct NetworkFaults: Equatable, Sendable {
+  /// Links between living members that work in one direction or in none, in words. They make the verdict DEGRADED.
+  package var links: [String] = []
+  /// A warning about multicasts that do not arrive.
+  package var multicast: String?
+  /// By VIP: the hardware address of a stranger that claims it, as another member reports.
+  package var claims: [String: String] = [:]
+
+  package init() {}
+}

@@ -1,0 +1,129 @@
+// The cards of VIPs, services, members, maintenance and the zone. A card without content is left out.
+
+import * as actions from "./actions.js";
+import { h } from "./dom.js";
+import { actionButton, card, firstOf, mark, nameCell, note, stateMark, table, toneOf, worstFirst } from "./parts.js";
+import { NOTHING, count, plural, shortList, span } from "./words.js";
+
+const FIRST_ROWS = 8;
+
+const age = (page, time) => time && `for ${span(page.feed.now - Date.parse(time))}`;
+
+/** Before an adoption, no member holds the VIP. */
+export const isWithKeepalived = (vip) => !vip.holder && /^keepalived holds it on (?!no member )/.test(vip.cause);
+
+function longTable(page, name, headings, rows) {
+  const [shown, more] = firstOf(page, name, worstFirst(rows, (row) => row.tone), FIRST_ROWS);
+  return [table(headings, shown), more];
+}
+
+function moveButton(page, name, holder) {
+  const others = page.feed.status.members.filter((member) => member.role === "voter" && member.name !== holder);
+  return holder && others.length > 0 && actionButton(page, actions.move(name, others));
+}
+
+function vipRow(page, vip) {
+  const name = nameCell(vip.name, shortList(vip.addresses, 2));
+  if (isWithKeepalived(vip)) {
+    return { key: vip.name, tone: "idle", cells: [name, mark("idle", "keepalived"), vip.cause, null] };
+  }
+  const tone = vip.holders.length !== 1 || vip.claimed_by ? "bad" : vip.holder_told_by ? "warn" : "good";
+  const gain = page.feed.events.find((event) => event.kind === "vip_gained" && event.subject === vip.name);
+  const spare = vip.eligible.filter((node) => node !== vip.holder);
+  const why = [
+    // Only the holder knows the cause of its gain.
+    gain?.node === vip.holder && !vip.holder_told_by ? `took it: ${gain.cause}` : vip.cause,
+    vip.claimed_by && h("div.fault", `also claimed by ${vip.claimed_by}`),
+    note(vip.follows ? `follows service ${vip.follows}` : `${shortList(spare) || "no other node"} may take over`),
+    !vip.follows && vip.ineligible && note(`${page.feed.status.node} may not: ${vip.ineligible}`),
+  ];
+  const holder = [mark(tone, vip.holders.join(" and ") || "nobody"), note(age(page, vip.since))];
+  const move = !vip.follows && moveButton(page, vip.name, vip.holder);
+  return { key: vip.name, tone, cells: [name, holder, why, move] };
+}
+
+export function vipsView(page, { vips }) {
+  return vips.length > 0 && card("vips", "Virtual IPs", null,
+    longTable(page, "vips", ["VIP", "Holder", "Why", "Actions"], vips.map((vip) => vipRow(page, vip))));
+}
+
+function serviceRow(page, service) {
+  const tone = service.leader ? toneOf(service.state) : "bad";
+  const copy = (member) => h("div", `${member.name}: ${member.role}`,
+    member.behind_bytes > 0 && `, ${plural(member.behind_bytes, "byte")} behind`, h("span.note", member.reason && ` · ${member.reason}`));
+  const cells = [
+    nameCell(service.name, [service.kind, service.term != null && `, term ${service.term}`]),
+    [mark(tone, service.leader ?? "nobody"), note(service.paused ? "paused" : [service.state, " ", age(page, service.since)])],
+    service.members.filter((member) => member.name !== service.leader).map(copy),
+    [actionButton(page, actions.pauseOrResume(service)), moveButton(page, service.name, service.leader)],
+  ];
+  return { key: service.name, tone, cells };
+}
+
+export function servicesView(page, { services }) {
+  return services.length > 0 && card("services", "Services", null,
+    longTable(page, "services", ["Service", "Leader", "Others", "Actions"], services.map((one) => serviceRow(page, one))));
+}
+
+function memberRow(page, member, { members, vips, services, drains }) {
+  const own = members.find((one) => one.self);
+  const differs = (field) => member[field] && member[field] !== own?.[field];
+  const work = [...vips.filter((vip) => vip.holders.includes(member.name)), ...services.filter((one) => one.leader === member.name)];
+  const remarks = [
+    member.fault ?? (member.state === "dead" && member.last_heard_ms != null && `last heard ${span(member.last_heard_ms)} ago`),
+    member.role !== "voter" && member.role,
+    differs("version") && `version ${member.version}`,
+    differs("configuration") && "runs another configuration",
+  ];
+  const action = drains.some((drain) => drain.node === member.name) ? actions.undrain : actions.drain;
+  const cells = [
+    nameCell(member.name, member.address),
+    stateMark(member.state),
+    [shortList([...new Set(work.map((one) => one.name))]) || NOTHING, note(remarks.filter(Boolean).join(" · "))],
+    actionButton(page, action(member.name)),
+  ];
+  // Suspicions come and go, and must not shuffle the rows.
+  return { key: member.name, tone: member.state === "dead" ? "bad" : "good", cells };
+}
+
+export function membersView(page, status) {
+  return status.members.length > 0 && card("members", "Members", null,
+    longTable(page, "members", ["Member", "State", "Holds", "Actions"], status.members.map((one) => memberRow(page, one, status))));
+}
+
+function drainRow(page, drain) {
+  const blockers = drain.blocking.map((one) => `${one.kind} ${one.name} on ${one.node} (${one.detail})`);
+  const cells = [
+    nameCell(drain.node, `by ${drain.by}`),
+    [stateMark(drain.phase), note(age(page, drain.since))],
+    [drain.reason || NOTHING, blockers.length > 0 && note(`waits for ${shortList(blockers, 3)}`)],
+    actionButton(page, actions.undrain(drain.node)),
+  ];
+  return { key: drain.node, tone: toneOf(drain.phase), cells };
+}
+
+export function maintenanceView(page, { drains, rolling }) {
+  return (drains.length > 0 || rolling) && card("maintenance", "Maintenance", null,
+    rolling && h("p.line", `Rolling ${rolling.action} by ${rolling.by}`, stateMark(rolling.state),
+      h("progress", { max: rolling.total, value: rolling.done, "aria-label": "Nodes done" }),
+      `${count(rolling.done)} of ${count(rolling.total)} done`),
+    longTable(page, "drains", ["Node", "State", "Reason", "Actions"], drains.map((drain) => drainRow(page, drain))));
+}
+
+export function zoneView(page, { zone, membership }) {
+  if (membership) {
+    const row = ({ name, address, fault }) => ({
+      key: name, tone: fault ? "bad" : "good", cells: [nameCell(name, address), fault ?? mark("good", "hears this server")],
+    });
+    return card("zone", `Server of ${membership.cluster}`, note(shortList(membership.labels)),
+      longTable(page, "core", ["Core member", "State"], membership.core.map(row)));
+  }
+  if (!zone) return null;
+  const states = ["silent", "starting", "draining", "drained", "alive"].filter((state) => zone[state] > 0);
+  const labels = Object.entries(zone.labels).map(([label, number]) => `${label} (${count(number)})`);
+  const silent = zone.some_silent.map((server) => server.name);
+  return card("zone", "Servers of the zone", actionButton(page, actions.drain()),
+    h("p.line", states.map((state) => mark(toneOf(state), `${count(zone[state])} ${state}`))),
+    silent.length > 0 && h("p.note", `Silent: ${silent.join(", ")}${zone.silent > silent.length ? ", …" : ""}`),
+    labels.length > 0 && h("p.note", `Labels: ${shortList(labels, 12)}`));
+}

@@ -1,0 +1,99 @@
+// Keeps the page's picture of the cluster up to date, and knows when it is not.
+
+import { Refusal, follow, get } from "./client.js";
+import { Traffic } from "./traffic.js";
+
+// The time-line keeps this many events, and drops the oldest.
+const MOST_EVENTS = 1000;
+const RETRY_MS = 2000;
+const ACTIVITY_MS = 2000;
+
+const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
+
+export class Feed {
+  /** connecting, live, lost or locked. */
+  phase = "connecting";
+  /** The agent's words, if it has refused the stream. */
+  refusal = null;
+  status = null;
+  /** The arrival of that status, by the browser's clock. */
+  heardAt = 0;
+  traffic = new Traffic();
+  #events = new Map();
+  #clockAhead = 0;
+  #isPolling = false;
+  #changed;
+
+  constructor(changed) {
+    this.#changed = changed;
+    setInterval(() => this.#poll(), ACTIVITY_MS);
+  }
+
+  /** The moment of the status by the node's clock, which may differ from the browser's. */
+  get now() {
+    return this.heardAt + this.#clockAhead;
+  }
+
+  /** Newest first. */
+  get events() {
+    return [...this.#events.values()].reverse().sort((one, other) => other.moment - one.moment);
+  }
+
+  /** Follows the agent until it asks for a token. */
+  async run() {
+    this.#enter("connecting");
+    for (;;) {
+      try {
+        if (!(await get("v1/access")).view) break;
+        await follow("v1/events?follow&status&limit=500", (kind, data) => this.#receive(kind, data));
+        this.refusal = null;
+      } catch (error) {
+        this.refusal = error instanceof Refusal ? error.message : null;
+      }
+      this.#enter("lost");
+      await sleep(RETRY_MS);
+    }
+    this.status = null;
+    this.#enter("locked");
+  }
+
+  #enter(phase) {
+    this.phase = phase;
+    this.#changed();
+  }
+
+  #receive(kind, data) {
+    if (kind === "message") this.#note(JSON.parse(data));
+    if (kind !== "status") return;
+    const isBack = this.phase !== "live";
+    this.status = JSON.parse(data);
+    this.heardAt = Date.now();
+    if (isBack) this.traffic = new Traffic();
+    this.#enter("live");
+    if (isBack) this.#poll();
+  }
+
+  // An event arrives again after a reconnection, and in several answers about activity.
+  #note(event) {
+    const key = [event.time, event.node, event.kind, event.subject, event.cause].join(" ");
+    this.#events.set(key, { ...event, key, moment: Date.parse(event.time) });
+    if (this.#events.size > MOST_EVENTS) this.#events.delete(this.events.at(-1).key);
+  }
+
+  async #poll() {
+    if (document.hidden) this.traffic = new Traffic();
+    if (this.phase !== "live" || this.#isPolling || document.hidden) return;
+    this.#isPolling = true;
+    try {
+      const activity = await get("v1/activity");
+      this.#clockAhead = Date.parse(activity.time) - Date.now();
+      for (const event of activity.nodes.flatMap((node) => node.events)) this.#note(event);
+      this.traffic.take(activity, this.status.pools.map((pool) => pool.name));
+    } catch {
+      // Old rates must not pass for present ones.
+      this.traffic = new Traffic();
+    }
+    this.#isPolling = false;
+    this.#changed();
+  }
+}

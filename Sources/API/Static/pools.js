@@ -1,0 +1,85 @@
+// Pools, their servers and the listeners. Servers in trouble come first, so a thousand read as easily as three.
+
+import { changeServer } from "./actions.js";
+import { h } from "./dom.js";
+import {
+  actionButton, card, firstOf, mark, matching, nameCell, note, searchField, stateMark, table, toneOf, worstFirst,
+} from "./parts.js";
+import { NOTHING, count, milliseconds, percent, plural, rate, shortList } from "./words.js";
+
+const FIRST_POOLS = 6;
+const FIRST_ROWS = 8;
+const SEARCH = "Find a server";
+const HEADINGS = ["Server", "State", "#Req/s", "#5xx", "#Mean", "#In use", "Actions"];
+
+function assess(page, pool) {
+  const all = pool.servers.map((server) => {
+    const figures = page.feed.traffic.of(`${pool.name}/${server.name}`);
+    const state = toneOf(server.state) === "good" && figures?.isFailing ? "failing" : server.state;
+    return { ...server, figures, state, tone: toneOf(state) };
+  });
+  const servers = worstFirst(all, (server) => server.tone);
+  const found = matching(page, SEARCH, servers, (one) => `${pool.name}/${one.name} ${one.address} ${one.state} ${one.last_check}`);
+  return { name: pool.name, servers, found, tone: servers[0]?.tone ?? "warn" };
+}
+
+function serverRow(page, pool, { name, address, state, tone, weight, figures, last_check }) {
+  const isWeighted = weight === 0 || pool.servers.some((other) => other.weight !== weight);
+  const cells = [
+    nameCell(name, address),
+    [stateMark(state), ["down", "starting"].includes(state) && note(last_check), isWeighted && note(`weight ${weight}`)],
+    rate(figures?.rate), percent(figures?.errorShare), milliseconds(figures?.mean), figures ? count(figures.connections) : NOTHING,
+    actionButton(page, changeServer(pool.name, name, state)),
+  ];
+  return { key: name, tone, cells };
+}
+
+function curve(rates) {
+  const peak = Math.max(0, ...rates);
+  const points = rates.map((value, at) => `${at},${(28 - 24 * value / (peak || 1)).toFixed(1)}`).join(" ");
+  const frame = { viewBox: `0 0 ${rates.length - 1} 30`, preserveAspectRatio: "none", "aria-hidden": "true" };
+  return h("div.curve", rates.length > 1 && [note(`Recent peak ${rate(peak)}/s`), h("svg", frame, h("polyline", { points }))]);
+}
+
+function poolView(page, pool) {
+  const figures = page.feed.traffic.of(pool.name);
+  const states = [...new Set(pool.servers.map((server) => server.state))];
+  const tally = (state) => mark(toneOf(state), `${count(pool.servers.filter((one) => one.state === state).length)} ${state}`);
+  const figure = (label, value) => h("div", h("dt.note", label), h("dd", value));
+  const [shown, more] = firstOf(page, `pool ${pool.name}`, pool.found, FIRST_ROWS);
+  return h("div.pool", { key: pool.name },
+    h("div.line", h("h3", pool.name), states.length ? states.map(tally) : mark("warn", "no server")),
+    h("div.line",
+      h("dl",
+        figure("Requests/s", rate(figures?.rate)), figure("5xx", percent(figures?.errorShare)),
+        figure("Median", milliseconds(figures?.quantile(0.5))), figure("99 % within", milliseconds(figures?.quantile(0.99)))),
+      curve(page.feed.traffic.curve(pool.name))),
+    table(HEADINGS, shown.map((server) => serverRow(page, pool, server))),
+    more);
+}
+
+export function poolsView(page, { pools, node }) {
+  if (!pools.length) return null;
+  const found = pools.map((pool) => assess(page, pool)).filter((pool) => pool.found.length || !page.choice(SEARCH));
+  const [shown, more] = firstOf(page, "pools", worstFirst(found, (pool) => pool.tone), FIRST_POOLS);
+  const { missing } = page.feed.traffic;
+  return card("pools", "Pools", searchField(page, SEARCH),
+    shown.length ? shown.map((pool) => poolView(page, pool)) : h("p", "No server matches."),
+    more,
+    missing.length > 0 && h("p", mark("warn", `Traffic through ${shortList(missing)} is not fully counted.`)),
+    h("p.note", `States are those of ${node}. Traffic is that of all members in the last 10 s, timed to the first byte.`));
+}
+
+export function listenersView(page, { listeners, certificates }) {
+  function row({ name, bind, mode, pool, switched }) {
+    const served = certificates.find((one) => one.listener === name);
+    const cells = [
+      nameCell(name, shortList(bind, 3)),
+      [mode, served && note(`${plural(served.count, "certificate")}, valid until ${served.not_after?.slice(0, 10)}`)],
+      [pool || NOTHING, Object.entries(switched).map(([route, to]) => h("div", mark("warn", `${route} is switched to ${to}`)))],
+    ];
+    return { key: name, cells };
+  }
+  const [shown, more] = firstOf(page, "listeners", listeners, FIRST_ROWS);
+  return shown.length > 0 && card("listeners", "Listeners", null, table(["Listener", "Mode", "Pool"], shown.map(row)), more);
+}

@@ -1,0 +1,62 @@
+// The members tell each other of their traffic and transitions on request, and of faults of the network in every report.
+
+package import API
+internal import Control
+internal import Kernel
+internal import Primitives
+
+extension ClusterRequests {
+  private static let activityPatience = Duration.seconds(2)
+
+  package func networkFaults() -> NetworkFaults { networkBook.faults }
+
+  func noteNetwork(_ now: Instant) {
+    let view = controls.view
+    let links = view.elector == nil ? [] : view.links
+    for event in networkBook.note(links, sights: freshSights(now), now: now) {
+      controls.record(event.kind, subject: event.subject, cause: event.cause)
+    }
+  }
+
+  private func freshSights(_ now: Instant) -> [NodeName: NetworkSights] {
+    reports.filter { now - $0.value.at <= DrainProgress.freshFor }.compactMapValues { $0.report.network }
+  }
+
+  /// Call before `run`.
+  func share(_ events: any EventSource) { sharedEvents = events }
+
+  package func activityOfOthers() async -> (nodes: [NodeActivity], missing: [String]) {
+    let peers = plan.cluster.members.map(\.name).filter { $0 != plan.node }
+    let able = freshSights(Clock.monotonic)
+    let nodes = await withTaskGroup(of: NodeActivity?.self) { group in
+      for peer in peers where able[peer] != nil { group.addTask { await self.activity(of: peer) } }
+      var nodes: [NodeActivity] = []
+      for await case let node? in group { nodes.append(node) }
+      return nodes.sorted { $0.node < $1.node }
+    }
+    return (nodes, peers.map(\.text).filter { name in !nodes.contains { $0.node == name } })
+  }
+
+  private func activity(of peer: NodeName) async -> NodeActivity? {
+    // `request` gives its command this number.
+    let id = nextCommand
+    let answer = await request(.tellActivity, of: peer, timeout: Self.activityPatience)
+    let activity = arrivingActivity.removeValue(forKey: id)
+    return answer == nil ? nil : activity
+  }
+
+  func receive(_ part: NodeActivity, for id: UInt64, from peer: NodeName) {
+    guard pending[id]?.peer == peer, part.node == peer.text else { return }
+    if arrivingActivity[id] == nil { arrivingActivity[id] = part } else { arrivingActivity[id]?.append(part) }
+  }
+
+  func tellActivity(_ id: UInt64, to peer: NodeName) {
+    guard let events = sharedEvents else { return }
+    // Encoding thousands of servers must not hold up this actor.
+    Task.detached { [link, controls, node = plan.node] in
+      let parts = await NodeActivity.read(node.text, controls, events).parts
+      guard parts.allSatisfy({ link.send(.activity(id: id, $0), to: peer) }) else { return }
+      link.send(.answer(id: id, .recorded(digest: 0)), to: peer)
+    }
+  }
+}

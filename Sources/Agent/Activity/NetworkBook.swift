@@ -1,0 +1,90 @@
+// Finds lasting faults of the network in the matrix of links and in the members' reports, so that every node names the same ones.
+
+package import API
+package import Control
+package import Primitives
+
+/// The part of a report that other members cannot observe themselves.
+package struct NetworkSights: Codable, Equatable, Sendable {
+  /// Members that are heard on some interface only by unicast, although they send multicasts.
+  package var unicastOnly: [NodeName]
+  /// By VIP: the hardware address of a stranger that claims it. At most `NodeReport.maximumVIPCount` are told.
+  package var claims: [String: String]
+
+  package init(unicastOnly: [NodeName] = [], claims: [String: String] = [:]) {
+    self.unicastOnly = unicastOnly
+    self.claims = claims
+  }
+
+  init(_ elector: ElectorStatus?, usesMulticast: Bool) {
+    let members = usesMulticast ? elector?.members ?? [] : []
+    unicastOnly = members.filter { $0.state != .dead && $0.paths.contains { $0.isMulticast == false } }.map(\.name)
+    claims = [:]
+    for vip in elector?.vips ?? [] where vip.rivals.isEmpty && claims.count < NodeReport.maximumVIPCount {
+      claims[vip.name] = vip.claimedBy
+    }
+  }
+}
+
+package struct NetworkBook: Sendable {
+  /// A large cluster renews its matrix every five seconds, and one picture alone may show a stall or a start.
+  package static let patience = TimeSpan.seconds(6)
+  /// Further broken links are only counted.
+  static let maximumNamedCount = 3
+
+  private struct Way: Hashable {
+    var from: NodeName
+    var to: NodeName
+  }
+
+  package private(set) var faults = NetworkFaults()
+  private var brokenSince: [Way: Instant] = [:]
+  private var unicastSince: [Way: Instant] = [:]
+
+  package init() {}
+
+  /// Returns an event for the first fault of a kind, and for the end of the last.
+  package mutating func note(_ links: [LinkStatus], sights: [NodeName: NetworkSights], now: Instant) -> [DisputeBook
+    .Event]
+  {
+    let before = faults
+    let broken = links.filter { !$0.isHeard }.map { Way(from: $0.other, to: $0.hearer) }
+    let unicast = sights.flatMap { node, seen in seen.unicastOnly.map { Way(from: $0, to: node) } }
+    faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now))
+    faults.multicast = Self.words(unicast: Self.lasting(unicast, &unicastSince, now))
+    faults.claims = sights.values.reduce(into: [:]) { $0.merge($1.claims) { min($0, $1) } }
+    return Self.change("links", before.links.first, faults.links.first)
+      + Self.change("multicast", before.multicast, faults.multicast)
+  }
+
+  private static func lasting(_ ways: [Way], _ since: inout [Way: Instant], _ now: Instant) -> Set<Way> {
+    since = Dictionary(ways.map { ($0, since[$0] ?? now) }, uniquingKeysWith: { $1 })
+    return Set(since.filter { now - $0.value >= patience }.keys)
+  }
+
+  private static func change(_ subject: String, _ before: String?, _ after: String?) -> [DisputeBook.Event] {
+    guard (before == nil) != (after == nil) else { return [] }
+    let kind = after == nil ? "network_mended" : "network_fault"
+    return [DisputeBook.Event(kind: kind, subject: subject, cause: after ?? "the fault is no longer seen")]
+  }
+
+  private static func words(broken: Set<Way>) -> [String] {
+    func isMutual(_ way: Way) -> Bool { broken.contains(Way(from: way.to, to: way.from)) }
+    let links = broken.filter { !isMutual($0) || $0.from < $0.to }.sorted { ($0.to, $0.from) < ($1.to, $1.from) }
+    let named: [String] = links.prefix(maximumNamedCount).map { way in
+      isMutual(way)
+        ? "\(way.from) and \(way.to) do not hear each other: look at their firewalls and at the switch"
+        : "\(way.to) does not hear \(way.from), a one-way link: look at the firewall of \(way.to) and at the switch"
+    }
+    return links.count > named.count ? named + ["\(links.count) links are broken in all"] : named
+  }
+
+  private static func words(unicast: Set<Way>) -> String? {
+    guard !unicast.isEmpty else { return nil }
+    let senders = Set(unicast.map(\.from.text)).sorted().shortList
+    let hearers = Set(unicast.map(\.to.text)).sorted().shortList
+    let place = senders == hearers ? "between \(senders)" : "from \(senders) to \(hearers)"
+    return "multicast is blocked \(place): heartbeats go by unicast instead; "
+      + "look at firewalls and at the switch's IGMP snooping, or set cluster.transport to unicast"
+  }
+}

@@ -1,0 +1,71 @@
+// Faults of the network in words, and a node's activity on its way over the channel.
+
+import API
+import Agent
+import Control
+import Primitives
+import Testing
+
+@Suite struct ActivityTests {
+  private let start = Instant(nanoseconds: 1_000_000_000)
+
+  private func node(_ number: Int) -> NodeName { NodeName("n\(number)")! }
+
+  private func deaf(_ hearer: Int, to other: Int) -> LinkStatus {
+    LinkStatus(hearer: node(hearer), other: node(other), isHeard: false, loss: nil, roundTrip: nil)
+  }
+
+  private func faults(_ links: [LinkStatus], _ sights: [NodeName: NetworkSights] = [:]) -> NetworkFaults {
+    var book = NetworkBook()
+    for now in [start, start + NetworkBook.patience] { _ = book.note(links, sights: sights, now: now) }
+    return book.faults
+  }
+
+  @Test func `only a lasting fault is told, once, and so is its end`() {
+    var book = NetworkBook()
+    var now = start
+    var told: [String?] = []
+    for isBroken in [true, false, true, true, true, false] {
+      told.append(book.note(isBroken ? [deaf(2, to: 1)] : [], sights: [:], now: now).first?.kind)
+      now = now + NetworkBook.patience
+    }
+    #expect(told == [nil, nil, nil, "network_fault", nil, "network_mended"])
+  }
+
+  @Test func `broken links are named by their direction, and many are counted`() {
+    #expect(faults([deaf(2, to: 1)]).links[0].hasPrefix("n2 does not hear n1, a one-way link"))
+    let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links
+    #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 do not hear each other"))
+    #expect(faults((2...30).map { deaf(1, to: $0) }).links.dropFirst(3) == ["29 links are broken in all"])
+  }
+
+  @Test func `the sights of another member are known here`() {
+    let found = faults([], [node(3): NetworkSights(unicastOnly: [node(1)], claims: ["web": "02:00:5e:00:53:99"])])
+    #expect(found.multicast?.hasPrefix("multicast is blocked from n1 to n3") == true)
+    #expect(found.claims == ["web": "02:00:5e:00:53:99"])
+  }
+
+  @Test func `the largest activity fits into frames and is joined again`() throws {
+    let name = String(repeating: "n", count: 128)
+    var traffic = TrafficFigures()
+    traffic.firstByte = LatencyFigures(counts: Array(repeating: 1, count: LatencyBuckets.count), sumMicroseconds: 1)
+    let server = ServerFigures(
+      name: name, state: .up, weight: 1, connections: 1, requests: 1, failures: 0, traffic: traffic)
+    let pool = PoolFigures(
+      name: name, waiting: 0, queued: 0, queueFull: 0, queueLate: 0, retries: 0, traffic: traffic,
+      servers: Array(repeating: server, count: 10))
+    let event = APIEvent(
+      time: APITime(unixNanoseconds: 0), node: name, kind: "vip_gained", subject: name,
+      cause: String(repeating: "c", count: 9_000))
+    let whole = NodeActivity(
+      node: name, events: Array(repeating: event, count: 99),
+      figures: BalancerFigures(taken: 0, pools: Array(repeating: pool, count: 300)))
+    #expect(!whole.complete && whole.servers.count == NodeActivity.maximumServerCount)
+    let parts = whole.parts
+    for part in parts {
+      #expect(try MessageCoding.encode(ChannelMessage.activity(id: 1, part)).count <= ChannelFrame.maximumByteCount)
+    }
+    let joined = parts.dropFirst().reduce(into: parts[0]) { $0.append($1) }
+    #expect(joined == whole)
+  }
+}
