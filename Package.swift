@@ -78,15 +78,20 @@ let package = Package(
     room("Zone", ["Primitives", "Intents"]),
     room("Services", ["Primitives"]),
     room("ACME", ["Primitives"]),
+    room("Alerts", ["Primitives"]),
     room("Health", ["Primitives"]),
     room("Balancing", ["Primitives", "Health"]),
     room("HTTP1", ["Primitives"]),
     room("ProxyProtocol", ["Primitives"]),
     room("Routing", ["Primitives", "HTTP1", "Patterns"]),
-    room("Settings", ["Primitives", "Control", "Quorum", "Patterns", .product(name: "Yams", package: "Yams")]),
+    room(
+      "Settings", ["Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
     room(
       "Simulator",
-      ["Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services"]),
+      [
+        "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+        "Alerts",
+      ]),
 
     // Rooms that touch the system.
     room("Patterns", ["CPCRE2"]),
@@ -96,6 +101,7 @@ let package = Package(
     room("PostgreSQL", ["CPostgreSQL", "Kernel", "Primitives", "Services"]),
     room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
     room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
+    room("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
     room("Control", ["Primitives", "Quorum"]),
     room("TLS", ["COpenSSL", "Primitives", "Control"]),
     room(
@@ -122,7 +128,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "API",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API",
         .product(name: "Logging", package: "swift-log"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -139,7 +145,7 @@ let package = Package(
     program(
       "afloat",
       [
-        "Agent", "Commands", "PostgreSQL", "ACMEClient", "CEmptyICU",
+        "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "CEmptyICU",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
     program("afloat-elector", ["Elector"]),
@@ -160,6 +166,7 @@ let package = Package(
     tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
     tests("ACMETests", ["ACME", "Primitives"]),
     tests("ACMEClientTests", ["ACMEClient", "ACME"]),
+    tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
     tests("HealthTests", ["Health", "Primitives"]),
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
     tests("HTTP1Tests", ["HTTP1", "Primitives"]),
@@ -180,7 +187,8 @@ let package = Package(
     tests(
       "AgentTests",
       [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone", "API",
+        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
+        "Alerts", "API",
         .product(name: "Logging", package: "swift-log"),
       ]),
     tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),

@@ -3,6 +3,7 @@
 
 package import ACME
 package import API
+package import Alerts
 package import Control
 package import Intents
 package import Primitives
@@ -30,6 +31,8 @@ package enum ChannelMessage: Codable, Equatable, Sendable {
   case service(String, ServiceMessage, VoteMark)
   /// About certificates by ACME.
   case acme(ACMEMessage)
+  /// Between the desks of alerts.
+  case alerts(AlertMessage)
   /// A part of the register of servers, to be merged.
   case zone(RegisterPart)
   /// Each report concerns the drain of the one server in its `draining`.

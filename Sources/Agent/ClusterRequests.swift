@@ -48,6 +48,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   nonisolated let disk = DispatchQueue(label: "intents")
 
   var acme: ACMEKeeper?
+  var alerts: AlertKeeper?
   var reports: [NodeName: DrainProgress.Received] = [:]
   var lastPush: [NodeName: Instant] = [:]
   var pending: [UInt64: Pending] = [:]

@@ -12,6 +12,7 @@ extension ClusterRequests {
   /// Call before `run`.
   func pass(to acme: ACMEKeeper) { self.acme = acme }
   func pass(to reload: JointReload, _ keeper: AdoptionKeeper?) { (jointReload, adoption) = (reload, keeper) }
+  func pass(to alerts: AlertKeeper) { self.alerts = alerts }
 
   func handle(_ event: ClusterLink.Event) async {
     switch event {
@@ -42,6 +43,7 @@ extension ClusterRequests {
     case .voters(let message): voters?.receive(message, from: peer)
     case .service(let service, let message, let mark): services.receive(message, of: service, from: peer, mark)
     case .acme(let message): acme?.receive(message, from: peer)
+    case .alerts(let message): alerts?.receive(message, from: peer)
     case .endDrainTurn(let turn): drainTurn.end(turn)
     case .command(let id, .beginDrainTurn(let turn)):
       let drains = grantTurn(turn)

@@ -337,7 +337,7 @@ package actor Reloader: ReloadRequests {
   }
 
   package func text(of number: Int) throws -> APIConfigurationText {
-    APIConfigurationText(number: number, text: FileText.shown(try history.bytes(of: try entry(number))))
+    APIConfigurationText(number: number, text: FileText.shownWithoutSecrets(try history.bytes(of: try entry(number))))
   }
 
   /// Validates before the file is touched; what the children refuse after that puts the file back.

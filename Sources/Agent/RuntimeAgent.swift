@@ -177,12 +177,16 @@ package enum AgentProgram {
     environment.membership = (requests as? LoneRequests)?.membership
     environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
     environment.warners.append { await network.warnings }
+    let alerts = AlertKeeper(environment, plan: plan, link: cluster?.link, events: events)
+    await cluster?.pass(to: alerts)
+    environment.alerts = alerts
+    environment.warners.append { alerts.warnings }
     let api = LocalAPI(
       path: directories.socketPath, group: configuration.api.group, environment: environment, logger: logger)
     let ofCluster: [any Service] = cluster.map { [$0, PoolFollower(zone: $0.zone, reloader: reloader)] } ?? []
     let rolling: [any Service] = rollingKeeper.map { [$0] } ?? []
     let ofServer: [any Service] = plan.elector == nil && plan.balancer == nil ? [CodePageRelease()] : []
-    let workers: [any Service] = ofCluster + ofServer + [supervisor] + rolling + adopting
+    let workers: [any Service] = ofCluster + ofServer + [supervisor, alerts] + rolling + adopting
     // Stopped from the last to the first: the supervisor hands over while the API still answers.
     let group = ServiceGroupConfiguration(
       services: [api, HangupService(reloader: reloader), accessLog] + workers,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 // From curl.h; the numbers are part of the library's ABI.
 enum {
@@ -12,6 +13,10 @@ enum {
   option_fields = 10023, option_header_data = 10029, option_ca_path = 10097, option_connect_to = 10243,
   option_write_function = 20011, option_header_function = 20079, option_ca_blob = 40309,
   info_status = 0x200002, info_system_error = 0x200019, protocol_http = 1, protocol_https = 2,
+  option_upload = 46, option_use_tls = 119, option_read_data = 10009, option_user = 10173, option_password = 10174,
+  option_mail_from = 10186, option_mail_to = 10187, option_read_function = 20012,
+  option_connected_data = 10313, option_connected_function = 20312,
+  protocol_smtp = 1 << 16, protocol_smtps = 1 << 17, tls_required = 3,
 };
 struct blob { const void *data; size_t count; unsigned copies; };
 struct list { const char *text; struct list *next; };
@@ -79,13 +84,14 @@ static size_t collect(char *bytes, size_t size, size_t count, void *target) {
   return count;
 }
 
+#define SET(option, value) answer.code = answer.code ? answer.code : curl.set(handle->easy, option, value)
+
 afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request request) {
   struct list type = {"Content-Type: application/jose+json", 0}, target = {request.connect_to, 0};
   struct blob authorities = {request.authorities, strlen(request.authorities), 1};
   afloat_curl_answer answer = {.head = handle->head.bytes, .body = handle->body.bytes};
   handle->head.count = handle->body.count = 0;
   handle->error[0] = 0;
-#define SET(option, value) answer.code = answer.code ? answer.code : curl.set(handle->easy, option, value)
   SET(option_url, request.url);
   SET(option_protocols, (long)(strcmp(request.scheme, "http") == 0 ? protocol_http : protocol_https));
   SET(option_user_agent, request.user_agent);
@@ -108,7 +114,6 @@ afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request 
     SET(option_connect_to, &target);
     SET(option_proxy, "");
   }
-#undef SET
   if (!answer.code) answer.code = curl.perform(handle->easy);
   curl.get(handle->easy, info_status, &answer.status);
   curl.get(handle->easy, info_system_error, &answer.system_error);
@@ -121,3 +126,64 @@ afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request 
 }
 
 int64_t afloat_curl_date(const char *text) { return curl.date(text, 0); }
+
+static size_t supply(char *room, size_t size, size_t count, void *source) {
+  const char **rest = source;
+  size_t length = strnlen(*rest, size * count);
+  memcpy(room, *rest, length);
+  *rest += length;
+  return length;
+}
+
+struct hold { unsigned seconds; pid_t parent; };
+
+// An orphan sends nothing, since no agent would record the delivery.
+static int connected(void *data, char *far, char *near, int far_port, int near_port) {
+  struct hold *hold = data;
+  sleep(hold->seconds);
+  return getppid() != hold->parent || write(STDOUT_FILENO, "\n", 1) != 1;
+}
+
+afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter letter) {
+  struct list no_expect = {"Expect:", 0}, fields = {"Content-Type: application/json", &no_expect}, to = {letter.to, 0};
+  struct blob authorities = {letter.authorities, strlen(letter.authorities), 1};
+  afloat_curl_answer answer = {0};
+  handle->body.count = handle->error[0] = 0;
+  SET(option_url, letter.url);
+  SET(option_timeout, letter.timeout_seconds + letter.pause_seconds);
+  // libcurl before 7.80 lacks these options, and sends without the pause.
+  struct hold hold = {letter.pause_seconds, getppid()};
+  curl.set(handle->easy, option_connected_data, &hold);
+  curl.set(handle->easy, option_connected_function, connected);
+  SET(option_no_signal, 1L);
+  SET(option_error_buffer, handle->error);
+  SET(option_write_function, collect);
+  SET(option_write_data, &handle->body);
+  if (*letter.to) {
+    SET(option_protocols, (long)(protocol_smtp | protocol_smtps));
+    SET(option_mail_from, letter.from);
+    SET(option_mail_to, &to);
+    SET(option_upload, 1L);
+    SET(option_read_function, supply);
+    SET(option_read_data, &letter.body);
+    if (letter.needs_tls) SET(option_use_tls, (long)tls_required);
+  } else {
+    SET(option_protocols, (long)(protocol_http | protocol_https));
+    SET(option_user_agent, letter.user_agent);
+    SET(option_post_fields, letter.body);
+    SET(option_fields, &fields);
+  }
+  if (*letter.user) {
+    SET(option_user, letter.user);
+    SET(option_password, letter.password);
+  }
+  if (*letter.authorities) {
+    SET(option_ca_blob, &authorities);
+    SET(option_ca_path, (char *)0);
+  }
+  if (!answer.code) answer.code = curl.perform(handle->easy);
+  curl.get(handle->easy, info_status, &answer.status);
+  answer.error = handle->error[0] ? handle->error : curl.words(answer.code);
+  curl.reset(handle->easy);
+  return answer;
+}

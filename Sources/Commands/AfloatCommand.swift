@@ -12,6 +12,8 @@ package struct AfloatCommand: ParsableCommand {
     discussion: """
       Look:
         afloat status                 what works, who holds what and why
+        afloat explain vip web        why it is there, and what would change that
+        afloat alerts                 receivers of alerts, and open problems
         afloat services               who leads which service, and why
         afloat certificates           names, issuers and end dates
         afloat top                    rates and latencies, live
@@ -42,7 +44,7 @@ package struct AfloatCommand: ParsableCommand {
       """,
     subcommands: [
       StatusCommand.self, MembersCommand.self, VIPsCommand.self, ServicesCommand.self, PoolsCommand.self,
-      ListenersCommand.self, CertificatesCommand.self,
+      ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
       ReloadCommand.self, AdoptCommand.self, RollingCommand.self,

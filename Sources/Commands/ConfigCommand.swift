@@ -7,7 +7,7 @@ internal import Kernel
 struct ConfigCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config", abstract: "List, show, compare and bring back accepted configurations.",
-    discussion: "The last 20 are kept, on each node its own. Secrets are in other files and not among them.",
+    discussion: "The last 20 are kept, on each node its own. Keys are not among them, and URLs of webhooks are hidden.",
     subcommands: [List.self, Show.self, Diff.self, Rollback.self])
 
   struct List: ParsableCommand {

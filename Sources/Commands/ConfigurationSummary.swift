@@ -58,6 +58,7 @@ package enum ConfigurationSummary {
     if let access = configuration.log.access {
       lines.append("access log: \(access.format.rawValue) to \(words(access.target))")
     }
+    lines += configuration.alertSummary
     lines += warnings.map { "warning: \($0)" }
     return lines.map { Words.printable($0) + "\n" }.joined()
   }

@@ -379,6 +379,8 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var membership: APIMembership?
   /// This member's rolling run, until it is finished or cancelled.
   package var rolling: APIRolling?
+  /// Absent without receivers.
+  package var alerts: APIAlerts?
 
   package init(
     verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
@@ -405,7 +407,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings, certificates, zone, membership, rolling
+      processes, warnings, certificates, zone, membership, rolling, alerts
     case stateDirectory = "state_directory"
   }
 }

@@ -56,10 +56,10 @@ package struct Program: ~Copyable, Sendable {
   /// Starts `path`. Its standard input is empty, beyond standard output and error it has no other descriptor;
   /// `environment` is all that it gets, `NAME=VALUE` each. `descriptorLimit`: how many descriptors it, and what it starts, may
   /// have open from its first moments on; nil: as many as we. `errorsApart`: standard error has a pipe of its own.
-  /// `takesInput`: its standard input is what `tell` writes.
+  /// `takesInput`: its standard input is what `tell` writes. `wholeInput`: it is a memory file with these bytes.
   package init(
     _ path: String, arguments: [String] = [], environment: [String], descriptorLimit: UInt64? = nil,
-    errorsApart: Bool = false, takesInput: Bool = false
+    errorsApart: Bool = false, takesInput: Bool = false, wholeInput: [UInt8]? = nil
   ) throws(SystemError) {
     var ends: [Int32] = [-1, -1]
     try checkedCall("create a pipe") { afloat_pipe(&ends) }
@@ -75,11 +75,19 @@ package struct Program: ~Copyable, Sendable {
     if takesInput { try checkedCall("create a pipe") { afloat_pipe(&ends) } }
     let input = takesInput ? FileDescriptor(owning: ends[1]) : nil
     defer { if takesInput { close(ends[0]) } }
+    var memory: Int32 = -1
+    defer { if memory >= 0 { close(memory) } }
     if takesInput {
       // The program waits for its input; we never wait for the program.
       _ = fcntl(ends[0], F_SETFL, 0)
       _ = fcntl(ends[1], F_SETFL, O_NONBLOCK)
       posix_spawn_file_actions_adddup2(&actions, ends[0], 0)
+    } else if let wholeInput {
+      let file = try checkedCall("create a memory file") { afloat_memfd_create("afloat-input", 1) }
+      memory = file
+      let count = try checkedCall("fill a memory file") { pwrite(file, wholeInput, wholeInput.count, 0) }
+      guard count == wholeInput.count else { throw SystemError("fill a memory file", code: ENOSPC) }
+      posix_spawn_file_actions_adddup2(&actions, file, 0)
     } else {
       posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
     }

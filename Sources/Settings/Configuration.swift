@@ -1,5 +1,6 @@
 // The validated configuration: what `parse` returns has no dangling name, no contradiction, and every default filled in.
 
+package import Alerts
 package import Control
 package import Primitives
 
@@ -77,6 +78,7 @@ package struct Configuration: Equatable, Sendable {
   package var checkScripts: [CheckScript] = []
   /// The place where each path under a `tls:` is first named.
   package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
+  package var alerts: [Receiver] = []
   package var log = Log()
   package var api = API()
   package var apiGroupPosition: Position?

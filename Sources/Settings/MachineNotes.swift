@@ -18,7 +18,7 @@ extension Configuration {
   package func machineWarnings(
     program: (String) -> String?, folder: (String) -> String?, group: (String) -> String?
   ) -> [String] {
-    programWarnings(program) + folderWarnings(folder)
+    programWarnings(program) + alertWarnings(program) + folderWarnings(folder)
       + groupProblems(group).map { "\($0.message): only root may use the API" }
   }
 

@@ -25,8 +25,14 @@ package struct Problem: Error, Equatable, Sendable {
 
   package init(_ position: Position, _ message: String, _ remedy: String? = nil) {
     self.position = position
-    self.message = message
-    self.remedy = remedy
+    self.message = Self.hidingWebhooks(message)
+    self.remedy = remedy.map(Self.hidingWebhooks)
+  }
+
+  /// Errors of syntax quote the line or the key, and a webhook's URL is a secret.
+  private static func hidingWebhooks(_ text: String) -> String {
+    guard text.contains("webhook"), let mark = text.firstRange(of: "://") else { return text }
+    return "\(text[..<mark.upperBound])…\(text[mark.upperBound...].drop { !" \"`".contains($0) })"
   }
 }
 

@@ -5,8 +5,7 @@ import Primitives
 
 extension Reader {
   private static let topLevel = Keys(
-    ["node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults"],
-    notYet: ["alerts"])
+    ["node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults", "alerts"])
 
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
     let defaults = self.defaults(in: root)
@@ -28,6 +27,7 @@ extension Reader {
       configuration.cluster = self.cluster(field, &references)
     }
     if let field = fields["balancer"] { configuration.balancer = balancer(field) }
+    if let field = fields["alerts"] { configuration.alerts = alerts(field) }
     if let field = fields["log"] { configuration.log = log(field) }
     if let field = fields["pools"] { configuration.pools = pools(field, &references) }
     configuration.checkScripts = references.checkScripts

@@ -68,3 +68,20 @@ struct ZoneWorld: World {
     totals.sorted { $0.key < $1.key }.map { "\($0)\(String(repeating: " ", count: max(1, 20 - $0.count)))\($1)" }
   }
 }
+
+/// The alert desks of a cluster, and one receiver.
+struct AlertsWorld: World {
+  var seedCount = 0
+  var eventCount = 0
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    let outcome = AlertSimulation(seed: seed)
+    seedCount += 1
+    eventCount += outcome.eventCount
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] {
+    ["seeds               \(seedCount)", "events told         \(eventCount)"]
+  }
+}

@@ -1,8 +1,9 @@
 // `afloat`: the agent, and the commands that talk to it. Under the name `afloat-postgresql`, by which the agent runs it, it is the hooks
-// of `kind: postgresql`. Under a hidden command it is the agent's ACME client.
+// of `kind: postgresql`. Under hidden commands it is the agent's ACME client, or sends an alert.
 
 internal import ACMEClient
 internal import Agent
+internal import AlertDelivery
 internal import Commands
 internal import Glibc
 internal import PostgreSQL
@@ -14,6 +15,9 @@ internal import PostgreSQL
     }
     if CommandLine.arguments.count == 3, CommandLine.arguments[1] == ACMEProgram.command {
       exit(ACMEProgram.run(user: CommandLine.arguments[2]))
+    }
+    if CommandLine.arguments.count == 3, CommandLine.arguments[1] == TransferProgram.command {
+      exit(TransferProgram.run(user: CommandLine.arguments[2]))
     }
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()),

@@ -32,7 +32,7 @@ import Testing
           affinity: cookie
           servers: {s1: 192.0.2.21, s2: "-pp.example.org:80", s3: 192.0.2.22:99999}
           check: {http: healthz, evry: 1s, expect: {status: 2xx}}
-      alerts: []
+      alert: []
       """
     let expected = """
       1:1: cluster needs "name" (the name that its members share)
@@ -72,7 +72,7 @@ import Testing
       26:19: pools.app.check.http: "healthz" is not a path (it starts with / and has no spaces, for instance /healthz)
       26:28: unknown key "evry" in pools.app.check (did you mean "every"?)
       26:55: pools.app.check.expect.status must be a status or a range of them, not "2xx" (for instance 200-399)
-      27:1: "alerts" is not supported yet (remove it)
+      27:1: unknown key "alert" at the top level (did you mean "alerts"?)
       """
     #expect(errors(text) == expected.split(separator: "\n").map { "afloat.yaml:" + $0 })
   }

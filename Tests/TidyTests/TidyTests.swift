@@ -60,6 +60,8 @@ enum Repository {
     "Intents": ["Primitives"],
     "Services": ["Primitives"],
     "ACME": ["Primitives"],
+    "Alerts": ["Primitives"],
+    "AlertDelivery": ["Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Zone": ["Primitives", "Intents"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
@@ -67,9 +69,9 @@ enum Repository {
     "ProxyProtocol": ["Primitives"],
     "Patterns": ["CPCRE2"],
     "Routing": ["Primitives", "HTTP1", "Patterns"],
-    "Settings": ["Primitives", "Control", "Quorum", "Patterns"],
+    "Settings": ["Primitives", "Control", "Quorum", "Patterns", "Alerts"],
     "Simulator": [
-      "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+      "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],
@@ -90,11 +92,11 @@ enum Repository {
     ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "API",
+      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
-    "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient"],
+    "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
     "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
@@ -102,7 +104,7 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
@@ -120,6 +122,7 @@ enum Repository {
     ],
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "ACMEClient": ["FoundationEssentials"],
+    "AlertDelivery": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],
     "Commands": ["ArgumentParser", "FoundationEssentials", "Foundation"],

@@ -25,6 +25,7 @@ package struct APIEnvironment: Sendable {
   package var jointReloads: (any JointReloadRequests)?
   /// Nil on core members.
   package var membership: (any MembershipRequests)?
+  package var alerts: (any AlertRequests)?
   /// Further sources of the warnings in `status`.
   package var warners: [@Sendable () async -> [String]] = []
 
@@ -65,6 +66,7 @@ package struct APIEnvironment: Sendable {
     sources.rolling = await rolling?.unfinished()
     sources.membership = await membership?.shown
     sources.zone = await zone?.summary()
+    sources.alerts = alerts?.shown
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     return sources
   }

@@ -24,6 +24,12 @@ extension APIRoutes {
       .get("/v1/listeners") { _ in await e.sources().listeners },
       .get("/v1/certificates") { _ in e.certificates.rows },
       .get("/v1/activity") { _ in await e.activity.collect(e) },
+      .get("/v1/rules") { _ in e.rules },
+      .get("/v1/alerts") { _ in e.alerts?.shown ?? APIAlerts() },
+      .post("/v1/alerts/test") { (body: APIAlertTestRequest) in
+        let results = try await e.alerts?.test(body) ?? []
+        return (.ok, results)
+      },
       .get("/v1/figures") { _ in try await e.controls.figures() },
       Route(method: .get, path: "/metrics", access: .metrics) { _, _ in
         // Without a balancer the rest is worth knowing all the more.

@@ -29,6 +29,7 @@ package struct APISources: Sendable {
   package var zone: APIZoneSummary?
   package var membership: APIMembership?
   package var rolling: APIRolling?
+  package var alerts: APIAlerts?
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -179,6 +180,7 @@ package struct APISources: Sendable {
     status.zone = zone
     status.membership = membership
     status.rolling = rolling
+    status.alerts = alerts
     return status
   }
 

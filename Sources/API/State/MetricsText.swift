@@ -17,6 +17,7 @@ struct MetricsText {
     services(sources.services)
     zone(sources)
     certificates(sources.certificates.rows)
+    alerts(sources.alerts?.receivers ?? [])
     guard let figures else { return }
     listeners(figures)
     routes(figures)
@@ -330,6 +331,16 @@ struct MetricsText {
     histogram("server_duration_seconds", "From the request, or the connection, to its end.", all, labels) {
       $0.server.traffic.total
     }
+  }
+
+  private mutating func alerts(_ receivers: [APIAlerts.Receiver]) {
+    let labels = { (receiver: APIAlerts.Receiver) in [("receiver", receiver.name)] }
+    each("alert_receiver_failing", .gauge, "1 while alerts do not reach the receiver.", receivers, labels) {
+      $0.failing ? 1 : 0
+    }
+    each("alerts_waiting", .gauge, "Events that the receiver has not got yet.", receivers, labels) { $0.waiting }
+    each("alert_deliveries_total", .counter, "Messages that this node has delivered.", receivers, labels) { $0.sent }
+    each("alert_failures_total", .counter, "Deliveries that failed on this node.", receivers, labels) { $0.failed }
   }
 
   private mutating func certificates(_ rows: [APICertificate]) {

@@ -119,14 +119,14 @@ package enum Verdict {
     }
   }
 
-  enum Shortage {
+  package enum Shortage {
     /// It ends by itself, or another pool serves its clients.
     case passing(String)
     case lasting(String)
   }
 
   /// Why none of a pool's servers takes new clients; nil while one does.
-  static func shortage(of pool: APIPool, _ sources: APISources) -> Shortage? {
+  package static func shortage(of pool: APIPool, _ sources: APISources) -> Shortage? {
     if pool.servers.contains(where: \.takesNewClients) { return nil }
     if sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.isBeingLookedUp == true {
       return .passing("pool \(pool.name): names not looked up yet")

@@ -1,4 +1,4 @@
-// HTTP requests by libcurl. The library is loaded at first use, so only the process that talks to an authority maps it.
+// HTTP and SMTP by libcurl. The library is loaded at first use, so only the children for ACME and alerts map it.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -35,3 +35,14 @@ void afloat_curl_close(afloat_curl *handle);
 afloat_curl_answer afloat_curl_perform(afloat_curl *handle, afloat_curl_request request);
 // Unix time of an HTTP date, or -1. A handle must have been opened.
 int64_t afloat_curl_date(const char *text);
+
+// An alert: a POST of JSON, or a mail by SMTP if `to` is not empty. Empty texts stand for absent values.
+typedef struct {
+  const char *url, *body, *from, *to, *user, *password, *authorities, *user_agent;
+  long needs_tls, timeout_seconds;
+  // A pause between connecting and sending. An empty line on standard output marks its end.
+  unsigned pause_seconds;
+} afloat_curl_letter;
+
+// The answer has no head and no body.
+afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter letter);

@@ -1,0 +1,128 @@
+// Delivers one letter by a child process: the operator's program, sendmail, or our own `TransferProgram`. The call blocks.
+
+package import Alerts
+internal import Control
+internal import Kernel
+internal import Primitives
+
+package struct Courier: Sendable {
+  private struct Fault: Error, CustomStringConvertible { var description: String }
+
+  /// A longer file fails the delivery.
+  private static let maximumSecretByteCount = 4_096
+  private static let maximumAuthoritiesByteCount = 1024 * 1024
+  /// Only the end of a program's output is kept.
+  private static let keptOutputByteCount = 1_024
+  /// A node that was cut off connects just when its network returns. This pause lets it hear the others, and withdraw.
+  private static let minorityPauseSeconds: UInt32 = 2
+  private static let proxyVariables = ["http_proxy", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY"]
+
+  private let user: String
+  private let environment: [String]
+  /// A transfer asks this until it begins to send.
+  package var isWithdrawn: @Sendable () -> Bool = { false }
+
+  /// `user` talks to the network. `environment` is the one of all hooks.
+  package init(user: String, environment: [String]) {
+    self.user = user
+    self.environment = environment
+  }
+
+  /// Returns the cause of a failure, which holds no secret.
+  package func deliver(_ letter: Letter, to receiver: Receiver) -> String? {
+    do { try attempt(letter, receiver) } catch { return Fact.line("\(error)") }
+    return nil
+  }
+
+  private func attempt(_ letter: Letter, _ receiver: Receiver) throws {
+    switch receiver.way {
+    case .program(let path): try run(path, [], letter.environment, input: letter.json(), receiver.timeout)
+    case .sendmail(let to, let path):
+      guard Files.exists(path) else {
+        throw Fault(description: "there is no \(path) (install a mail server, or add smtp: HOST to the receiver)")
+      }
+      let lines = letter.mail(from: receiver.from, to: to, unixNanoseconds: Clock.unixNanoseconds)
+      let sender = receiver.from.map { ["-f", $0] } ?? []
+      try run(path, ["-i"] + sender + [to], [], input: lines.joined(separator: "\n") + "\n", receiver.timeout)
+    case .smtp(let to, let relay):
+      let from = receiver.from ?? "afloat@\(Host.name)"
+      let lines = letter.mail(from: from, to: to, unixNanoseconds: Clock.unixNanoseconds)
+      let job = Transfer(
+        url: "\(relay.security == .implicit ? "smtps" : "smtp")://\(relay.server)",
+        body: lines.joined(separator: "\r\n") + "\r\n", from: from, to: to, user: relay.user ?? "",
+        password: try relay.passwordFile.map(secret) ?? "", needsTLS: relay.security != .plain)
+      try transfer(job, letter, receiver)
+    case .webhook(let url): try transfer(Transfer(url: url.secret, body: letter.json()), letter, receiver)
+    case .webhookFile(let path):
+      guard let url = WebhookURL(try secret(in: path)) else {
+        throw Fault(description: "\(path) holds no URL (write one line that starts with https://)")
+      }
+      try transfer(Transfer(url: url.secret, body: letter.json()), letter, receiver)
+    }
+  }
+
+  private func secret(in path: String) throws -> String {
+    let file = try Files.readWithMode(path, limit: Self.maximumSecretByteCount)
+    guard file.mode & 0o077 == 0 else { throw Fault(description: "others can read \(path) (run chmod 600 \(path))") }
+    guard file.bytes.count <= Self.maximumSecretByteCount else {
+      throw Fault(description: "\(path) is longer than \(Self.maximumSecretByteCount) bytes (it holds one line)")
+    }
+    var text = String(decoding: file.bytes, as: UTF8.self).drop { $0.isWhitespace || $0 == "\u{feff}" }
+    while text.last?.isWhitespace == true { text.removeLast() }
+    return String(text)
+  }
+
+  private func transfer(_ job: Transfer, _ letter: Letter, _ receiver: Receiver) throws {
+    var job = job
+    job.timeout = receiver.timeout
+    job.pauseSeconds = letter.notice.isFromMinority ? Self.minorityPauseSeconds : 0
+    if let path = receiver.authoritiesFile {
+      job.authorities = String(decoding: try Files.read(path, limit: Self.maximumAuthoritiesByteCount), as: UTF8.self)
+      guard !job.authorities.isEmpty else { throw Fault(description: "\(path) is empty (ca: needs PEM certificates)") }
+    }
+    // This path stays the agent's own version when a package upgrade replaces the file.
+    let child = try Program(
+      "/proc/self/exe", arguments: [TransferProgram.command, user],
+      environment: Self.proxyVariables.compactMap { name in Terminal.environment(name).map { "\(name)=\($0)" } },
+      wholeInput: try MessageCoding.encode(job))
+    let (ending, words) = try wait(
+      for: child, receiver.timeout + .seconds(Int64(job.pauseSeconds) + 2), mayWithdraw: true)
+    guard ending == .exited(0) else { throw Fault(description: words ?? "the transfer ended with \(ending.words)") }
+  }
+
+  private func run(_ path: String, _ arguments: [String], _ variables: [String], input: String, _ timeout: TimeSpan)
+    throws
+  {
+    if let fault = Files.faultOfProgram(path) { throw Fault(description: "\(path): \(fault)") }
+    let child = try Program(
+      path, arguments: arguments, environment: environment + variables, wholeInput: Array(input.utf8))
+    let (ending, words) = try wait(for: child, timeout)
+    guard ending == .exited(0) else {
+      throw Fault(description: "\(path) ended with \(ending.words)\(words.map { ": \($0)" } ?? "")")
+    }
+  }
+
+  /// Processes that the child leaves behind live on, since sendmail delivers in the background.
+  private func wait(for child: borrowing Program, _ timeout: TimeSpan, mayWithdraw: Bool = false) throws -> (
+    ProcessEnding, lastLine: String?
+  ) {
+    var cause = "no result within \(timeout.milliseconds / 1_000) s"
+    var deadline = Clock.monotonic + timeout
+    var room = [UInt8](repeating: 0, count: 64 * 1024)
+    var output: [UInt8] = []
+    while Clock.monotonic < deadline {
+      let ending = child.ending()
+      output = Array((output + (child.read(&room) ?? [])).suffix(Self.keptOutputByteCount))
+      if let ending { return (ending, output.split(separator: 10).last.map { String(decoding: $0, as: UTF8.self) }) }
+      if mayWithdraw, output.isEmpty, isWithdrawn() {
+        (deadline, cause) = (Clock.monotonic, "withdrawn, since this node hears a majority again")
+        break
+      }
+      Threads.sleep(.milliseconds(10))
+    }
+    child.killTree()
+    // A child that hangs on a dead disk cannot be reaped, and must not keep the other nodes from trying.
+    while child.ending() == nil, Clock.monotonic < deadline + .seconds(5) { Threads.sleep(.milliseconds(10)) }
+    throw Fault(description: cause)
+  }
+}

@@ -1,0 +1,138 @@
+// The desk's side towards receivers: the choice of the sender, the content and moment of a message, and retries.
+
+package import Primitives
+
+struct Outbox: Sendable {
+  var duty = Duty(kinds: [])
+  /// The records of the message in flight, each with the receipt that success will give it.
+  var inFlight: [(record: AlertRecord, receipt: Receipt)] = []
+  var isFromMinority = false
+  var dueSince: Instant?
+  /// The cluster's failures in a row, and the moment when that number last changed.
+  var failures = (count: 0, at: Instant(nanoseconds: 0))
+  /// Each message moves this on by `AlertTiming.pace`.
+  var pacedUntil = Instant(nanoseconds: 0)
+}
+
+package struct ReceiverStanding: Equatable, Sendable {
+  package var sender: NodeName?
+  package var waiting: Int
+  package var isFailing: Bool
+  /// The latest failure of any node that has not succeeded since.
+  package var fault: String?
+}
+
+extension AlertDesk {
+  /// Ends a delivery. `fault` is nil if the receiver took the message.
+  package mutating func finish(_ id: String, fault: String?, now time: AlertTime) -> [Effect] {
+    guard var outbox = outboxes[id], outbox.duty.isSending else { return [] }
+    let stamp = ledger.nextStamp(time)
+    outbox.duty.fault = fault.map(Fact.line)
+    if fault == nil {
+      publish(
+        outbox.inFlight.map { sent in
+          var record = sent.record
+          record.receipts[id] = sent.receipt
+          record.receipts[id]?.stamp = stamp
+          return record
+        })
+      outbox.duty.sent += 1
+      outbox.duty.failures = 0
+      outbox.pacedUntil = max(outbox.pacedUntil, time.instant) + AlertTiming.pace
+      outbox.dueSince = nil
+    } else {
+      outbox.duty.failures += 1
+      outbox.duty.failedAt = stamp
+    }
+    (outbox.duty.isSending, outbox.inFlight) = (false, [])
+    outboxes[id] = outbox
+    return flush(time)
+  }
+
+  /// A test message changes only the fault that is shown.
+  package mutating func tested(_ id: String, fault: String?) { outboxes[id]?.duty.fault = fault.map(Fact.line) }
+
+  package func standing(of id: String) -> ReceiverStanding {
+    let duties = duties(id)
+    let faults = duties.compactMap { name, duty in duty.fault.map { (duty.failedAt ?? 0, "on \(name): \($0)") } }
+    return ReceiverStanding(
+      sender: sender(id), waiting: untold(id).count, isFailing: duties.contains { $0.duty.failures > 0 },
+      fault: faults.max { $0 < $1 }?.1)
+  }
+
+  private func duties(_ id: String) -> [(node: NodeName, duty: Duty)] {
+    reports.compactMap { name, report in report.duties[id].map { (name, $0) } }
+  }
+
+  /// Only the sender's own failure changes the order, so two nodes in touch never both find themselves first.
+  private func sender(_ id: String) -> NodeName? {
+    first { report in report.duties[id].flatMap { $0.failedAt ?? report.seniority } }
+  }
+
+  /// A kind counts if any node's file asks for it, so an old file on the sender loses nothing.
+  private func untold(_ id: String) -> [(record: AlertRecord, known: Receipt)] {
+    let kinds = Set(duties(id).flatMap(\.duty.kinds))
+    return ledger.records.values.compactMap { record in
+      kinds.contains(record.fact.kind) ? record.outdatedReceipt(of: id).map { (record, $0) } : nil
+    }
+  }
+
+  mutating func serve(_ id: String, _ reach: Reach, _ time: AlertTime) {
+    guard var outbox = outboxes[id] else { return }
+    defer { outboxes[id] = outbox }
+    let (now, duties, untold) = (time.instant, duties(id), untold(id))
+    let failures = duties.reduce(0) { $0 &+ $1.duty.failures }
+    if failures != outbox.failures.count { outbox.failures = (failures, now) }
+    if untold.isEmpty { outbox.duty.failures = 0 }
+    let due = untold.filter { isConfirmed($0.record, now) && Self.isDue($0.record, $0.known, time) }
+    outbox.dueSince = untold.isEmpty ? nil : outbox.dueSince ?? (due.isEmpty ? nil : now)
+    guard !due.isEmpty, let dueSince = outbox.dueSince, sender(id) == node,
+      !duties.contains(where: { $0.duty.isSending }),
+      failures == 0 || now - outbox.failures.at >= AlertTiming.retry(afterFailures: failures),
+      outbox.pacedUntil - now < AlertTiming.pace * AlertTiming.burstCount,
+      now - dueSince >= AlertTiming.gather || !isChanging(now)
+    else { return }
+    var events: [AlertEvent] = []
+    for (record, known) in due {
+      let receipt = Self.receipt(for: record, after: known, time)
+      var shown = record
+      // The holder's cause may arrive after the record was written.
+      if record.fact.text.isEmpty { shown.fact.text = picture.tracks[record.fact.key]?.fact.text ?? "" }
+      events.append(AlertEvent(shown, known: known, isFlapping: receipt.isFlapping))
+      outbox.inFlight.append((record, receipt))
+    }
+    outbox.duty.isSending = true
+    outbox.isFromMinority = !reach.isMajority
+    effects.append(.deliver(Notice(events, reach: reach), to: id))
+  }
+
+  private func isChanging(_ now: Instant) -> Bool {
+    picture.tracks.contains {
+      now - $1.since < AlertTiming.settleDisputed && $1.fact.state != ledger.records[$0]?.fact.state ?? Fact.good
+    }
+  }
+
+  /// A record from the other side of a partition may be out of date, so the sender compares it with its own picture.
+  private func isConfirmed(_ record: AlertRecord, _ now: Instant) -> Bool {
+    guard let track = picture.tracks[record.fact.key] else {
+      return !record.isProvisional || record.fact.state == Fact.good
+    }
+    return track.fact.state == record.fact.state && track.isSettled(now)
+  }
+
+  /// Flapping holds back recoveries and repetitions. A receiver that believes a subject to be good is always told at once.
+  private static func isDue(_ record: AlertRecord, _ known: Receipt, _ time: AlertTime) -> Bool {
+    guard known.isFlapping, time.distance(to: record.date) < AlertTiming.calm else { return true }
+    if record.fact.isProblem, known.state != record.fact.state { return true }
+    return record.fact.state != Fact.good && time.distance(to: known.date) >= AlertTiming.summary
+  }
+
+  private static func receipt(for record: AlertRecord, after known: Receipt, _ time: AlertTime) -> Receipt {
+    let goesOn =
+      time.distance(to: record.date) < AlertTiming.calm
+      && time.distance(to: known.date) < (known.isFlapping ? AlertTiming.summary * 2 : AlertTiming.calm)
+    return Receipt(
+      date: time.unixNanoseconds, state: record.fact.state, onsets: record.onsets,
+      streak: goesOn ? known.streak &+ 1 : 1)
+  }
+}

@@ -1,0 +1,48 @@
+// The times of alerts. docs/ALERTS.md states them for operators.
+
+package import Primitives
+
+package enum AlertTiming {
+  package static let step = TimeSpan.milliseconds(500)
+  static let report = TimeSpan.seconds(1)
+  /// After this silence of a link, third nodes relay for it.
+  static let detour = TimeSpan.seconds(2)
+  /// After this silence a peer's duties pass on.
+  static let lapse = TimeSpan.seconds(5)
+  /// A node only listens for this long after its start, its own stall, or a peer's arrival.
+  static let listen = TimeSpan.seconds(3)
+  /// The channel comes back later than the heartbeats, and older versions never report.
+  static let reconnect = TimeSpan.seconds(15)
+  /// The longest wait for equal ledgers.
+  static let agree = TimeSpan.seconds(6)
+  static let repair = TimeSpan.seconds(2)
+  static let settle = TimeSpan.seconds(2)
+  /// For a state that at most half of the nodes see. A node that was cut off needs this time to check its servers again.
+  static let settleDisputed = TimeSpan.seconds(10)
+  /// A message waits at most this long for changes that are still settling.
+  static let gather = TimeSpan.seconds(3)
+  /// Short states add up unless this much time lies between them.
+  static let blipMemory = TimeSpan.seconds(60)
+  /// A flapping subject is calm after this time without a change.
+  static let calm = TimeSpan.seconds(300)
+  static let summary = TimeSpan.seconds(900)
+  /// A receiver gets `burstCount` messages at once, and then one per `pace`.
+  static let pace = TimeSpan.seconds(30)
+  static let burstCount: Int64 = 20
+
+  static func retry(afterFailures count: Int) -> TimeSpan { .seconds(min(60, 1 << Int64(min(count, 6)))) }
+}
+
+/// Both clocks of a node. The time of day dates records and paces summaries; every other wait is monotonic.
+package struct AlertTime: Sendable {
+  package var instant: Instant
+  package var unixNanoseconds: Int64
+
+  package init(_ instant: Instant, unixNanoseconds: Int64) {
+    self.instant = instant
+    self.unixNanoseconds = unixNanoseconds
+  }
+
+  /// A date in the future counts as distant too, so a wrong clock cannot silence a subject.
+  func distance(to date: Int64) -> TimeSpan { .nanoseconds(Int64(clamping: (unixNanoseconds &- date).magnitude)) }
+}

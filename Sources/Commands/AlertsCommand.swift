@@ -1,0 +1,57 @@
+// `afloat alerts` – the receivers, the open problems, and a test message.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct AlertsCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "alerts", abstract: "Show the receivers of alerts and the open problems, or send a test alert.",
+    subcommands: [List.self, Test.self], defaultSubcommand: List.self)
+
+  struct List: ParsableCommand {
+    static let configuration = CommandConfiguration(abstract: "Show the receivers and the open problems.")
+    @OptionGroup var connection: ConnectionOptions
+
+    func run() throws { try connection.show("/v1/alerts", APIAlerts.self) { $0.alerts($1) } }
+  }
+
+  struct Test: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Have this node's agent send a test alert.",
+      discussion: "Any node may become the sender, so run this on each. Exit status 1 if a receiver fails.")
+    @Argument(help: "Its name in afloat alerts (default: all receivers).") var receiver: String?
+    @OptionGroup var connection: ConnectionOptions
+
+    func run() throws {
+      let (client, path) = (connection.client(timeout: .seconds(75)), "/v1/alerts/test")
+      let bytes = try client.post(path, APIAlertTestRequest(receiver: receiver, by: Operator.name))
+      let results: [APIAlertTestResult] = try client.decode(bytes, path)
+      let lines = results.map {
+        Words.printable("\($0.receiver): \($0.fault.map { "FAILED: \($0)" } ?? "sent")") + "\n"
+      }
+      Terminal.write(connection.json ? connection.line(bytes) : lines.joined())
+      if results.contains(where: { $0.fault != nil }) { throw ExitCode(1) }
+    }
+  }
+}
+
+extension Views {
+  fileprivate func alerts(_ alerts: APIAlerts) -> String {
+    guard !alerts.receivers.isEmpty else {
+      return "no receivers (add alerts: [{mail: ADDRESS}] to the configuration)\n"
+    }
+    var receivers = Table([
+      ("RECEIVER", .left), ("STATE", .left), ("SENDER", .left), ("WAITING", .right), ("LAST FAILURE", .left),
+    ])
+    for row in alerts.receivers {
+      let state =
+        row.failing ? Cell("failing", .bad) : row.fault == nil ? Cell("ok", .good) : Cell("has failed", .warning)
+      receivers.add(Cell(row.name, .strong), state, Cell(row.sender ?? "-"), "\(row.waiting)", Cell(row.fault ?? "-"))
+    }
+    var problems = Table([("KIND", .left), ("SINCE", .left), ("PROBLEM", .left)])
+    for row in alerts.open { problems.add(Cell(row.kind), Cell(Words.ago(row.since, now: now)), Cell(row.text)) }
+    return receivers.text(style) + "\n" + (alerts.open.isEmpty ? "no open problems\n" : problems.text(style))
+  }
+}

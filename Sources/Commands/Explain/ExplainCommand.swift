@@ -1,0 +1,48 @@
+// `afloat explain` – the causes of one thing's state, and the events and commands that would change it.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct ExplainCommand: ParsableCommand {
+  enum Kind: String, CaseIterable, ExpressibleByArgument { case vip, service, server, node }
+
+  static let configuration = CommandConfiguration(
+    commandName: "explain", abstract: "Say why a VIP, service, server or node is as it is, and what would change that.",
+    discussion: "The answer is this node's view. Examples: afloat explain vip web; afloat explain server app/s1")
+
+  @Argument(help: "The kind of thing.") var kind: Kind
+  @Argument(help: "Its name; POOL/SERVER for a server.") var name: String
+  @OptionGroup var connection: ConnectionOptions
+
+  func run() throws {
+    let client = connection.client()
+    let status = try client.get("/v1/status", APIStatus.self)
+    let explainer = Explainer(
+      status, rules: try rules(client, status), events: try client.get("/v1/events?limit=2000", [APIEvent].self),
+      now: .now)
+    let explanation: Explanation
+    do {
+      switch kind {
+      case .vip: explanation = try explainer.vip(name)
+      case .service: explanation = try explainer.service(name)
+      case .server: explanation = try explainer.server(name)
+      case .node: explanation = try explainer.node(name, inZone: zoneServer(client, status))
+      }
+    } catch let error as APIError { throw ClientFault.refused(status: 404, error) }
+    Terminal.write(connection.json ? try JSONLine.text(explanation) : explanation.text(connection.views))
+  }
+
+  private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
+    do { return try client.get("/v1/rules", APIRules.self) } catch ClientFault.refused(status: 404, _) {
+      throw CommandFailure("the running agent (\(status.version)) is too old to explain (restart it with this version)")
+    }
+  }
+
+  private func zoneServer(_ client: AgentClient, _ status: APIStatus) throws -> APIZoneServer? {
+    if status.membership?.name == name { return try client.get("/v1/membership", APIMembership.self).seen }
+    guard status.zone != nil, NodeName.isValid(name) else { return nil }
+    return try client.get("/v1/zone?limit=1&name=\(name)", APIZonePage.self).servers.first { $0.name == name }
+  }
+}

@@ -1,0 +1,119 @@
+// Explains a member, a server of the zone, or a lone balancer.
+
+package import Control
+
+extension Explainer {
+  package func node(_ name: String, inZone: APIZoneServer? = nil) throws -> Explanation {
+    var result: Explanation
+    if let member = member(name) {
+      result = explain(member)
+    } else if let inZone {
+      result = explain(inZone)
+    } else if name == status.node || name == status.membership?.name {
+      result = begin(
+        "node", name, state: "alive",
+        "\(name) is " + (status.membership == nil ? "a lone balancer" : "a server of a zone"))
+      result.why = ["its status is \(status.verdict.rawValue)"] + status.reasons
+      if status.membership == nil {
+        result.changes = ["if it fails, no node takes over; cluster: and vips: in the file would change that"]
+      }
+    } else {
+      throw unknown("node", name, among: status.members.isEmpty ? [status.node] : status.members.map(\.name))
+    }
+    for process in status.processes where name == status.node && (process.state != "running" || process.restarts > 0) {
+      result.why.append("its \(process.name): \(process.state), restarted \(Words.count(process.restarts, "time"))")
+    }
+    for pool in status.pools {
+      result.why += pool.servers.filter { $0.member == name }.map {
+        "its server \(pool.name)/\($0.name) is \(words($0.state))"
+      }
+    }
+    if let drain = drain(of: name) {
+      result.why.insert(
+        contentsOf: [words(drain)]
+          + drain.blocking.map { "the drain waits for \($0.kind.rawValue) \($0.name) on \($0.node): \($0.detail)" },
+        at: 0)
+      result.changes.insert(
+        "afloat undrain \(name)\(drain.untilReboot ? " or its reboot" : "") gives it work again", at: 0)
+    } else if member(name).map(isHeard) ?? inZone?.heard ?? false {
+      result.changes.append("afloat drain \(name) empties it; --check shows the steps first")
+    }
+    return result
+  }
+
+  private func explain(_ member: APIMember) -> Explanation {
+    let name = member.name
+    var result = begin(
+      "node", name, state: member.state.rawValue,
+      "\(member.role) \(name) (\(member.address)) is \(member.state.rawValue)")
+    result.why = hearing(of: member)
+    result.why += remarks(on: name).filter {
+      !result.why.contains($0) && !$0.hasPrefix("\(name) is \(member.state.rawValue)")
+    }
+    if let version = member.version, version != status.version {
+      result.why.append("it runs afloat \(version), this node \(status.version)")
+    }
+    guard isHeard(member) else {
+      result.changes = [
+        "it is back once its heartbeats are accepted (run systemctl status afloat and afloat doctor there)"
+      ]
+      return result
+    }
+    let held = status.vips.filter { $0.holder == name }
+    if !status.vips.isEmpty {
+      let more = status.vips.filter { $0.holder != name && $0.eligible.contains(name) }
+      result.why.append("VIPs that it holds: \(list(held.map(\.name))); that it could take: \(list(more.map(\.name)))")
+    }
+    for service in status.services {
+      result.why += service.members.filter { $0.name == name }.map { "service \(service.name) on \(part($0))" }
+    }
+    var fates =
+      held.filter { $0.follows == nil }.map { fate(of: $0) }
+      + status.services.filter { $0.leader == name }.map { fate(of: $0) }
+    let needsVotes = !status.services.isEmpty || status.vips.contains { $0.quorum == "majority" }
+    if needsVotes, hasMajority(without: nil), !hasMajority(without: name) {
+      fates.insert("the voters lose their majority", at: 0)
+    }
+    result.changes = (fates.isEmpty ? ["no VIP and no service moves"] : fates).map { "if it fails, \($0)" }
+    return result
+  }
+
+  private func hearing(of member: APIMember) -> [String] {
+    var lines = member.fault.map { [$0] } ?? []
+    if member.isSelf {
+      lines.append("this node answers; its longest stall was \(Words.milliseconds(member.worstStallMilliseconds))")
+    } else if let silence = member.lastHeardMilliseconds {
+      let limit =
+        member.detectionMilliseconds.map { "; it counts as dead after \(Words.milliseconds($0)) of silence" } ?? ""
+      lines.append("it was last heard \(Words.milliseconds(silence)) ago\(limit)")
+    } else {
+      lines.append("it has not been heard since this agent's start")
+    }
+    guard isHeard(member) else { return lines }
+    let (unheard, deaf) = (member.links.filter { $0.hears == false }, member.links.filter { $0.isHeard == false })
+    if !unheard.isEmpty { lines.append("it does not hear \(list(unheard.map(\.name)))") }
+    if !deaf.isEmpty { lines.append("it is not heard by \(list(deaf.map(\.name)))") }
+    if (member.lossIn ?? 0) + (member.lossOut ?? 0) > 0 {
+      lines.append("lost heartbeats: \(Words.percent(member.lossIn)) from it, \(Words.percent(member.lossOut)) to it")
+    }
+    return lines
+  }
+
+  private func explain(_ server: APIZoneServer) -> Explanation {
+    var result = begin(
+      "node", server.name, state: server.state.rawValue,
+      "server \(server.name) (\(server.address ?? "no address")) is \(server.state.rawValue)")
+    result.why = [
+      server.lastHeardMilliseconds.map { "its agent last reported \(Words.milliseconds($0)) ago" }
+        ?? "its agent has not reported yet",
+      "it joined \(Words.ago(server.joined, now: now)); labels: \(list(server.labels)); pools: \(list(server.pools.keys.sorted()))",
+    ]
+    if server.address == nil { result.why.append("another server has taken over its address") }
+    result.changes = [
+      server.heard
+        ? "afloat label changes its labels, and so its pools"
+        : "it is back once its agent reports (run afloat status there); afloat forget \(server.name) removes it"
+    ]
+    return result
+  }
+}

@@ -1,0 +1,151 @@
+// Explains the holder of a VIP and the leader of a service.
+
+internal import Control
+
+extension Explainer {
+  package func vip(_ name: String) throws -> Explanation {
+    guard let vip = status.vips.first(where: { $0.name == name }) else {
+      throw unknown("VIP", name, among: status.vips.map(\.name))
+    }
+    let title = "VIP \(name) (\(list(vip.addresses)))"
+    var result =
+      vip.holders.count > 1
+      ? begin("vip", name, state: "disputed", "\(title) has several holders: \(list(vip.holders))")
+      : begin(
+        "vip", name, state: vip.holder == nil ? "vacant" : "held", "\(title) is held by \(vip.holder ?? "no member")")
+    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (afloat explain on \($0) has the cause)" } ?? ""
+    result.why =
+      ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
+      + remarks(on: "VIP \(name)")
+    if vip.holder == nil, vip.cause.hasPrefix("keepalived holds it") {
+      (result.state, result.summary, result.why) = ("watched", "\(title) is left to keepalived", [vip.cause])
+      result.changes = ["afloat adopt keepalived takes it over; --check shows the result first"]
+      return result
+    }
+    if let followed = vip.follows {
+      let leader = try service(followed)
+      result.why.append("it follows a service: \(leader.summary) (afloat explain service \(followed))")
+      result.changes = leader.changes
+      return result
+    }
+    if vip.holders.count > 1 {
+      result.changes.append("the lower in rank yields once the holders hear each other (afloat doctor)")
+    }
+    if let holder = vip.holder {
+      result.changes.append("if \(holder) fails, \(fate(of: vip))")
+      if let next = successors(of: vip).first {
+        result.changes.append("afloat move \(name) \(next) or afloat drain \(holder) hands it over")
+      }
+    }
+    addPreference(rules.vips[name], holder: vip.holder, able: successors(of: vip), to: &result)
+    for member in status.members
+    where member.role == "voter" && !(isHeard(member) && vip.eligible.contains(member.name)) {
+      result.why.append("\(member.name) may not take it: \(obstacle(of: member, vip))")
+      if drain(of: member.name) != nil {
+        result.changes.append("afloat undrain \(member.name) lets that node take it again")
+      }
+    }
+    result.why += vip.requires.map {
+      "it requires \($0.requirement)\($0.strict ? " (strict)" : ""), which is \($0.met ? "met" : "not met") here"
+        + ($0.cause.isEmpty ? "" : ": \($0.cause)")
+    }
+    if vip.quorum == "majority" { result.why += majority }
+    if vip.holder == nil {
+      let lacksVotes = vip.quorum == "majority" && !hasMajority(without: nil)
+      result.changes.insert(lacksVotes ? majorityRemedy : "the first node that becomes eligible takes it", at: 0)
+    }
+    return result
+  }
+
+  private func successors(of vip: APIVIP) -> [String] {
+    (rules.vips[vip.name]?.order ?? vip.eligible).filter {
+      $0 != vip.holder && vip.eligible.contains($0) && member($0).map(isHeard) == true
+    }
+  }
+
+  /// The result of the holder's failure.
+  func fate(of vip: APIVIP) -> String {
+    if vip.quorum == "majority", !hasMajority(without: vip.holder) {
+      return "no majority is left, and VIP \(vip.name) has no holder"
+    }
+    return successors(of: vip).first.map { "\($0) takes VIP \(vip.name)" }
+      ?? "no eligible node is left for VIP \(vip.name)"
+  }
+
+  private func obstacle(of member: APIMember, _ vip: APIVIP) -> String {
+    if !isHeard(member) { return member.fault ?? "it is not heard" }
+    if let drain = drain(of: member.name) { return words(drain) }
+    if member.isSelf, let cause = vip.ineligible { return cause }
+    return member.state == .starting
+      ? "it is starting" : "it reports itself ineligible (afloat explain there has the cause)"
+  }
+
+  // MARK: Services
+
+  package func service(_ name: String) throws -> Explanation {
+    guard let service = status.services.first(where: { $0.name == name }) else {
+      throw unknown("service", name, among: status.services.map(\.name))
+    }
+    var result = begin(
+      "service", name, state: service.state,
+      "service \(name) " + (service.leader.map { "is led by \($0)" } ?? "has no leader"))
+    if let since = service.since {
+      result.why.append("last change \(Words.ago(since, now: now)), term \(service.term ?? 0)")
+    }
+    result.why += remarks(on: "service \(name)") + majority + service.members.map(part)
+    if let count = service.acknowledgements {
+      result.why.append("each write waits for \(count) other \(count == 1 ? "copy" : "copies")")
+    }
+    let able = successors(of: service)
+    if let leader = service.leader {
+      result.changes.append("if \(leader) fails, \(fate(of: service))")
+      if !service.paused {
+        if let next = able.first { result.changes.append("afloat move \(name) \(next) hands it over") }
+        result.changes.append("afloat pause \(name) stops all promotions")
+      }
+    } else {
+      result.changes.append(hasMajority(without: nil) ? remedy(for: service) : majorityRemedy)
+    }
+    if service.paused { result.changes.append("afloat resume \(name) ends the pause") }
+    addPreference(rules.services[name], holder: service.leader, able: able, to: &result)
+    return result
+  }
+
+  private func remedy(for service: APIService) -> String {
+    if service.state == "promoting" { return "a promotion is under way" }
+    if rules.services[service.name]?.automatic == false {
+      return "failover is manual: afloat move \(service.name) NODE chooses the leader"
+    }
+    return "a node leads once its obstacle above is gone; afloat resume --help covers copies that are lost"
+  }
+
+  func part(_ member: APIServiceMember) -> String {
+    let notes: [String?] = [
+      member.role, member.counts.map { $0 ? "its copy counts" : "its copy does not count" },
+      member.streaming == false ? "not streaming" : nil, member.behindBytes.map { "\($0) bytes behind" },
+      member.reason.isEmpty ? nil : member.reason,
+    ]
+    return "\(member.name): \(notes.compactMap { $0 }.joined(separator: ", "))"
+  }
+
+  private func successors(of service: APIService) -> [String] {
+    let able = service.members.filter {
+      $0.name != service.leader && $0.fit == true && $0.counts != false && drain(of: $0.name) == nil
+    }.map(\.name)
+    return rules.services[service.name]?.order.filter(able.contains) ?? able
+  }
+
+  /// The result of the leader's failure.
+  func fate(of service: APIService) -> String {
+    let (vacant, able) = ("service \(service.name) has no leader", successors(of: service))
+    if service.paused { return "\(vacant), since it is paused" }
+    if !hasMajority(without: service.leader) { return "\(vacant), since no majority is left" }
+    if rules.services[service.name]?.automatic == false {
+      return "\(vacant) until an afloat move, since failover is manual"
+    }
+    guard !able.isEmpty else { return "\(vacant), since no other node is ready" }
+    if service.acknowledgements == nil { return "service \(service.name) goes to \(able.joined(separator: " or "))" }
+    return
+      "service \(service.name) goes to a copy that is sure to have every acknowledged write (candidates: \(list(able)))"
+  }
+}

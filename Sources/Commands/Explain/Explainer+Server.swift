@@ -1,0 +1,88 @@
+// Explains the state of a server in its pool.
+
+internal import Control
+
+extension Explainer {
+  /// The pool may be left out if only one has such a server.
+  package func server(_ path: String) throws -> Explanation {
+    let all = status.pools.flatMap { pool in
+      pool.servers.map { (name: "\(pool.name)/\($0.name)", pool: pool, server: $0) }
+    }
+    let found = all.filter { $0.name == path || $0.server.name == path }
+    guard let (name, pool, server) = found.first else { throw unknown("server", path, among: all.map(\.name)) }
+    guard found.count == 1 else {
+      throw APIError(error: "several pools have that server (choose from \(list(found.map(\.name))))")
+    }
+    var result = begin(
+      "server", name, state: server.state.rawValue, "server \(name) (\(server.address)) is \(words(server.state))")
+    let rule = rules.pools[pool.name]
+    if rule?.checked == false { result.why.append("pool \(pool.name) has check: none") }
+    if !server.lastCheck.isEmpty { result.why.append("last check: \(server.lastCheck)") }
+    if let rule { result.changes += healthChanges(of: server, rule) }
+    addOrders(of: server, to: &result)
+    result.why.append(
+      "it has \(Words.count(server.connections, "connection")) here; requests: \(server.requests), failures: \(server.failures)"
+    )
+    let others = pool.servers.filter { $0.name != server.name && $0.takesNewClients }
+    let primaries = others.filter { $0.state == .up }
+    if server.state == .up, server.weight > 0 {
+      result.why.append(
+        "its weight is \(server.weight) of \(primaries.reduce(server.weight) { $0 + $1.weight }) among the servers that are up"
+      )
+    }
+    if server.state == .backup { result.why.append("a backup gets clients only while no other server is up") }
+    let heirs =
+      others.isEmpty ? rule?.fallback.map { "pool \($0)" } : list((primaries.isEmpty ? others : primaries).map(\.name))
+    result.why.append(
+      heirs.map { "without it, clients go to \($0)" } ?? "no other server of pool \(pool.name) takes clients")
+    return result
+  }
+
+  func words(_ state: APIServer.State) -> String {
+    switch state {
+    case .up, .down: state.rawValue
+    case .starting: "waiting for its first check"
+    case .drain: "drained"
+    case .maint: "in maintenance"
+    case .backup: "up as a backup"
+    }
+  }
+
+  private func healthChanges(of server: APIServer, _ rule: APIRules.Health) -> [String] {
+    switch server.state {
+    case .up, .backup:
+      let fall =
+        "it goes down after \(Words.count(rule.fall, "failed check")) in a row (checked every \(span(rule.everyMilliseconds)))"
+      return (rule.checked ? [fall] : [])
+        + (rule.ejectAfter.map { ["it may be ejected after \(Words.count($0, "failed request"))"] } ?? [])
+    case .down where server.lastCheck.contains("ejected for"):
+      return ["it returns when its ejection ends, if its checks pass"]
+    case .down where server.lastCheck == "its agent is silent":
+      return ["it returns when its agent is heard again (afloat explain node \(server.member ?? server.name))"]
+    case .down where rule.checked:
+      return [
+        "it comes up after \(Words.count(rule.rise, "passed check")) in a row (checked every \(span(rule.downMilliseconds)))"
+      ]
+    case .down, .starting: return ["it gets clients once the balancer finds it working"]
+    case .drain, .maint: return []
+    }
+  }
+
+  private func addOrders(of server: APIServer, to result: inout Explanation) {
+    let (command, nodeDrain) = ("afloat server \(result.name)", drain(of: server.member))
+    if let nodeDrain {
+      result.why.insert(words(nodeDrain) + ", and the server runs there", at: 0)
+      result.changes.append("afloat undrain \(nodeDrain.node) ends that drain")
+    } else if server.state == .drain || server.state == .maint {
+      result.why.insert("an operator ordered \(command) \(server.state.rawValue)", at: 0)
+      result.changes.append("\(command) ready puts it back")
+    } else {
+      result.changes.append(
+        server.state == .down ? "\(command) maint keeps it out" : "\(command) drain takes it out gently")
+    }
+    if server.weight == 0 {
+      result.why.append("its weight is 0, so it gets no new clients")
+      result.changes.append("\(command) weight 100 gives it a share")
+    }
+  }
+}

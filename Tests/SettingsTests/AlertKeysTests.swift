@@ -1,0 +1,30 @@
+// `alerts:` – its errors, and that no output holds a secret.
+
+import Settings
+import Testing
+
+@Suite struct AlertKeysTests {
+  @Test(
+    "errors name the cause and quote no secret",
+    arguments: [
+      ("{on: [critical]}", "exactly one of"), ("https://h.example/SECRET", "exactly one of"),
+      ("{mail: a@b, on: [vip_move]}", "did you mean \"vip_moved\""), ("{mail: -oQ}", "not a mail address"),
+      ("{mail: [a@b, a@b]}", "twice"), ("{run: page}", "not a path"), ("{run: /a, from: a@b}", "no effect"),
+      ("{webhook: h.example/SECRET}", "not a URL"), ("{webhook:https://h.example/SECRET}", "afloat.yaml:6"),
+      ("webhook: “https://h.example/SECRET”", "afloat.yaml:6"),
+      ("{mail: a@b, smtp: {server: h, user: u, password: SECRET}}", "must be file:PATH"),
+      ("{mail: a@b, smtp: {server: h, tls: none, user: u, password: file:p}}", "clear text"),
+    ])
+  func refusals(_ entry: String, _ words: String) {
+    let text = errors(web + "alerts:\n  - \(entry)\n").joined()
+    #expect(text.contains(words) && !text.contains("SECRET"))
+  }
+
+  @Test("a URL is shown by its host only") func hidden() throws {
+    let text =
+      web + "alerts: [{webhook: 'https://u:SECRET@h.example/a,SECRET'}]\n# webhook: http://old.example/SECRET\n"
+    let file = try parse(text)
+    #expect(try parse(web).changes(to: file) == ["alerts: h.example is new"])
+    #expect(!"\(file) \(file.alertSummary) \(FileText.shownWithoutSecrets(Array(text.utf8)))".contains("SECRET"))
+  }
+}
