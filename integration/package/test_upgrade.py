@@ -14,8 +14,7 @@ VIP = "192.0.2.100"
 
 def file_of_readme():
     """The configuration that a reader copies."""
-    text = re.search(r"```yaml\n(.*?)```", README.read_text(), re.DOTALL)[1]
-    return re.sub(r"^   ", "", text, flags=re.MULTILINE)
+    return re.search(r"```yaml\n(.*?)```", README.read_text(), re.DOTALL)[1]
 
 
 @pytest.fixture

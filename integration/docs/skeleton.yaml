@@ -1,0 +1,32 @@
+# A valid file that sets no optional value. test_reference.py plants each documented key into it.
+cluster:
+  name: zone-a
+  interface: eth0
+  key: file:cluster.key
+  members: {n1: 192.0.2.11, n2: 192.0.2.12, NAME: {address: 192.0.2.13}}
+vips:
+  NAME: {addresses: [192.0.2.100/24]}
+services:
+  NAME: {run: {check: /bin/true, promote: /bin/true, demote: /bin/true}}
+listeners:
+  NAME: {bind: [{address: "*:443"}, "*:80"], pool: NAME, routes: [{pool: NAME}]}
+pools:
+  NAME: {servers: {NAME: {address: "192.0.2.21:8080"}}}
+---
+# Variants, for keys that need a neighbour or exclude one. Each value replaces the skeleton's at that path.
+log.access: [{to: stdout}]
+vips.NAME: [{addresses: [192.0.2.100/24], quorum: majority}]
+vips.NAME.requires: [[{script: /bin/true}], [{pool: NAME}]]
+listeners.NAME.tls:
+  - {certificates: a.crt, client_ca: a.crt}
+  - {certificates: acme, acme: {contact: admin@example.org, names: a.example}}
+listeners.NAME.routes:
+  - [{redirect: {to: /}, rate_limit: {requests: 1}}]
+  - [{respond: {}}]
+  - [{static: {root: /srv}}]
+pools.NAME.affinity: [{cookie: {}}]
+pools.NAME.check: [{http: /}]
+pools.NAME.servers: [{dns: localhost, port: 8080}, {members: {label: app}, port: 8080}]
+pools.NAME.tls: [{}]
+api: [{listen: "127.0.0.1:7780"}]
+alerts: [[{run: /bin/true}], [{mail: root, smtp: {server: localhost}}]]
