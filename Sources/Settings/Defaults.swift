@@ -44,8 +44,10 @@ struct Defaults {
     return (file, remarks)
   }
 
-  func listener(_ own: [YAMLPair]) -> [YAMLPair] {
+  private func listener(_ own: [YAMLPair], isSample: Bool = false) -> [YAMLPair] {
     var inherited = listeners
+    // Options without certificates are for listeners that turn TLS on themselves.
+    if !isSample, own["tls"] == nil, listeners["tls"]?.pairs["certificates"] == nil { inherited.remove(["tls"]) }
     let isTCP = own["mode"] == nil ? listeners.isTCP : own.isTCP
     if isTCP != listeners.isTCP { inherited.remove(["routes"]) }
     if isTCP {
@@ -58,7 +60,7 @@ struct Defaults {
     return own.inheriting(inherited, merging: Self.merged)
   }
 
-  func pool(_ written: [YAMLPair], skipping skipped: [String]) -> [YAMLPair] {
+  private func pool(_ written: [YAMLPair], skipping skipped: [String]) -> [YAMLPair] {
     var (own, inherited) = (written, pools)
     inherited.remove(skipped)
     if inherited["check"] != nil {
@@ -132,7 +134,8 @@ struct Defaults {
 extension Defaults {
   /// The defaults alone, in the form of one listener and one pool. The fallback pool is left out, since it is not among them.
   var samples: (listener: [YAMLPair], pool: [YAMLPair]) {
-    (listener([]), pool([], skipping: pools["when_all_down"]?.names("pool") == true ? ["when_all_down"] : []))
+    let skipped = pools["when_all_down"]?.names("pool") == true ? ["when_all_down"] : []
+    return (listener([], isSample: true), pool([], skipping: skipped))
   }
 
   /// The positions of all keys and of all values.

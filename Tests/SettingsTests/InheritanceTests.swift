@@ -46,6 +46,7 @@ import Testing
       ["routes: [{respond: {}}], limits: {headers: 9}", "mode: tcp", "mode: tcp"],
       ["tls: {hsts: 1d}", "tls: {certificates: /a}", "tls: {certificates: /a, hsts: 1d}"],
       ["tls: {certificates: acme, acme: {}}", "tls: {certificates: /a}", "tls: {certificates: /a}"],
+      ["tls: {min_version: 1.3}", "", ""],
       ["tls: {certificates: /a}", "tls: no", ""],
     ])
   func listenerInherits(_ row: [String]) throws {
