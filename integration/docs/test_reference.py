@@ -69,7 +69,7 @@ def files_for(path):
 def complaints(afloat, tmp_path):
     def run(path, value):
         for file in files_for(path):
-            (tmp_path / "afloat.yaml").write_text(yaml.safe_dump(planted(file, path, value)))
+            (tmp_path / "afloat.yaml").write_text(yaml.dump(planted(file, path, value), Dumper=yaml.CSafeDumper))
             done = afloat("check", tmp_path / "afloat.yaml")
             assert done.returncode in {0, 2}, done.stderr
             yield (done.stdout + done.stderr).replace("[0]", "")
@@ -84,7 +84,9 @@ def test_every_map_has_the_documented_keys(complaints):
         known = {key for keys in re.findall(rf'"{WRONG}" .*known here: (.*)\)', said) for key in keys.split(", ")}
         alias = re.search(r"keys of `(.+?)`", ROWS.get(path, {}).get("values", ""))
         documented = children(alias[1]) - {"not"} if alias else children(path) | MISPLACED.get(path, set())
-        if known != documented:
+        # With a map as its value, a key such as `servers.port` is the name of a server.
+        is_a_name = not documented and known == children(path.rpartition(".")[0] + ".NAME")
+        if known != documented and not is_a_name:
             faults.append(f"{path}: undocumented {known - documented or ''}, unknown to the parser {documented - known or ''}")
     assert not faults, "\n".join(faults)
 
