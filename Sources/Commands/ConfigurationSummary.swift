@@ -59,6 +59,12 @@ package enum ConfigurationSummary {
       lines.append("access log: \(access.format.rawValue) to \(words(access.target))")
     }
     lines += configuration.alertSummary
+    if !configuration.api.listen.isEmpty {
+      let api = configuration.api
+      let addresses = api.listen.map(\.description).joined(separator: ", ")
+      lines.append(
+        "api: \(api.tls == nil ? "http" : "https") on \(addresses), view \(api.view), metrics \(api.metrics)")
+    }
     lines += warnings.map { "warning: \($0)" }
     return lines.map { Words.printable($0) + "\n" }.joined()
   }

@@ -35,6 +35,9 @@ extension Reader {
       listener.bind.map { ($0, "listener \"\(listener.name)\"") }
     }
     let members = configuration.cluster?.members ?? []
+    for port in configuration.cluster.map({ [$0.group.port, $0.zonePort] }) ?? [] {
+      taken += members.map { (Endpoint(address: $0.address, port: port), "the cluster") }
+    }
     api.listen =
       distinct(listen, atMost: Self.maximumAPIAddresses, item: Self.apiAddressExample) { item in
         let address = apiAddress(item, hasCluster: hasCluster)

@@ -68,6 +68,16 @@ import Testing
     #expect(status.reasons.isEmpty)
   }
 
+  @Test func `the preflight of a move refuses a target that is dead or may not hold the VIP`() throws {
+    var sources = try healthy()
+    let move = APIMoveRequest(vip: "web", to: "n2")
+    #expect(try Preflight(move, sources).steps == ["n1 hands VIP web to n2, which announces it"])
+    sources.view.elector!.vips[0].eligible = [n1]
+    #expect((try? Preflight(move, sources)) == nil)
+    sources.view.elector!.members[1] = member(n2, .dead)
+    #expect(throws: Refusal(409, "web cannot be moved: n2 is dead")) { try Preflight(move, sources) }
+  }
+
   @Test func `a dead member degrades, and the verdict says what may still fail`() throws {
     var sources = try healthy()
     sources.view.elector!.members[2] = member(n3, .dead, ago: 12_300)

@@ -4,6 +4,7 @@ import pytest
 
 from api_client import AUTHORITY, PORT, over_tls, write_certificate, write_token
 from lab import Backend, Cluster, Lan, wait_until
+from lab.zone import succeeded
 
 HOOK = """#!/bin/sh
 case $1 in
@@ -21,7 +22,8 @@ def cluster(tmp_path_factory):
     hook.write_text(HOOK)
     hook.chmod(0o755)
     extra = [
-        "services:", f"  queue: {{run: {{check: {hook}, promote: {hook}, demote: {hook}, demote_timeout: 1s}}, ports: [5672], lease: 2s}}",
+        "services:", f"  queue: {{run: {{check: {hook}, promote: {hook}, demote: {hook}, demote_timeout: 1s}}, ports: [5672], lease: 1s}}",
+        "alerts: [{run: /bin/true}]",
         f"api: {{listen: 'member:{PORT}', tls: {{certificates: certificates}}, metrics: token}}"]
     with Lan(nodes=3, backends=2) as lan:
         made = Cluster(lan, backends=[Backend(lan.backends[0]).start()], heartbeat="100ms", extra=extra,
@@ -31,6 +33,7 @@ def cluster(tmp_path_factory):
             write_token(agent)
             write_certificate(agent)
         try:
+            succeeded(made["n1"].afloat("check", made["n1"].configuration))
             made.start().wait_for_service()
             for api in map(over_tls, made.agents):
                 wait_until(lambda api=api: api.answers() and api.ok("/v1/status")["verdict"] == "OK", 60, "a sound cluster", every=0.3)

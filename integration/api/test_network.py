@@ -186,3 +186,24 @@ def test_odd_requests_get_their_answers(agent):
     for _ in range(300):
         tail = "".join(chance.choices(["?", "&", "=", "%", "%ff", "%0", "#", "/", "limit", "since", "-1", "9" * 20], k=chance.randrange(6)))
         assert api.ask(chance.choice(["/", "/v1/events?", "/v1/zone?", "/v1/leader/"]) + tail).status < 500
+
+
+def test_damaged_and_abandoned_requests_leave_nothing_behind(agent):
+    api, chance = over_loopback(agent), random.Random(1)
+    samples = [f"GET /v1/events?follow&status HTTP/1.1\r\nLast-Event-ID: 1-a\r\nAuthorization: Bearer {TOKEN}",
+               "POST /v1/move HTTP/1.1\r\nHost: [::1]:1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\nA: b",
+               "GET /metrics HTTP/1.1\r\nConnection: upgrade\r\nUpgrade: h2c", "GET /healthz HTTP/1.1", "GET /", "PRI * HTTP/2.0"]
+
+    def descriptors():
+        return len(list(Path(f"/proc/{agent.pid}/fd").iterdir()))
+
+    before = descriptors()
+    for _ in range(400):
+        sent = bytearray("".join(f"{one}\r\n\r\n" for one in chance.choices(samples, k=chance.randint(1, 3))).encode())
+        for _ in range(chance.randrange(3)):
+            sent[chance.randrange(len(sent))] = chance.choice(b"\0\r\n :,%\xff9")
+        with api.dial() as connection:
+            connection.sendall(sent)
+            time.sleep(chance.choice([0, 0.005]))
+    assert api.answers()
+    wait_until(lambda: descriptors() <= before, 20, "the end of those connections")

@@ -28,6 +28,18 @@ extension APIRoutes {
     return try Preflight(request, await environment.sources())
   }
 
+  static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {
+    let sources = await environment.sources()
+    let known = [sources.node.text] + sources.members.map(\.name) + sources.drains.map(\.node)
+    if let node = request.node, !known.contains(node) {
+      let page = await environment.zone?.page(ZoneFilter(nameStart: node, limit: 1))
+      guard page?.servers.first?.name == node else {
+        throw Refusal(404, "there is no node \(node) (see afloat members)")
+      }
+    }
+    return Preflight(request, sources)
+  }
+
   private enum Mover {
     case service(ServiceConfiguration)
     case holder(NodeName)

@@ -84,7 +84,7 @@ extension APIRoutes {
       .post("/v1/undrain") { (body: APIUndrainRequest) in
         (.ok, try await e.requests.undrain(body))
       } preflight: {
-        Preflight($0, await e.sources())
+        try await Self.preflight($0, e)
       },
       .get("/v1/zone") { request in try await Self.zone(request, e) },
       .post("/v1/invite") { (body: APIInviteRequest) in (.ok, try await e.core().invite(body)) },
