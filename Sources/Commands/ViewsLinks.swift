@@ -75,6 +75,8 @@ extension Views {
         case (false, false): faults.append("\(one) and \(two) do not hear each other")
         case (true, false): faults.append(oneWay(hearer: one, deaf: two))
         case (false, true): faults.append(oneWay(hearer: two, deaf: one))
+        case (false, nil): faults.append("\(one) does not hear \(two)")
+        case (nil, false): faults.append("\(two) does not hear \(one)")
         default: break
         }
         if link.hears == true, let loss = link.lossIn, loss >= Self.lossWorthWords {

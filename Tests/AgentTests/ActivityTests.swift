@@ -33,10 +33,16 @@ import Testing
   }
 
   @Test func `broken links are named by their direction, and many are counted`() {
-    #expect(faults([deaf(2, to: 1)]).links[0].hasPrefix("n2 does not hear n1, a one-way link"))
+    let back = LinkStatus(hearer: node(1), other: node(2), isHeard: true, loss: 0, roundTrip: nil)
+    #expect(faults([deaf(2, to: 1), back]).links[0].hasPrefix("n2 does not hear n1, a one-way link"))
     let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links
     #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 do not hear each other"))
     #expect(faults((2...30).map { deaf(1, to: $0) }).links.dropFirst(3) == ["29 links are broken in all"])
+  }
+
+  @Test func `a node does not blame the member that it cannot hear`() {
+    let told = faults([deaf(1, to: 2), deaf(2, to: 1), deaf(2, to: 3)].known(to: node(1))).links
+    #expect(told.count == 1 && told[0].hasPrefix("n1 does not hear n2, a one-way or cut link"))
   }
 
   @Test func `the sights of another member are known here`() {

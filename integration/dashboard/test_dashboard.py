@@ -10,7 +10,7 @@ import pytest
 from browser import DOWN, ENTER, ESCAPE, LAPTOP, PHONE
 from lab import Backend, Cluster, Lan, Traffic, dashboard, wait_until
 from lab.agent import keygen
-from lab.zone import ask, succeeded
+from lab.zone import ask, succeeded, wait_for_words
 
 HOSTILE = '<img src=x onerror="document.title=1"></td>\u202e' + "W" * 120
 PROGRAM = """#!/bin/sh
@@ -165,6 +165,11 @@ def test_a_one_way_link_is_named(site, page):
     site.lan.cut([site.lan["n2"]], [site.lan["n3"]])
     assert_on_first_screen(page, "fault-one-way", "n3 does not hear n2, a one-way link")
     assert "one-way" in page.text("#links tbody tr:nth-child(3) td:nth-of-type(2)")
+    for name in ("n2", "n3"):
+        wait_for_words(site[name], "n3 does not hear n2, a one-way")
+        for command in ("status", "members"):
+            text = site[name].afloat(command).stdout
+            assert "n3 does not hear n2" in text and "n2 does not hear" not in text
     site.lan.heal()
 
 

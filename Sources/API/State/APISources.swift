@@ -78,10 +78,13 @@ package struct APISources: Sendable {
   var memberFaults: [MemberFault] { view.elector.map { MemberFault.find($0, node: node) } ?? [] }
 
   private func links(of name: NodeName) -> [APILink] {
-    view.links.filter { $0.hearer == name }.map { link in
-      let back = view.links.first { $0.hearer == link.other && $0.other == name }
+    let known = view.links.known(to: node)
+    let own = known.filter { $0.hearer == name }
+    return view.links.filter { $0.hearer == name }.map { link in
+      let back = known.first { $0.hearer == link.other && $0.other == name }
       return APILink(
-        name: link.other.text, hears: link.isHeard, isHeard: back?.isHeard, lossIn: link.loss, lossOut: back?.loss,
+        name: link.other.text, hears: own.contains(link) ? link.isHeard : nil, isHeard: back?.isHeard,
+        lossIn: link.loss, lossOut: back?.loss,
         rttMilliseconds: link.roundTrip.map(Self.milliseconds))
     }
   }

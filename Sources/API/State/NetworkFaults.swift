@@ -1,5 +1,8 @@
 // Faults of the network that the cluster survives, so that nothing else would show them before the next failure.
 
+package import Control
+package import Primitives
+
 package struct NetworkFaults: Equatable, Sendable {
   /// Links between living members that work in one direction or in none, in words. They make the verdict DEGRADED.
   package var links: [String] = []
@@ -9,4 +12,12 @@ package struct NetworkFaults: Equatable, Sendable {
   package var claims: [String: String] = [:]
 
   package init() {}
+}
+
+extension [LinkStatus] {
+  /// A member tells of its links in its heartbeats. If `node` does not hear those, the links are unknown rather than broken.
+  package func known(to node: NodeName) -> [LinkStatus] {
+    let unheard = Set(filter { $0.hearer == node && !$0.isHeard }.map(\.other))
+    return unheard.isEmpty ? self : filter { $0.isHeard || !unheard.contains($0.hearer) }
+  }
 }

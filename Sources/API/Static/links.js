@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { card, firstOf, note } from "./parts.js";
 import { milliseconds, percent } from "./words.js";
 
-const FIRST_MEMBERS = 6;
+const FIRST_MEMBERS = 5;
 const NOTABLE_LOSS = 0.02;
 
 /** The tone of a link, its text and a remark. */

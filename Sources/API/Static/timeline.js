@@ -58,7 +58,7 @@ function runView(page, [event, ...others]) {
       event.time.slice(11, 23), h("div", `${span(page.feed.now - event.moment)} ago`)),
     h("div.event",
       mark(tone(event.kind), title(event)),
-      note(event.cause, event.node !== page.feed.status.node && ` (on ${event.node})`),
+      note(event.cause, event.node !== page.feed.status.node && title(event).split(" ")[0] !== event.node && ` (on ${event.node})`),
       stepsView(event.steps_ms),
       others.length > 0 && h("button.more", { onclick: unfold }, `and ${plural(others.length, "similar event")}`)));
 }

@@ -12,7 +12,7 @@ extension ClusterRequests {
 
   func noteNetwork(_ now: Instant) {
     let view = controls.view
-    let links = view.elector == nil ? [] : view.links
+    let links = view.elector == nil ? [] : view.links.known(to: plan.node)
     for event in networkBook.note(links, sights: freshSights(now), now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }

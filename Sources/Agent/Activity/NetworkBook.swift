@@ -50,7 +50,7 @@ package struct NetworkBook: Sendable {
     let before = faults
     let broken = links.filter { !$0.isHeard }.map { Way(from: $0.other, to: $0.hearer) }
     let unicast = sights.flatMap { node, seen in seen.unicastOnly.map { Way(from: $0, to: node) } }
-    faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now))
+    faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now), among: links)
     faults.multicast = Self.words(unicast: Self.lasting(unicast, &unicastSince, now))
     faults.claims = sights.values.reduce(into: [:]) { $0.merge($1.claims) { min($0, $1) } }
     return Self.change("links", before.links.first, faults.links.first)
@@ -68,13 +68,16 @@ package struct NetworkBook: Sendable {
     return [DisputeBook.Event(kind: kind, subject: subject, cause: after ?? "the fault is no longer seen")]
   }
 
-  private static func words(broken: Set<Way>) -> [String] {
+  private static func words(broken: Set<Way>, among known: [LinkStatus]) -> [String] {
     func isMutual(_ way: Way) -> Bool { broken.contains(Way(from: way.to, to: way.from)) }
     let links = broken.filter { !isMutual($0) || $0.from < $0.to }.sorted { ($0.to, $0.from) < ($1.to, $1.from) }
     let named: [String] = links.prefix(maximumNamedCount).map { way in
-      isMutual(way)
-        ? "\(way.from) and \(way.to) do not hear each other: look at their firewalls and at the switch"
-        : "\(way.to) does not hear \(way.from), a one-way link: look at the firewall of \(way.to) and at the switch"
+      if isMutual(way) {
+        return "\(way.from) and \(way.to) do not hear each other: look at their firewalls and at the switch"
+      }
+      let worksBack = known.contains { $0.hearer == way.from && $0.other == way.to && $0.isHeard }
+      let kind = worksBack ? "a one-way link" : "a one-way or cut link"
+      return "\(way.to) does not hear \(way.from), \(kind): look at the firewall of \(way.to) and at the switch"
     }
     return links.count > named.count ? named + ["\(links.count) links are broken in all"] : named
   }
