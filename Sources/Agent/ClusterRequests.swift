@@ -197,6 +197,8 @@ package actor ClusterRequests: OperatorRequests, Service {
     precondition(next.node == plan.node, "a node does not change its name while it runs")
     plan = next
     keyIDs = ReloadKeys.names(of: next.cluster.keys)
+    // The next member may be reloaded at once, and asks which keys this one accepts.
+    reported = nil
     formerMembersSeen = []
     addressesTold = addressesTold.filter { told in next.cluster.members.contains { $0.name == told.key } }
     reports = reports.filter { report in next.cluster.members.contains { $0.name == report.key } }
@@ -265,7 +267,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     reportOnServers(uses, now)
     let report = makeReport(intents, uses?.filter { state.drains[$0.member] == nil })
     let since = reports[plan.node].map { now - $0.at } ?? Self.longestReportInterval
-    if since >= (report == reported ? Self.longestReportInterval : Self.shortestReportInterval) {
+    if reported == nil || since >= (report == reported ? Self.longestReportInterval : Self.shortestReportInterval) {
       link.send(.report(timed(report)), to: nil)
       reported = report
       reports[plan.node] = .init(report: report, at: now)

@@ -126,6 +126,7 @@ def test_run_and_watcher_outlast_restarts_of_the_agent(n1, servers, tmp_path):
     assert n1.start().process.wait(60) == 0
     n1.start()
     said, _ = second.communicate(timeout=60)
-    assert (second.returncode, said.splitlines()[-1]) == (0, "rolling sh finished: 2 of 2 done"), said
+    assert (second.returncode, said.splitlines()[-2]) == (0, "rolling sh finished: 2 of 2 done"), said
+    assert said.endswith("the result is unknown\n")
     assert calls.read_text().splitlines() == [f"s1 {servers[0].host.address} sesame"] * 2 + [f"n1 {n1.host.address} sesame"]
     wait_until(lambda: "sesame" not in stored.read_text(), 10, "a file without the environment")
