@@ -46,7 +46,7 @@ package final class AccessLogKeeper: Service {
     switch target {
     case .file(let path): OpenedLog(try LogTarget.open(path), isFile: true)
     case .standardOutput: OpenedLog(try LogTarget.duplicateOutput(), isFile: false)
-    case .syslog, nil: nil
+    case .syslog, .remote, nil: nil
     }
   }
 
@@ -66,7 +66,7 @@ package final class AccessLogKeeper: Service {
   func look() {
     let (target, opened) = state.withLock { ($0.target, $0.opened) }
     switch target {
-    case nil, .syslog: return
+    case nil, .syslog, .remote: return
     case .standardOutput: if opened != nil { return }
     case .file(let path): if let identity = opened?.identity, FileIdentity(path: path) == identity { return }
     }

@@ -78,7 +78,9 @@ extension ClusterRequests {
       for server in pool.servers where inUse.contains(server.name) {
         guard let node = server.member, nodes.contains(node) else { continue }
         ends[node, default: []].append(
-          .init(server.endpoint.address, port: server.endpoint.port, isRemote: true, user: user))
+          .init(
+            server.endpoint.address, port: pool.portOffset == nil ? server.endpoint.port : nil, isRemote: true,
+            user: user))
       }
     }
     return ends

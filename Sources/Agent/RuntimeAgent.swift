@@ -37,8 +37,8 @@ package struct AgentOptions: Sendable {
 }
 
 package enum AgentProgram {
-  /// At most this many descriptors go to the balancer in one message.
-  static let maximumSockets = 190
+  /// Of listening sockets; each thread has one for each address. systemd keeps as many over a restart.
+  static let maximumSockets = 4_096
 
   /// Runs until SIGTERM or SIGINT. Returns the exit status: 0 after a graceful stop, 2 for a bad configuration, else 1.
   package static func run(_ options: AgentOptions) async -> Int32 {

@@ -24,6 +24,7 @@ final class SupervisorLoop {
     case ending(Instant, killed: Bool)
     case stopped
   }
+  static let socketsPerMessage = 190
   private static let timeToReset = TimeSpan.seconds(2)
   private static let timeToPart = TimeSpan.seconds(1)
   private enum Token: UInt64 { case commands, timer, electorSocket, balancerSocket, balancerProcess }
@@ -319,6 +320,16 @@ final class SupervisorLoop {
     _ command: BalancerCommand, descriptors: [Int32] = [], owner: (any AnyObject & Sendable)? = nil
   ) {
     settle(balancer.send(command, descriptors: descriptors, owner: owner), ofElector: false)
+  }
+
+  /// Sends all but the last of many listening sockets. Returns those that go with the message itself.
+  func sendAhead(_ raws: [Int32], of sockets: ListeningSockets) -> [Int32] {
+    var rest = raws[...]
+    while rest.count > Self.socketsPerMessage {
+      tellBalancer(.sockets, descriptors: Array(rest.prefix(Self.socketsPerMessage)), owner: sockets)
+      rest = rest.dropFirst(Self.socketsPerMessage)
+    }
+    return Array(rest)
   }
 
   func handAccessLog() {

@@ -69,7 +69,7 @@ extension SupervisorLoop {
     Privileges.atNormalPriority {
       tellBalancer(
         .reconfigure(configuration, revision: revision, opened: opened.map(\.endpoint)),
-        descriptors: opened.flatMap(\.raws), owner: sockets)
+        descriptors: sendAhead(opened.flatMap(\.raws), of: sockets), owner: sockets)
     }
   }
 

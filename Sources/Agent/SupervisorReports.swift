@@ -29,14 +29,16 @@ extension SupervisorLoop {
       var before = tls.map(BalancerCommand.tls)
       if !orders.isEmpty { before.append(.orders(orders)) }
       if !switches.isEmpty { before.append(.switches(switches)) }
+      let isAlone = before.isEmpty && sockets.raws.count <= Self.socketsPerMessage
       try balancer.start(
-        user: plan.user, descriptors: [], first: before.isEmpty ? first : nil, firstDescriptors: sockets.raws,
+        user: plan.user, descriptors: [], first: isAlone ? first : nil, firstDescriptors: sockets.raws,
         now: Clock.monotonic)
       watch(balancer.socketDescriptor, electorSocket: false)
       watchBalancerProcess()
-      if !before.isEmpty {
+      if !isAlone {
         for command in before { balancer.queue(large: command) }
-        settle(balancer.send(encoded: first, descriptors: sockets.raws, owner: sockets), ofElector: false)
+        let last = sendAhead(sockets.raws, of: sockets)
+        settle(balancer.send(encoded: first, descriptors: last, owner: sockets), ofElector: false)
       }
       handAccessLog()
       balancerServes(false, "it is starting")

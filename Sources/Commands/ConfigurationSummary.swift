@@ -40,7 +40,7 @@ package enum ConfigurationSummary {
     }
     lines += configuration.services.map { words($0, configuration) }
     for listener in configuration.listeners {
-      let bind = listener.bind.map(\.description).joined(separator: ", ")
+      let bind = PortRanges.text(listener.bind.map(\.description))
       let ways =
         (listener.routes.isEmpty ? [] : [Words.count(listener.routes.count, "route")])
         + (listener.pool.isEmpty ? [] : ["pool \(listener.pool)"])
@@ -123,6 +123,7 @@ package enum ConfigurationSummary {
     switch target {
     case .standardOutput: "standard output"
     case .syslog: "syslog"
+    case .remote(let host, let port): "syslog at \(host), port \(port)"
     case .file(let path): path
     }
   }

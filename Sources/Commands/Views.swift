@@ -177,7 +177,7 @@ package struct Views {
     ])
     for listener in listeners {
       table.add(
-        Cell(listener.name, .strong), Cell(listener.bind.joined(separator: ", ")), Cell(listener.mode),
+        Cell(listener.name, .strong), Cell(PortRanges.text(listener.bind)), Cell(listener.mode),
         Cell(pools(listener)),
         "\(listener.connections)", "\(listener.accepted)", "\(listener.requests)", "\(listener.refused)")
     }

@@ -40,6 +40,10 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var servedByHeader: String?
   package var forwardedTrust: [AddressPrefix]
   package var forwardedStyle: ForwardedStyle
+  /// False: servers get no X-Forwarded-Port.
+  package var forwardedPort: Bool?
+  /// Single statuses come before classes.
+  package var errorPages: [ErrorPage]?
   package var timeouts: Timeouts
   package var limits: Limits
   /// TCP keepalive towards clients; nil: the system's.
@@ -117,6 +121,8 @@ package enum BalancerCommand: Codable, Sendable {
   /// sockets of `opened`, the addresses that are new, bind by bind, worker by worker. Answered by `reconfigured`, after
   /// which the sockets of addresses that are in it no more can be closed, or by `refused`.
   case reconfigure(BalancerConfiguration, revision: UInt64, opened: [Endpoint])
+  /// Carries the first sockets of the next `start` or `reconfigure`, since one message holds few descriptors.
+  case sockets
   /// Comes before the `start` or `reconfigure` that needs it, and whenever certificates or keys change.
   case tls(TLSUpdate)
   /// The whole list of orders that ask for something; replaces the one before.

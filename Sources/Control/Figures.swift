@@ -216,6 +216,8 @@ package struct AccessLogConfiguration: Codable, Equatable, Sendable {
   package enum Target: Codable, Equatable, Sendable {
     case standardOutput
     case syslog
+    /// By UDP. The host is an address or a name.
+    case remote(host: String, port: UInt16)
     /// Opened by the agent.
     case file(String)
   }

@@ -93,7 +93,14 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
       self.bodyPattern = bodyPattern
     }
   }
+  package struct Step: Codable, Equatable, Sendable {
+    package var send: [UInt8] = []
+    package var expect: [UInt8] = []
+    package init() {}
+  }
   package var kind: Kind
+  /// The steps of a tcp check behind its first. Each begins when the one before has got its answer.
+  package var laterSteps: [Step]?
   /// Nil: the server's own.
   package var port: UInt16?
   /// Nil: the check speaks TLS if the server does, on the server's own port.
@@ -113,6 +120,8 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
 package struct PoolConfiguration: Codable, Equatable, Sendable {
   package static let maximumServerCount = 1024
 
+  package enum Reuse: String, Codable, Sendable { case never }
+  package enum OnDown: String, Codable, Sendable { case reset }
   package struct Timeouts: Codable, Equatable, Sendable {
     package var connect = TimeSpan.seconds(3)
     package var response = TimeSpan.seconds(60)
@@ -205,6 +214,14 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var name: String
   package var balance: BalanceAlgorithm
   package var affinity: Affinity
+  /// True: the cookie of `affinity` is the application's own, and carries the server's tag in front of its value.
+  package var cookieSetByServer: Bool?
+  /// Nil: connections to servers are reused where that is safe.
+  package var reuse: Reuse?
+  /// Nil: tunnels outlast their server's checks.
+  package var onDown: OnDown?
+  /// Servers get the port that the client connected to, plus this. Nil: they get their own.
+  package var portOffset: Int?
   package var servers: [ServerConfiguration]
   /// With it the file names no servers.
   package var discovery: Discovery?

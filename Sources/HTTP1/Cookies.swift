@@ -78,26 +78,28 @@ extension RequestHead {
 
   /// The `occurrence`th (from 0) well-formed tag in cookies named `name`. Ask for the next while a tag is of no known
   /// server, up to `maximumTagCount`.
-  package func tag(named name: CookieName, occurrence: Int = 0, in bytes: UnsafePointer<UInt8>) -> UInt64? {
+  package func tag(named name: CookieName, occurrence: Int = 0, isPrefix: Bool = false, in bytes: UnsafePointer<UInt8>)
+    -> UInt64?
+  {
     if cookie.isEmpty { return nil }
     var left = occurrence
-    if let tag = Self.tag(named: name, skipping: &left, field: cookie, bytes) { return tag }
+    if let tag = Self.tag(named: name, skipping: &left, isPrefix, field: cookie, bytes) { return tag }
     if !flags.contains(.severalCookieFields) { return nil }
     var walk = FieldWalk(fieldsStart, byteCount)
     while let field = walk.next(bytes) {
       if field.value.start <= cookie.start || !equalsIgnoringCase(bytes, field.name, "cookie") { continue }
-      if let tag = Self.tag(named: name, skipping: &left, field: field.value, bytes) { return tag }
+      if let tag = Self.tag(named: name, skipping: &left, isPrefix, field: field.value, bytes) { return tag }
     }
     return nil
   }
 
   @inline(__always)
   private static func tag(
-    named name: CookieName, skipping left: inout Int, field: ByteRange, _ bytes: Bytes
+    named name: CookieName, skipping left: inout Int, _ isPrefix: Bool, field: ByteRange, _ bytes: Bytes
   ) -> UInt64? {
     var from = field.start
     while let value = Cookies.value(of: name, in: field, from: from, of: bytes) {
-      if let tag = Cookies.tag(in: value, of: bytes) {
+      if let tag = isPrefix ? TaggedCookie.tag(before: value, of: bytes) : Cookies.tag(in: value, of: bytes) {
         if left == 0 { return tag }
         left -= 1
       }

@@ -1,5 +1,30 @@
 // Answers of the balancer's own: short, correct, with the reason in words and an id that the log shows too.
 
+/// An operator's page in place of our words. Its texts live in memory of the caller's.
+package struct LocalPage {
+  package let statuses: ClosedRange<Int>
+  let status: Int?
+  let fields: UnsafeBufferPointer<UInt8>
+  let body: UnsafeBufferPointer<UInt8>
+
+  package init(
+    statuses: ClosedRange<Int>, status: Int?, fields: UnsafeBufferPointer<UInt8>, body: UnsafeBufferPointer<UInt8>
+  ) {
+    self.statuses = statuses
+    self.status = status
+    self.fields = fields
+    self.body = body
+  }
+
+  var hasRetryAfter: Bool {
+    var walk = FieldWalk(0, Int32(fields.count + 2))
+    while let bytes = fields.baseAddress, let field = walk.next(bytes) {
+      if equalsIgnoringCase(bytes, field.name, "retry-after") { return true }
+    }
+    return false
+  }
+}
+
 package enum LocalResponse {
   /// Room for every answer with a reason of up to `maximumReasonByteCount`; longer reasons are cut off.
   package static let byteCapacity = 1024
@@ -82,9 +107,12 @@ package enum LocalResponse {
   package static func write(
     status: Int, reason: UnsafeBufferPointer<UInt8>, date: UnsafeBufferPointer<UInt8>, requestID: UInt64,
     givenID: UnsafeBufferPointer<UInt8> = .init(start: nil, count: 0), closes: Bool, withoutBody: Bool = false,
-    oldVersion: Bool = false, retryAfterSeconds: Int = 0, to destination: UnsafeMutablePointer<UInt8>, capacity: Int
+    oldVersion: Bool = false, retryAfterSeconds: Int = 0, page: LocalPage? = nil,
+    to destination: UnsafeMutablePointer<UInt8>, capacity: Int
   ) -> Int {
-    precondition(capacity >= byteCapacity && status >= 200 && status <= 599)
+    let status = page?.status ?? status
+    precondition(
+      capacity >= byteCapacity + (page.map { $0.fields.count + $0.body.count } ?? 0) && status >= 200 && status <= 599)
     precondition(givenID.count <= RequestID.longestByteCount && date.count <= largestDateByteCount)
     let idCount = givenID.isEmpty ? 16 : givenID.count
     func appendID(_ output: inout Output) {
@@ -103,12 +131,17 @@ package enum LocalResponse {
     output.append(phrase)
     output.append("\r\n")
     output.append(date)
-    output.append("Content-Type: text/plain; charset=utf-8\r\nCache-Control: no-store\r\nContent-Length: ")
-    output.append(decimal: UInt64(bodyCount))
+    if let page {
+      output.append(page.fields)
+    } else {
+      output.append("Content-Type: text/plain; charset=utf-8\r\nCache-Control: no-store\r\n")
+    }
+    output.append("Content-Length: ")
+    output.append(decimal: UInt64(page?.body.count ?? bodyCount))
     output.append("\r\nX-Request-ID: ")
     appendID(&output)
     output.append("\r\n")
-    if retryAfterSeconds > 0 {
+    if retryAfterSeconds > 0 && page?.hasRetryAfter != true {
       output.append("Retry-After: ")
       output.append(decimal: UInt64(retryAfterSeconds))
       output.append("\r\n")
@@ -120,6 +153,10 @@ package enum LocalResponse {
     }
     output.append("\r\n")
     if withoutBody { return output.count }
+    if let page {
+      output.append(page.body)
+      return output.count
+    }
     output.append(decimal: UInt64(status))
     output.append(32)
     output.append(phrase)

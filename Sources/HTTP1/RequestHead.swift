@@ -39,6 +39,7 @@ package struct RequestFlags: OptionSet, Sendable {
   /// These came from a trusted source and are kept, so we do not add ours.
   @inlinable package static var hasForwardedProto: Self { Self(rawValue: 1 << 9) }
   @inlinable package static var hasForwardedHost: Self { Self(rawValue: 1 << 10) }
+  @inlinable package static var hasForwardedPort: Self { Self(rawValue: 1 << 16) }
   /// Max-Forwards is cut and written anew, one lower.
   @inlinable package static var rewritesMaxForwards: Self { Self(rawValue: 1 << 11) }
   /// X-Forwarded-For or Forwarded fields are cut, to be written as one field with our element at the end.

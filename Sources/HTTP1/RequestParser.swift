@@ -166,6 +166,7 @@ extension RequestHead {
       flags.insert(.mergesForwardedFor)
       cuts.append(field.line)
     case 16 where matches(name, "x-forwarded-host"): flags.insert(.hasForwardedHost)
+    case 16 where matches(name, "x-forwarded-port"): flags.insert(.hasForwardedPort)
     case 17 where matches(name, "x-forwarded-proto"): flags.insert(.hasForwardedProto)
     default: break
     }

@@ -13,6 +13,8 @@ package struct RequestAdditions {
   package var target = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
   /// Whole lines with their CR LF, or empty.
   package var lines = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
+  /// For X-Forwarded-Port; 0: none.
+  package var port: UInt16 = 0
   /// The line of Client-Cert, or empty.
   package var certificate = UnsafeBufferPointer<UInt8>(start: nil, count: 0)
 
@@ -29,10 +31,10 @@ package struct RequestAdditions {
 extension RequestHead {
   /// An upper bound of what `write` writes.
   package func writtenByteBound(_ additions: RequestAdditions) -> Int {
-    // Host and upgrade are at most copied thrice more; fixed texts are under 256 bytes.
+    // Host and upgrade are at most copied thrice more; fixed texts are under 288 bytes.
     Int(byteCount) &+ host.count &* 2 &+ upgrade.count &+ additions.via.count &+ additions.defaultHost.count &* 3
       &+ ForwardingText.byteCapacity &+ additions.target.count &+ additions.lines.count &+ additions.certificate.count
-      &+ 256
+      &+ 288
   }
 
   /// Writes the head for the server to `destination`, which has room for `writtenByteBound`; returns the byte count.
@@ -151,6 +153,14 @@ extension RequestHead {
         output.append("\r\n")
       } else {
         writeXForwardedAfterOthers(bytes, text, to: &output)
+      }
+      // Behind a trusted proxy that tells of the client's connection, our own port would contradict it.
+      if additions.port != 0
+        && flags.isDisjoint(with: [.mergesForwardedFor, .hasForwardedProto, .hasForwardedHost, .hasForwardedPort])
+      {
+        output.append("X-Forwarded-Port: ")
+        output.append(decimal: UInt64(additions.port))
+        output.append("\r\n")
       }
     }
     if options.contains(.addsForwarded) { writeForwarded(bytes, text, to: &output) }

@@ -47,6 +47,17 @@ package enum LogTarget {
     path.withCString { afloat_connect_datagram($0) }
   }
 
+  /// A UDP socket towards the log of another host; -1 where there is no way to it.
+  package static func connectSyslog(_ address: SocketAddress) -> Int32 {
+    let raw = socket(Int32(address.storage.sin6_family), Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+    guard raw >= 0 else { return -1 }
+    let result = withUnsafePointer(to: address.storage) {
+      $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(raw, $0, address.length) }
+    }
+    if result != 0 { close(raw) }
+    return result == 0 ? raw : -1
+  }
+
   /// One message. False when it could not be sent: within a tenth of a second, or at all (then `isGone`).
   package static func send(
     _ raw: Int32, _ bytes: UnsafePointer<UInt8>, _ count: Int

@@ -122,6 +122,11 @@ enum Changes {
       let spoken = ["true": "yes", "false": "no"]
       return ["check.tls \(spoken[left] ?? "as the server") → \(spoken[right] ?? "as the server")"]
     }
+    if let usual = ["reuse": "safe", "on_down": "finish"][path] {
+      return [
+        Mirror(reflecting: before).children.isEmpty ? "\(path) \(usual) → \(right)" : "\(path) \(left) → \(usual)"
+      ]
+    }
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
     if path == "is_automatic" {

@@ -76,6 +76,7 @@ package struct Configuration: Equatable, Sendable {
   package var listeners: [ListenerConfiguration] = []
   package var pools: [PoolConfiguration] = []
   package var checkScripts: [CheckScript] = []
+  var errorPagePositions: [String: Position] = [:]
   /// The place where each path under a `tls:` is first named.
   package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   package var alerts: [Receiver] = []

@@ -91,7 +91,7 @@ package struct LoadedConfiguration: Sendable {
     }
     let configuration = try Configuration.parse(file.bytes, file: path, networks: networks)
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
-    var problems: [Problem] = []
+    var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys, read: read)
     for keyFile in configuration.cluster?.keyFiles ?? [] {
       let keyPath = resolve(keyFile.path, besides: path)
       do throws(FileFault) {

@@ -60,14 +60,16 @@ extension Reader {
       if !isExplained { add(field.position, "\(field.path) does not say what to check", Self.checkShape) }
       return nil
     }
+    var laterSteps: [HealthCheckConfiguration.Step]?
     let kind =
       switch name {
       case "http": httpCheck(fields)
       case "script": fields["script"].flatMap { scriptCheck($0) }
-      default: tcpCheck(fields["tcp"])
+      default: tcpCheck(fields["tcp"], &laterSteps)
       }
     guard let kind else { return nil }
     var check = HealthCheckConfiguration(kind: kind)
+    check.laterSteps = laterSteps
     check.usesTLS = flag(fields["tls"])
     readTiming(fields, name == "script" ? Self.shortestOfScripts : Self.shortest, into: &check)
     return check
@@ -93,8 +95,30 @@ extension Reader {
     if let span = duration(fields["down"], range, example: "5s") { check.down = span }
   }
 
-  private func tcpCheck(_ field: Field?) -> HealthCheckConfiguration.Kind? {
+  /// Each step of the result but the last expects something.
+  private func steps(_ field: Field) -> [HealthCheckConfiguration.Step] {
+    let shape = "{send: TEXT} or {expect: TEXT}"
+    let items = list(field, item: shape) ?? []
+    if !(1...32).contains(items.count) { add(field.position, "\(field.path) has \(items.count) steps", "from 1 to 32") }
+    var steps = [HealthCheckConfiguration.Step()]
+    for item in items {
+      guard let fields = self.fields(item, Keys(["send", "expect"]), shape: shape) else { continue }
+      if !steps[steps.count - 1].expect.isEmpty { steps.append(.init()) }
+      steps[steps.count - 1].send += bytes(fields["send"])
+      steps[steps.count - 1].expect = bytes(fields["expect"])
+    }
+    return steps
+  }
+
+  private func tcpCheck(_ field: Field?, _ laterSteps: inout [HealthCheckConfiguration.Step]?)
+    -> HealthCheckConfiguration.Kind?
+  {
     guard let field else { return .tcp(send: [], expect: []) }
+    if case .sequence = field.value.content {
+      let steps = steps(field)
+      laterSteps = Array(steps.dropFirst())
+      return .tcp(send: steps[0].send, expect: steps[0].expect)
+    }
     if let word = field.word?.lowercased(), ["yes", "true", "on"].contains(word) { return .tcp(send: [], expect: []) }
     guard
       let fields = self.fields(

@@ -67,6 +67,7 @@ extension Reader {
     if let field = fields["api"] { api(field, &configuration, hasCluster: references.hasCluster) }
     remarkOnDoubleTLS(configuration.listeners, configuration.pools)
     configuration.tlsPositions = tlsPositions
+    configuration.errorPagePositions = errorPagePositions
     configuration.warnings += remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
       // One that a route can be switched to waits for that.
@@ -164,6 +165,22 @@ extension Reader {
     return log
   }
 
+  private func syslogHost(_ url: String, _ field: Field) -> AccessLogConfiguration.Target? {
+    var host = url.hasPrefix("syslog://") ? url.dropFirst(9) : ""
+    if host.hasSuffix("/") { host.removeLast() }
+    var port: UInt16? = 514
+    if !host.hasSuffix("]"), let colon = host.lastIndex(of: ":") {
+      (host, port) = (host[..<colon], Endpoint.parsePort(host[colon...].dropFirst()))
+    }
+    let address = Endpoint("\(host == "localhost" ? "127.0.0.1" : host):1")?.address
+    guard let port, address != nil || HostName.isValid(host) else {
+      wrongType(
+        field, "syslog://HOST or syslog://HOST:PORT", example: "syslog://192.0.2.9:514 or syslog://[2001:db8::9]")
+      return nil
+    }
+    return .remote(host: address?.description ?? String(host), port: port)
+  }
+
   private func accessLog(_ field: Field) -> AccessLogConfiguration? {
     let shape = "{to: /var/log/afloat/access.log, format: combined}"
     guard let fields = self.fields(field, Keys(["to", "format"]), shape: shape) else { return nil }
@@ -181,6 +198,8 @@ extension Reader {
     case "none": return nil
     case "stdout": return AccessLogConfiguration(target: .standardOutput, format: format)
     case "syslog": return AccessLogConfiguration(target: .syslog, format: format)
+    case let url? where url.hasPrefix("syslog:"):
+      return syslogHost(url, to).map { AccessLogConfiguration(target: $0, format: format) }
     case let path? where path.hasPrefix("/") && !path.hasSuffix("/") && !path.utf8.contains(0):
       return AccessLogConfiguration(target: .file(path), format: format)
     default:

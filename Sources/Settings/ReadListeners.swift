@@ -5,9 +5,13 @@ import Primitives
 
 extension Reader {
   static let maximumListeners = 256
-  static let maximumBindsPerListener = 16
+  static let maximumBindsPerListener = 64
+  private static let maximumPortsPerListener = 1_024
   private static let listenerKeys = Keys(
-    ["bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls"])
+    [
+      "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
+      "error_pages",
+    ])
 
   func listeners(
     _ field: Field, pools: [PoolConfiguration], hasPools: Bool, _ references: inout References
@@ -31,7 +35,8 @@ extension Reader {
       if let pool, let field = fields["pool"] { checkPool(pool, field, mode, pools, hasPools, &references) }
       var listener = ListenerConfiguration(name: name, mode: mode, bind: bind ?? [], pool: pool ?? "")
       listener.proxyBinds = proxyBinds
-      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded"]) }
+      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages"]) }
+      listener.errorPages = fields["error_pages"].map(errorPages)
       listener.servedByHeader = servedBy(fields["served_by_header"])
       if let forwarded = fields["forwarded"] { readForwarded(forwarded, into: &listener) }
       if let field = fields["routes"] {
@@ -82,8 +87,9 @@ extension Reader {
       return nil
     }
     var endpoints: [Endpoint] = []
+    var readCount = 0
     for item in items {
-      let found: Endpoint?
+      let found: [Endpoint]?
       if case .mapping = item.value.content {
         let keys = Keys(["address", "proxy_protocol", "tls"])
         guard let fields = self.fields(item, keys, shape: "{address: \"*:80\"}") else { continue }
@@ -91,21 +97,47 @@ extension Reader {
           add(tls.keyPosition, "\"tls\" belongs to the listener", "write it beside bind; tls.ports chooses the ports")
         }
         found = required(fields, "address", "for instance \"*:80\"") {
-          endpoint($0, wildcard: true, example: "\"*:80\"")
+          ports($0)
         }
-        if flag(fields["proxy_protocol"]) == true { proxyBinds.append(endpoints.count) }
+        if flag(fields["proxy_protocol"]) == true {
+          proxyBinds += endpoints.count..<endpoints.count + (found?.count ?? 0)
+        }
       } else {
-        found = endpoint(item, wildcard: true, example: "\"*:80\"")
+        found = ports(item)
       }
       guard let found else { continue }
-      if let owner = owners[found] {
-        let place = owner == name ? "there twice" : "bound by listener \"\(owner)\" too"
-        add(item.position, "\(item.path): \(found) is \(place)", "an address and port belong to one listener")
+      guard endpoints.count + found.count <= Self.maximumPortsPerListener else {
+        add(
+          item.position, "\(field.path) has \(endpoints.count + found.count) ports",
+          "at most \(Self.maximumPortsPerListener) are supported")
+        return nil
       }
-      owners[found] = name
-      endpoints.append(found)
+      if let taken = found.first(where: { owners[$0] != nil }), let owner = owners[taken] {
+        let place = owner == name ? "there twice" : "bound by listener \"\(owner)\" too"
+        add(item.position, "\(item.path): \(taken) is \(place)", "an address and port belong to one listener")
+      }
+      for endpoint in found { owners[endpoint] = name }
+      endpoints += found
+      readCount += 1
     }
-    return endpoints.count == items.count ? endpoints : nil
+    return readCount == items.count ? endpoints : nil
+  }
+
+  /// ADDRESS:PORT or ADDRESS:FIRST-LAST.
+  private func ports(_ field: Field) -> [Endpoint]? {
+    guard let text = field.text, let colon = text.lastIndex(of: ":"),
+      let dash = text[colon...].dropFirst(2).firstIndex(of: "-")
+    else {
+      return endpoint(field, wildcard: true, example: "\"*:80\"").map { [$0] }
+    }
+    var start = field
+    start.value.content = .scalar(String(text[..<dash]), isPlain: false)
+    guard let first = endpoint(start, wildcard: true, example: "\"*:8000-8099\"") else { return nil }
+    guard let last = Endpoint.parsePort(text[dash...].dropFirst()), last >= first.port else {
+      wrongType(field, "a range from a lower port to a higher one", example: "\"*:8000-8099\"")
+      return nil
+    }
+    return (first.port...last).map { Endpoint(address: first.address, port: $0) }
   }
 
   private func servedBy(_ field: Field?) -> String? {
@@ -126,11 +158,12 @@ extension Reader {
 
   private func readForwarded(_ field: Field, into listener: inout ListenerConfiguration) {
     let shape = "{trust: [198.51.100.0/24], style: x-forwarded}"
-    guard let fields = self.fields(field, Keys(["trust", "style"]), shape: shape) else { return }
+    guard let fields = self.fields(field, Keys(["trust", "style", "port"]), shape: shape) else { return }
     let styles: KeyValuePairs<String, ForwardedStyle> = [
       "x-forwarded": .xForwarded, "forwarded": .forwarded, "both": .both, "none": .none,
     ]
     if let style = choice(fields["style"], styles) { listener.forwardedStyle = style }
+    if flag(fields["port"]) == false { listener.forwardedPort = false }
     guard let trust = fields["trust"], let items = list(trust, item: "198.51.100.0/24") else { return }
     if items.count > 256 {
       add(trust.position, "\(trust.path) has \(items.count) entries", "at most 256 are supported")

@@ -9,7 +9,7 @@ extension Reader {
   private static let poolKeys = Keys(
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
-      "when_all_down", "passive", "keepalive", "tls",
+      "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -27,7 +27,8 @@ extension Reader {
   private func pool(_ name: String, _ field: Field, _ references: inout References) -> PoolConfiguration? {
     guard let fields = self.fields(field, Self.poolKeys, shape: "{servers: {s1: 192.0.2.21:8080}}") else { return nil }
     let balance = fields["balance"].flatMap { self.balance($0) } ?? .roundRobin
-    let affinity = fields["affinity"].map { self.affinity($0) } ?? Affinity.none
+    var isSetByServer: Bool?
+    let affinity = fields["affinity"].map { self.affinity($0, &isSetByServer) } ?? Affinity.none
     let remedy = "NAME: ADDRESS:PORT, or {members: yes, port: 8080}"
     var discovery: PoolConfiguration.Discovery?
     let tls = serverTLS(fields["tls"])
@@ -41,6 +42,10 @@ extension Reader {
     let check = fields["check"].flatMap { self.check($0) } ?? HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
     var pool = PoolConfiguration(name: name, balance: balance, affinity: affinity, servers: servers ?? [], check: check)
     pool.labelled = labelled
+    pool.cookieSetByServer = isSetByServer
+    if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
+    if choice(fields["on_down"], ["finish": false, "reset": true]) == true { pool.onDown = .reset }
+    pool.portOffset = fields["port"].flatMap(portOffset)
     pool.discovery = discovery
     pool.discovery?.tls = Self.naming(tls, after: discovery?.name)
     if case .script(let path) = check.kind, let position = fields["check"]?.position {
@@ -57,6 +62,18 @@ extension Reader {
     if let queue = fields["queue"] { pool.queue = self.queue(queue) }
     if let fallback = fields["when_all_down"] { pool.whenAllDown = whenAllDown(fallback, of: name, &references) }
     return pool
+  }
+
+  private func portOffset(_ field: Field) -> Int? {
+    if field.text == "same" { return 0 }
+    if let text = field.text, text.first == "+" || text.first == "-", let offset = Int(text), offset.magnitude < 65_535
+    {
+      return offset
+    }
+    add(
+      field.position, "\(field.path) cannot be \(field.value.kind)",
+      "write same, or an offset such as +1000; a fixed port belongs to servers")
+    return nil
   }
 
   /// What other balancers call them.
@@ -197,7 +214,7 @@ extension Reader {
     }
   }
 
-  private func affinity(_ field: Field) -> Affinity {
+  private func affinity(_ field: Field, _ isSetByServer: inout Bool?) -> Affinity {
     guard case .mapping = field.value.content else {
       let cookie = Affinity.cookie(name: "AFLOAT", maxAge: nil, secure: false, sameSite: nil)
       return choice(field, ["none": Affinity.none, "source": .source, "cookie": cookie]) ?? .none
@@ -209,7 +226,7 @@ extension Reader {
       if hasNoPairs(field) { add(field.position, "\(field.path) is empty", "choose from none, source, cookie") }
       return .none
     }
-    let keys = Keys(["name", "max_age", "secure", "same_site"])
+    let keys = Keys(["name", "max_age", "secure", "same_site", "set_by"])
     guard let options = self.fields(cookie, keys, shape: "{name: AFLOAT}") else { return .none }
     var name = "AFLOAT"
     if let field = options["name"], let text = self.text(field, "the name of a cookie", example: "AFLOAT") {
@@ -219,6 +236,16 @@ extension Reader {
         let remedy = "1 to 64 letters, digits and - _ . are fine"
         add(field.position, "\(field.path): \"\(text.abbreviated)\" cannot name a cookie", remedy)
       }
+    }
+    if choice(options["set_by"], ["balancer": false, "server": true]) == true {
+      isSetByServer = true
+      if options["name"] == nil {
+        add(cookie.position, "\(cookie.path) needs the name of the server's cookie", "for instance name: JSESSIONID")
+      }
+      for field in ["max_age", "secure", "same_site"].compactMap({ options[$0] }) {
+        add(field.keyPosition, "\"\(field.name)\" has no meaning where the server sets the cookie", "remove it")
+      }
+      return .cookie(name: name, maxAge: nil, secure: false, sameSite: nil)
     }
     let maxAge = duration(options["max_age"], .seconds(1) ... .seconds(9999 * 3600), example: "24h")
     let secure = flag(options["secure"]) ?? false

@@ -46,6 +46,7 @@ final class Reader {
   private(set) var problems: [Problem]
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
+  var errorPagePositions: [String: Position] = [:]
   var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   /// The path of the configuration.
   let file: String

@@ -63,6 +63,7 @@ extension Worker {
     client.pointee.listener = listener
     client.pointee.address = address
     client.pointee.port = peer.port
+    client.pointee.localPort = place.use.port
     client.pointee.isCountedBySource = limit > 0
     client.pointee.stream.descriptor = raw
     client.pointee.stream.mayRead = true
@@ -134,7 +135,10 @@ extension Worker {
         client.pointee.address = source.address
         client.pointee.port = source.port
       }
-      if let destination = header.destination { proxiedTo[index] = destination }
+      if let destination = header.destination {
+        proxiedTo[index] = destination
+        client.pointee.localPort = destination.port
+      }
       client.pointee.isSecure = header.isSecure
       client.pointee.stream.holdNext(receiveStart + header.byteCount, count - header.byteCount, &buffers)
       client.pointee.phase = .head

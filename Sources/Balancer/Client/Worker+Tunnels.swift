@@ -107,6 +107,15 @@ extension Worker {
 
   mutating func tunnelIsConnected(_ index: ClientIndex, _ client: Client) { relay(index, client) }
 
+  mutating func resetTunnels(to server: ServerSlot) {
+    for index in upstreams.indices
+    where upstreams[index].pointee.server == server && upstreams[index].pointee.phase == .tunnel {
+      let place = upstreams[index].pointee.client
+      clients[place].pointee.exchange.notes.ending = .tunnelServerDown
+      closeClient(place, clients[place], abortively: true)
+    }
+  }
+
   // MARK: Passing on
 
   /// Passes on what is there, both ways.

@@ -70,7 +70,8 @@ struct DataPlane {
       now: Clock.monotonic
     ).swaps
     let wanted = configuration.listeners.reduce(0) { $0 + $1.limits.connections }
-    let possible = max(64, (descriptorLimit - Self.ownDescriptors) / (2 * mailboxes.count))
+    let possible = max(
+      64, (descriptorLimit - max(Self.ownDescriptors, sockets.count + Self.ownDescriptors / 2)) / (2 * mailboxes.count))
     let cores = Threads.allowedCores()
     let peers = zip(mailboxes, counters).map { PeerWorker(mailbox: $0, counters: $1) }
     let seeds = mailboxes.indices.map { worker in
@@ -222,7 +223,7 @@ struct DataPlane {
       for (bind, endpoint) in listener.bind.enumerated() {
         uses[endpoint] = BindUse(
           listener: Int32(slot), startsWithProxyHeader: listener.proxyBinds.contains(bind),
-          endsTLS: listener.tls?.ports.contains(endpoint.port) ?? false)
+          endsTLS: listener.tls?.ports.contains(endpoint.port) ?? false, port: endpoint.port)
       }
     }
     var changes: [PlaceChange] = []

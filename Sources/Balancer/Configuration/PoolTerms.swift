@@ -38,6 +38,8 @@ struct PoolTerms {
   var retryStatuses: UInt64 = 0
   /// Failures of live traffic are told to the main thread.
   var isWatched = false
+  var cookieIsSetByServer = false
+  var portOffset: Int?
   var queueFull = Text.empty
   var queueLate = Text.empty
 
@@ -49,7 +51,10 @@ struct PoolTerms {
     queueTimeout = Snapshot.ticks(pool.queue.timeout)
     self.standIn = PoolSlot(standIn)
     sorry = SorrySite(pool, memory)
-    isWatched = pool.passive != nil
+    // A client that tries a closed port of a range must not get the server ejected.
+    isWatched = pool.passive != nil && pool.portOffset == nil
+    cookieIsSetByServer = pool.cookieSetByServer == true
+    portOffset = pool.portOffset
     if case .hash(let subject) = pool.balance {
       switch subject {
       case .source: hash = .source

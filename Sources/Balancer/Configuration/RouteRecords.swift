@@ -15,6 +15,8 @@ struct EditsRecord {
   var cut: UnsafeBufferPointer<Text>
   /// It sets or removes X-Request-ID.
   var decidesRequestID = false
+  /// It names X-Forwarded-Port.
+  var decidesPort = false
   /// It names Strict-Transport-Security.
   var decidesHSTS = false
 
@@ -129,6 +131,7 @@ struct RouteBuilder {
     return EditsRecord(
       lines: memory.text(lines), cut: memory.keep(names.map { memory.text($0.lowercased()) }),
       decidesRequestID: names.contains { $0.lowercased() == "x-request-id" },
+      decidesPort: (names + edits.add.map(\.name)).contains { $0.lowercased() == "x-forwarded-port" },
       decidesHSTS: (names + edits.add.map(\.name)).contains { $0.lowercased() == "strict-transport-security" })
   }
 

@@ -46,6 +46,8 @@ struct ListenerRecord {
   var tls: UnsafePointer<TLSRecord>?
   /// Some route of mode tcp matches the name in a ClientHello.
   var routesByName = false
+  var tellsPort = false
+  var errorPages = UnsafeBufferPointer<LocalPage>(start: nil, count: 0)
 }
 
 struct PoolRecord {
@@ -94,6 +96,10 @@ struct ServerRecord {
   var servedBy = UnsafeBufferPointer<Text>(start: nil, count: 0)
   var name = Text.empty
   var tls: Unmanaged<SecureServer>?
+  /// Its idle connections may serve other requests.
+  var isReused = true
+  /// It stands in front of the value of a cookie that the server sets.
+  var cookieTag: UInt64?
 }
 
 /// Its memory belongs to a `SnapshotOwner`. Slots that nobody has are filled with records that nothing leads to.
@@ -111,6 +117,8 @@ struct Snapshot: @unchecked Sendable {
   let hasOwnHosts: Bool
   /// What is captured of requests for the access log.
   var logDetail = LogDetail.nothing
+  /// Cookies of applications that carry a tag. Clients send them to other pools too, so every request loses the tag.
+  var taggedCookies = UnsafeBufferPointer<CookieName>(start: nil, count: 0)
 
   static let largestConfigurableHead = 128 * 1024
 

@@ -167,6 +167,11 @@ struct SnapshotMaker {
       largestHeadByteCount: used.map(\.headByteCount).max() ?? 16 * 1024,
       largestFieldCount: used.map(\.fieldCount).max() ?? 100,
       hasOwnHosts: servers.contains { ($0?.record.ownHost.count ?? 0) > 0 })
+    var tagged: Set<String> = []
+    for pool in configuration.pools where pool.cookieSetByServer == true {
+      if case .cookie(let name, _, _, _) = pool.affinity { tagged.insert(name) }
+    }
+    snapshot.taggedCookies = memory.keep(tagged.map { CookieName(memory.text($0)) })
     if let access = configuration.accessLog {
       snapshot.logDetail = access.format == .hap ? .requestLine : .fields
     }

@@ -73,7 +73,8 @@ final class PoolPart {
   private static func server(_ place: Int, _ source: PoolSource, tag: UInt64?, _ memory: RecordMemory) -> ServerRecord {
     let server = source.pool.servers[place]
     var setCookie = Text.empty
-    if let tag, case .cookie(let name, let maxAge, let secure, let sameSite) = source.pool.affinity {
+    let isSetByServer = source.pool.cookieSetByServer == true
+    if let tag, !isSetByServer, case .cookie(let name, let maxAge, let secure, let sameSite) = source.pool.affinity {
       let seconds = maxAge.map { $0.nanoseconds / 1_000_000_000 }
       setCookie = memory.keep(
         AffinityCookie.line(name: name, tag: tag, maxAgeSeconds: seconds, secure: secure, sameSite: sameSite))
@@ -85,7 +86,9 @@ final class PoolPart {
       limit: Int32(clamping: max(0, server.maximumConnections ?? 0)), proxyHeader: server.proxyHeader,
       servedBy: memory.keep(
         source.servedByHeaders.map { memory.text("\($0): \(source.node)/\(server.name)\r\n") }),
-      name: memory.text(server.name), tls: source.pool.tls(of: server).map { memory.object(SecureServer($0)) })
+      name: memory.text(server.name), tls: source.pool.tls(of: server).map { memory.object(SecureServer($0)) },
+      isReused: server.proxyHeader == nil && source.pool.reuse == nil && source.pool.portOffset == nil,
+      cookieTag: isSetByServer ? tag : nil)
   }
 }
 
@@ -144,6 +147,10 @@ final class ListenerPart {
     guard let pool = listener.pool.isEmpty ? .nobody : source.pools[listener.pool] else {
       throw BalancerFault("listener \(listener.name) names the pool \(listener.pool), which does not exist")
     }
+    let pages = (listener.errorPages ?? []).map { [memory] page in
+      LocalPage(
+        statuses: page.statuses, status: page.status, fields: memory.text(page.fields), body: memory.keep(page.body))
+    }
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     record = ListenerRecord(
@@ -161,7 +168,8 @@ final class ListenerPart {
       servedBy: Int32(source.servedBy),
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,
-      routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil })
+      routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil },
+      tellsPort: listener.forwardedPort != false, errorPages: memory.keep(pages))
   }
 }
 

@@ -39,6 +39,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case tunnelIdle
   case tunnelClientReset
   case tunnelServerReset
+  case tunnelServerDown
   case handshakeFailed
   case handshakeLate
   case certificateRefused
@@ -88,6 +89,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .tunnelIdle: "tunnel was idle for too long"
     case .tunnelClientReset: "client reset the tunnel"
     case .tunnelServerReset: "server reset the tunnel"
+    case .tunnelServerDown: "tunnel was reset because its server is down"
     case .handshakeFailed: "TLS handshake with client failed"
     case .handshakeLate: "TLS handshake did not end in time"
     case .certificateRefused: "client certificate not trusted"
@@ -131,6 +133,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .leftAnswer, .tunnelClientReset: "CD"
     case .clientStalled, .tunnelIdle: "cD"
     case .fileCutOff: "LD"
+    case .tunnelServerDown: "DD"
     case .stopped, .termsChanged: "KD"
     }
   }

@@ -34,6 +34,18 @@ extension Worker {
     additions.via = Text(start: scratch, count: RequestID.lineByteCount + via.count)
   }
 
+  /// Writes the head of a server's answer to the scratch memory, and returns its length.
+  @inline(__always)  // once per answer
+  func write(_ head: ResponseHead, _ additions: ResponseAdditions, of server: ServerSlot) -> Int {
+    let count = head.write(
+      from: receiveStart, scratch: headScratch, additions: additions, to: scratch, capacity: scratchByteCount)
+    guard let tag = snapshot.servers[server].cookieTag,
+      case let pool = snapshot.pools.at(snapshot.servers[server].pool),
+      pool.pointee.terms.cookieIsSetByServer, let name = pool.pointee.cookieName
+    else { return count }
+    return TaggedCookie.add(tag, to: name, inResponse: scratch, count: count, capacity: scratchByteCount)
+  }
+
   /// `served_by_header`: ours, and not what the server, or one behind it, says there.
   @inline(never)
   func nameServer(

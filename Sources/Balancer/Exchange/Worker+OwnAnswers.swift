@@ -34,7 +34,9 @@ extension Worker {
     let written = LocalResponse.write(
       status: status, reason: reason, date: date.text(), requestID: requestID(of: client), givenID: givenID(of: client),
       closes: closes, withoutBody: client.pointee.exchange.method.isHead,
-      oldVersion: client.pointee.exchange.isOldVersion, retryAfterSeconds: retryAfterSeconds, to: scratch,
+      oldVersion: client.pointee.exchange.isOldVersion, retryAfterSeconds: retryAfterSeconds,
+      page: snapshot.listeners[Int(client.pointee.listener)].errorPages.first { $0.statuses.contains(status) },
+      to: scratch,
       capacity: scratchByteCount)
     finishAnswer(place, client, written, closes: closes)
   }

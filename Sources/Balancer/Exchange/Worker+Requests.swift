@@ -169,6 +169,7 @@ extension Worker {
 
     prepareForwarding(index, client)
     var additions = RequestAdditions(forwarding: client.pointee.forwardingText, via: snapshot.via)
+    if listener.pointee.tellsPort { additions.port = client.pointee.localPort }
     var head = head
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }
@@ -187,6 +188,9 @@ extension Worker {
       truncatingIfNeeded: head.write(
         from: receiveStart, scratch: headScratch, options: options, additions: additions, to: request.bytes,
         capacity: bound))
+    for name in snapshot.taggedCookies where !head.cookie.isEmpty {
+      request.end = Int32(TaggedCookie.removeTags(from: name, inRequest: request.bytes, count: request.count))
+    }
     client.pointee.exchange.request = request
     if snapshot.hasOwnHosts { client.pointee.exchange.host = HostField.range(in: request.bytes, count: request.count) }
 

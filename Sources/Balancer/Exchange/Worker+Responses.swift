@@ -140,8 +140,7 @@ extension Worker {
     if !head.flags.contains(.hasDate) {
       additions.date = date.text()
     }
-    let written = head.write(
-      from: receiveStart, scratch: headScratch, additions: additions, to: scratch, capacity: scratchByteCount)
+    let written = write(head, additions, of: upstream.pointee.server)
     client.pointee.exchange.headIsSent = true
     client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
     if Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count {
@@ -188,8 +187,7 @@ extension Worker {
     }
     upstream.pointee.stream.holdNext(receiveStart + size, count - size, &buffers)
     if head.status == 101 || !client.pointee.exchange.isOldVersion {
-      let written = head.write(
-        from: receiveStart, scratch: headScratch, additions: additions, to: scratch, capacity: scratchByteCount)
+      let written = write(head, additions, of: upstream.pointee.server)
       client.pointee.exchange.notes.bytesOut &+= Int64(written)
       client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
       if !client.pointee.stream.write(scratch, written, &buffers) {

@@ -94,6 +94,7 @@ extension Worker {
       client.pointee.exchange.chunkedBody.dropsTrailers = true
     }
     additions.lines = route.pointee.request.lines
+    if route.pointee.request.decidesPort { additions.port = 0 }
     if let rewrite = route.pointee.rewrite, let path = TargetPath.read(head, of: receiveStart, area: pathArea) {
       precondition(rewrite.writtenByteBound(path) <= Self.targetByteCount)
       additions.target = Text(start: targetArea, count: rewrite.write(path, of: receiveStart, to: targetArea))

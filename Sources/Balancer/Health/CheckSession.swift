@@ -44,6 +44,12 @@ final class CheckSession {
     return Text(start: sockets.wire.area, count: count)
   }
 
+  /// Returns the records.
+  func seal(_ words: [UInt8]) -> [UInt8] {
+    _ = session.seal(words, words.count)
+    return Array(sockets.wire.takeOutput())
+  }
+
   /// Servers log an end without close_notify as an error.
   func end(_ descriptor: Int32) {
     session.end()

@@ -46,6 +46,9 @@ struct HealthProbe {
   let kind: HealthCheckConfiguration.Kind
   /// The words of the check, without a PROXY header.
   let message: [UInt8]
+  /// Of a tcp check, behind the first.
+  private let steps: [HealthCheckConfiguration.Step]
+  private var stepIndex = 0
   private let proxyHeader: ProxyHeaderVersion?
   let tls: ServerTLS?
   let timeout: TimeSpan
@@ -82,6 +85,7 @@ struct HealthProbe {
     let check = pool.check
     let endpoint = Endpoint(address: server.endpoint.address, port: check.port ?? server.endpoint.port)
     kind = check.kind
+    steps = check.laterSteps ?? []
     tls = pool.tlsOfCheck(server)
     timeout = check.timeout
     address = SocketAddress(endpoint)
@@ -113,7 +117,7 @@ struct HealthProbe {
 
   /// Whether both say the same, of the same server.
   func asks(as other: HealthProbe) -> Bool {
-    message == other.message && proxyHeader == other.proxyHeader && tls == other.tls
+    message == other.message && steps == other.steps && proxyHeader == other.proxyHeader && tls == other.tls
   }
 
   var isRunning: Bool { place >= 0 || run != nil }
@@ -144,6 +148,7 @@ struct HealthProbe {
     started = now
     deadline = now + timeout
     isConnected = false
+    stepIndex = 0
     sentCount = 0
     received = []
     hasEnded = false
@@ -215,7 +220,8 @@ struct HealthProbe {
     if isConnected, session?.isEstablished == false {
       return .silence("no TLS handshake within \(Self.words(timeout))")
     }
-    return .silence("\(isConnected ? "no answer" : "no connection") within \(Self.words(timeout))")
+    return .silence(
+      "\(isConnected ? "no answer" : "no connection") within \(Self.words(timeout))\(isConnected ? stepWords : "")")
   }
 
   /// The socket is ready for something, or the script has ended; an outcome once there is one.
@@ -239,8 +245,7 @@ struct HealthProbe {
     if !request.isEmpty && !readiness.isReadable && !readiness.isOver { return nil }
     switch kind {
     case .none, .script: return .success("not checked")
-    case .tcp(_, let expect):
-      return receive(readiness, memory) { probe, ended in probe.judge(expect, ended, now) }
+    case .tcp: return receive(readiness, memory) { probe, ended in probe.judge(ended, now) }
     case .http(_, let method, _, let expect):
       return receive(readiness, memory) { probe, ended in probe.judgeHTTP(method, expect, ended, now, memory) }
     }
@@ -296,6 +301,7 @@ struct HealthProbe {
         if let failure { return failure }
         if !session.isEstablished { continue }
       }
+      if let failure = takeSteps() { return failure }
       if let outcome = judge(self, hasEnded) {
         // The end comes with the answer, as a rule. Where it was there before, a short read was all before it.
         if !hasEnded {
@@ -310,9 +316,28 @@ struct HealthProbe {
     return .failure("the answer is incomplete or too long")
   }
 
-  private func judge(_ expected: [UInt8], _ ended: Bool, _ now: Instant) -> CheckOutcome? {
+  private var expected: [UInt8] {
+    if stepIndex > 0 { steps[stepIndex - 1].expect } else if case .tcp(_, let first) = kind { first } else { [] }
+  }
+
+  /// For a failure of a check with several steps.
+  private var stepWords: String { steps.isEmpty ? "" : " (expect number \(stepIndex + 1))" }
+
+  /// Begins each step whose predecessor has its answer. An outcome if sending fails.
+  private mutating func takeSteps() -> CheckOutcome? {
+    while stepIndex < steps.count, let end = Self.end(of: expected, in: received[...]) {
+      let words = steps[stepIndex].send
+      stepIndex += 1
+      // The rest of an earlier answer must not pass for the answer to new words.
+      received.removeFirst(words.isEmpty ? end : received.count)
+      if !words.isEmpty { request += session?.seal(words) ?? words }
+    }
+    return send()
+  }
+
+  private func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
     if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
-    return ended ? .failure("the answer does not hold what is expected") : nil
+    return ended ? .failure("the answer does not hold what is expected\(stepWords)") : nil
   }
 
   private func judgeHTTP(
@@ -385,14 +410,11 @@ struct HealthProbe {
     return (body, step.status.isEnd)
   }
 
-  static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool {
-    guard let first = part.first else { return true }
-    var index = bytes.startIndex
-    while index + part.count <= bytes.endIndex {
-      if bytes[index] == first, bytes[index..<(index + part.count)].elementsEqual(part) { return true }
-      index += 1
-    }
-    return false
+  static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool { end(of: part, in: bytes) != nil }
+
+  private static func end(of part: [UInt8], in bytes: ArraySlice<UInt8>) -> Int? {
+    guard let first = part.first else { return bytes.startIndex }
+    return bytes.indices.first { bytes[$0] == first && bytes[$0...].starts(with: part) }.map { $0 + part.count }
   }
 
   private static func words(_ span: TimeSpan) -> String {

@@ -157,6 +157,7 @@ final class AccessLog: Sendable {
     private var buffer = LogBuffer(capacity: 2 * AccessLog.batchByteCount)
     private var lineCount: UInt64 = 0
     private var isTorn = false
+    private var remote: RemoteSyslog?
     private var header: [UInt8] = []
     private var headerSecond: Int64 = -1
     private var pools: [Int32: [Int32]] = [:]
@@ -204,6 +205,18 @@ final class AccessLog: Sendable {
         isTorn = false
         sink = .descriptor(incoming)
       }
+      if case .remote(let host, let port)? = target {
+        if remote?.host != host || remote?.port != port { remote = RemoteSyslog(host: host, port: port) }
+        if let raw = remote?.connectIfDue(now: Clock.monotonic) {
+          close()
+          sink = .syslog(raw)
+        }
+        return fail(remote?.failure(now: Clock.monotonic))
+      }
+      if remote.take() != nil {
+        if case .syslog = sink { close() }
+        fail(nil)
+      }
       guard case .syslog? = target else { return }
       if case .syslog = sink { return }
       let raw = LogTarget.connectSyslog(log.syslogPath)
@@ -229,7 +242,7 @@ final class AccessLog: Sendable {
         writeHeader()
         line.write(record, texts, needsLoads ? loads(of: record) : LogLoads(), to: &buffer)
         let (isSent, isGone) = LogTarget.send(raw, buffer.bytes, buffer.count - 1)
-        if isGone { close() }
+        if isGone { if remote == nil { close() } else { remote?.refusedAt = Clock.monotonic } }
         if isSent { log.written.increase() } else { log.lost.increase() }
         buffer.clear()
         return
@@ -249,7 +262,7 @@ final class AccessLog: Sendable {
         header = Array(
           ("<\(AccessLog.syslogPriority)>\(LogLine.month(time.month)) \(two(time.day, " ")) "
             + "\(two(time.hour, "0")):\(two(time.minute, "0")):\(two(time.second, "0")) "
-            + "afloat-balancer[\(LogTarget.processID)]: ").utf8)
+            + (remote == nil ? "" : "\(Host.name) ") + "afloat-balancer[\(LogTarget.processID)]: ").utf8)
       }
       buffer.makeRoom(header.count)
       for byte in header { buffer.append(byte) }

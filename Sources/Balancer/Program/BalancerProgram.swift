@@ -60,16 +60,17 @@ package enum BalancerProgram {
     _ control: borrowing ControlSocket, _ vault: TLSVault, _ registry: inout ServerRegistry
   ) throws -> (BalancerConfiguration, Adjustments, sockets: [Int32]) {
     var adjustments = Adjustments()
+    var sockets: [Int32] = []
     while var packet = try control.receive() {
+      while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
       switch try MessageCoding.decode(BalancerCommand.self, from: packet.bytes) {
+      case .sockets: break
       case .tls(let update): vault.apply(update)
       case .orders(let orders):
         _ = registry.apply(orders)
         adjustments.weights = orders.filter { $0.weight != nil }
       case .switches(let switches): adjustments.switches = switches
       case .start(let configuration):
-        var sockets: [Int32] = []
-        while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
         return (configuration, adjustments, sockets)
       default: throw BalancerFault("the agent's first message does not say how to start")
       }

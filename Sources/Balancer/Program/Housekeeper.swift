@@ -3,6 +3,7 @@
 
 internal import Balancing
 internal import Control
+internal import Health
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -59,6 +60,8 @@ struct Housekeeper: ~Copyable {
   private var filterAskedFor: [IPAddress] = []
   /// What the agent has confirmed of it.
   private var filterInForce: [IPAddress] = []
+  /// They belong to the next configuration.
+  private var comingSockets: [Int32] = []
   private var earliestStatus = Instant(nanoseconds: 0)
   private var statusSentAt = Instant(nanoseconds: 0)
   private var nextFailureLook = Instant(nanoseconds: 0)
@@ -163,9 +166,11 @@ struct Housekeeper: ~Copyable {
         guard var packet = try control.receive() else { return }
         let command = try MessageCoding.decode(BalancerCommand.self, from: packet.bytes)
         if case .reconfigure(let configuration, let revision, let opened) = command {
-          var sockets: [Int32] = []
+          var sockets = exchange(&comingSockets, with: [])
           while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
           reconfigure(configuration, revision, opened, sockets, now)
+        } else if case .sockets = command {
+          while let descriptor = packet.descriptors.takeFirst() { comingSockets.append(descriptor.release()) }
         } else if case .accessLog = command {
           guard let descriptor = packet.descriptors.takeFirst() else {
             report(.failed("the access log's descriptor is missing"))
@@ -189,7 +194,7 @@ struct Housekeeper: ~Copyable {
 
   private mutating func handle(_ command: BalancerCommand, _ now: Instant) {
     switch command {
-    case .start, .reconfigure, .accessLog: report(.failed("already started"))
+    case .start, .reconfigure, .sockets, .accessLog: report(.failed("already started"))
     case .tls(let update): if plane.shared.vault.apply(update) { post(.trustChanged) }
     case .figures(let token):
       report(.figures(FiguresAssembly(plane: plane, registry: registry).figures(now: now), token: token))
@@ -258,6 +263,7 @@ struct Housekeeper: ~Copyable {
     for change in changes {
       guard let server = registry.servers[change.index] else { continue }
       post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
+      if server.pool.onDown == .reset, server.health.verdict == .down { post(.resetTunnels(ServerSlot(change.index))) }
       if !change.isTold { continue }
       report(
         .serverChanged(

@@ -146,7 +146,8 @@ extension Worker {
   ) {
     var occurrence = 0
     while occurrence < RequestHead.maximumTagCount,
-      let tag = head.tag(named: name, occurrence: occurrence, in: bytes)
+      let tag = head.tag(
+        named: name, occurrence: occurrence, isPrefix: snapshot.pools[pool].terms.cookieIsSetByServer, in: bytes)
     {
       let server = tables[pool].server(ofTag: tag)
       if server >= 0 {

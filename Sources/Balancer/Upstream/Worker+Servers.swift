@@ -44,7 +44,7 @@ extension Worker {
       giveBack(server)
       return .full
     }
-    if !found.exists && reuse != .none {
+    if !found.exists && reuse != .none && snapshot.servers[server].isReused {
       let next = idleHeads[server]
       if reuse == .any && next.exists && !upstreams[next].pointee.stream.holdsPartOfRecord || hasFreshIdle(server) {
         found = idleHeads[server]
@@ -54,10 +54,10 @@ extension Worker {
     }
     if !found.exists {
       if limit > 0 { makeRoom(server, limit) }
-      var opened = openServer(server)
+      var opened = openServer(server, for: client)
       if opened == .exhausted {
         closeAllIdleServers()
-        opened = openServer(server)
+        opened = openServer(server, for: client)
       }
       guard case .upstream(let new) = opened else {
         giveBack(server)
@@ -120,8 +120,13 @@ extension Worker {
     shared.idle.put(raw, session, to: server, now: now, until: now + span)
   }
 
-  private mutating func openServer(_ server: ServerSlot) -> Connected {
-    let raw = StreamSocket.connect(to: snapshot.servers[server].address)
+  private mutating func openServer(_ server: ServerSlot, for client: Client) -> Connected {
+    var address = snapshot.servers[server].address
+    if let offset = snapshot.pools[snapshot.servers[server].pool].terms.portOffset {
+      guard let port = UInt16(exactly: Int(client.pointee.localPort) + offset) else { return .refused }
+      address = SocketAddress(Endpoint(address: address.address, port: port))
+    }
+    let raw = StreamSocket.connect(to: address)
     if raw < 0 {
       return StreamSocket.isRefused(raw)
         ? .refused : StreamSocket.isExhausted(raw) ? .exhausted : .failed
@@ -346,7 +351,7 @@ extension Worker {
   @inline(__always)
   func isPooled(_ upstream: Upstream) -> Bool {
     let server = snapshot.servers.at(upstream.pointee.server)
-    if server.pointee.isRetired || server.pointee.proxyHeader != nil { return false }
+    if server.pointee.isRetired || !server.pointee.isReused { return false }
     return tables[server.pointee.pool].availability(Int(server.pointee.place)).keepsConnections
   }
 

@@ -227,6 +227,8 @@ enum WorkerCommand: Sendable {
   case closeIdle(server: ServerSlot, count: Int32)
   /// A file of authorities, revocations or certificates for servers has changed.
   case trustChanged
+  /// The server has failed its checks, and its pool says `on_down: reset`.
+  case resetTunnels(ServerSlot)
   /// Say which retired slots are still used.
   case findUse(token: UInt64)
 }

@@ -34,6 +34,7 @@ struct BindUse: Sendable {
   /// Connections start with a PROXY header.
   var startsWithProxyHeader: Bool
   var endsTLS = false
+  var port: UInt16 = 0
 }
 
 /// A listening socket of this worker.
@@ -330,6 +331,7 @@ struct Worker: ~Copyable {
         do throws(SystemError) { try takeOver(swap) } catch {
           reports.post(.failed("cannot listen: \(error)"), from: index)
         }
+      case .resetTunnels(let server): resetTunnels(to: server)
       case .serve(let pool): queueIsDue(pool)
       case .closeIdle(let server, let count): closeIdle(server, atMost: count)
       case .trustChanged:
