@@ -26,7 +26,7 @@ PYTHON = "/usr/bin/python3"
 SEEDS = 300
 SECOND_CHANCES = 3
 # Most integration tests wait for timers, so their folders run side by side. These need the processors, or measure milliseconds.
-ALONE = ("certificates", "elector", "machines", "package", "postgresql")
+ALONE = ("adopt", "certificates", "elector", "machines", "package", "postgresql")
 LANES = 3
 TIMED = "^(Agent|Elector|Balancer|Kernel)Tests\\."
 
@@ -193,7 +193,8 @@ def run_folders(command):
     reports = {folder: os.path.join(RESULTS, f"integration-{folder}.xml") for folder in folders}
 
     def one(folder):
-        status, output = run(f"integration-{folder}", [*command, f"integration/{folder}", f"--junitxml={reports[folder]}"], 1500, quiet=True)
+        words = [*command, f"integration/{folder}", f"--junitxml={reports[folder]}"]
+        status, output = run(f"integration-{folder}", words, 1500, quiet=True)
         print(f"     {folder}:", *output.splitlines()[-1:], flush=True)
         # 5: the expression of -k takes no test of this folder. A run that breaks off gets no second chance.
         return {0: 0, 5: 0, 1: 1}.get(status, 2) if os.path.exists(reports[folder]) else 2

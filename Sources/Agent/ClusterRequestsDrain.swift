@@ -134,7 +134,11 @@ extension ClusterRequests {
       ?? DrainIntent(
         reason: "", sinceUnixNanoseconds: now, deadlineUnixNanoseconds: now + plan.drainTimeout.nanoseconds,
         by: plan.node.text)
-    if existing == nil, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
+    // A rolling run lifts its own drains, so an operator who asks for one of them takes it over. A new deadline only hurries the run.
+    let takesOver =
+      intent.by.hasPrefix(StoredRolling.authorPrefix) && request.by?.hasPrefix(StoredRolling.authorPrefix) == false
+      && request.deadlineMilliseconds == nil && request.onDeadline != .force
+    if existing == nil || takesOver, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
       let longest: Int64 = 366 * 24 * 3_600_000

@@ -151,6 +151,7 @@ package actor Reloader: ReloadRequests {
         + SwitchNotes.warnings(switches, configuration),
       configuration: APISources.hexadecimal(configuration.digest))
     answer.warnings += nextCertificates.warnings
+    if let elector = next.elector, let words = cluster?.zone.lockOut(by: elector) { answer.warnings.append(words) }
     if check {
       // What could not be opened then is refused now. Nothing is opened on trial where a client could meet it.
       try tryLog(configuration)

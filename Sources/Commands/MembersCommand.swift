@@ -19,8 +19,9 @@ struct MembersCommand: ParsableCommand {
   @Flag(help: "List the servers too.")
   var all = false
 
-  @Option(help: "Only servers with this label.")
-  var label: String?
+  @Option(name: .customLong("label"), help: ArgumentHelp("Only servers with this label.", valueName: "label"))
+  var labels: [String] = []
+  var label: String? { labels.first }
 
   @Option(help: "Only servers in this state: alive, starting, draining, drained, silent or old_key.")
   var state: String?
@@ -37,10 +38,11 @@ struct MembersCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
+    if labels.count > 1 { throw ValidationError("give --label once") }
     if let state, !Self.states.contains(state) {
       throw ValidationError("--state \(state) is none of \(Self.states.joined(separator: ", "))")
     }
-    if let limit, limit < 0 { throw ValidationError("--limit must not be negative") }
+    if let limit, limit < 1 { throw ValidationError("--limit must be 1 or more") }
     // Valid names need no escapes in a query.
     for case (let option, let text?) in [("label", label), ("name", name), ("after", after)]
     where !text.isEmpty && !NodeName.isValid(text) {

@@ -19,8 +19,11 @@ struct RollingCommand: ParsableCommand {
       Example: afloat rolling --label app -- sh -c 'ssh $AFLOAT_ADDRESS systemctl restart app'
       """)
 
-  @Option(help: "All servers with this label; core stands for the core members.")
-  var label: String?
+  @Option(
+    name: .customLong("label"),
+    help: ArgumentHelp("All servers with this label; core stands for the core members.", valueName: "label"))
+  var labels: [String] = []
+  var label: String? { labels.first }
 
   @Option(
     parsing: .upToNextOption, help: ArgumentHelp("These nodes, in this order; this node goes last.", valueName: "name"))
@@ -63,6 +66,7 @@ struct RollingCommand: ParsableCommand {
   }
 
   func validate() throws {
+    if labels.count > 1 { throw ValidationError("give --label once") }
     guard [starts, status, resume, cancel].count(where: { $0 }) <= 1 else {
       throw ValidationError("--status, --resume, --cancel and the options of a new run exclude each other")
     }

@@ -93,6 +93,14 @@ def test_drains_of_others_stay_and_only_root_runs_commands(n1):
     assert drained(n1) == ["s1", "s2"]
 
 
+def test_an_operators_drain_outlasts_the_run(zone, n1):
+    rolling(n1, 0, "--node", "s1", "--detach", "--", "true")
+    wait_until(lambda: drained(zone["n2"]), 10, "the run's drain")
+    succeeded(zone["n2"].afloat("drain", "s1", "--detach"))
+    assert "drain of root@n2" in n1.afloat("rolling").stdout
+    assert drained(n1) == ["s1"]
+
+
 def test_a_second_cancellation_kills_the_command(n1):
     rolling(n1, 0, "--node", "n2", "s1", "--detach", "--", "sh", "-c", "echo $$; exec sleep 60")
     (line,) = wait_until(lambda: [line for line in ask(n1, "rolling?after=0")["lines"] if line["output"]], 20, "the command")

@@ -108,6 +108,25 @@ def test_a_restart_of_a_member_readmits_neither_a_dead_server_nor_a_drained_one(
     assert set(answers.split()) == {"s1", "s2", "s3"}
 
 
+def test_a_member_without_a_majority_drains_no_server(zone, servers):
+    for name in ("n2", "n3"):
+        zone[name].stop()
+    try:
+        wait_until(lambda: "does not hear n2, n3" in " ".join(zone["n1"].afloat("drain", "s3", "--check").stderr.split()), 10, "a refusal")
+        assert "n2 is not heard" in zone["n1"].afloat("rolling", "--label", "app", "--check", "--", "true").stderr
+    finally:
+        for name in ("n2", "n3"):
+            zone[name].start()
+        zone.wait_for_core()
+
+
+def test_label_warns_of_a_typing_error_and_of_an_empty_pool(zone, servers):
+    names = [server.name for server in servers]
+    words = zone["n1"].afloat("label", *names, "--remove", "ap", "--remove", "app").stderr
+    succeeded(zone["n1"].afloat("label", *names, "--add", "app"))
+    assert "had the label ap\n" in words and "pool app has no server left" in words
+
+
 def test_silence_does_not_empty_a_pool(zone, servers):
     others = [server.name for server in servers[:4]]
     succeeded(zone["n1"].afloat("label", *others, "--remove", "app"))

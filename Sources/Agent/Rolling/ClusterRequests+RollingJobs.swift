@@ -7,7 +7,7 @@ internal import Primitives
 internal import Zone
 
 extension ClusterRequests {
-  /// The run gives no reason. An operator takes a drain over by giving one.
+  /// The run gives no reason. An operator takes a drain over by giving one, or by becoming its author.
   func isDrain(_ drain: DrainIntent, by author: String) -> Bool {
     drain.by == "\(author)@\(plan.node)" && drain.reason.isEmpty
   }

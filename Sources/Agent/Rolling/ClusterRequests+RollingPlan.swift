@@ -86,6 +86,7 @@ extension ClusterRequests {
       throw Refusal(409, "\(target.name) tells no boot id, so its reboot could not be seen (upgrade it first)")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
+    warnings += unheardMembers.map { "\($0.name) is not heard: if it still runs, its clients are not drained" }
     if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(taken.shortList)") }
     if !silent.isEmpty {
       warnings.append("the run stops at a node that stays silent: \(silent.map(\.name.text).shortList)")

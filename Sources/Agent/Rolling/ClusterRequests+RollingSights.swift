@@ -49,6 +49,7 @@ extension ClusterRequests {
     sight.blocker = progress.blockers(of: name).first.map {
       "\($0.name)\($0.kind == .node ? "" : " on \($0.node)"): \($0.detail)"
     }
+    if !isCore, let isolation { sight.blocker = isolation }
     // The other servers of a pool may have failed since the drain was admitted.
     if target.phase == .draining, sight.blocker == nil, let balancer = plan.balancer,
       let status = controls.view.balancer

@@ -8,6 +8,7 @@ internal import Zone
 
 struct StoredRolling: Codable, Equatable, Sendable {
   static let presentFormat = 1
+  static let authorPrefix = "rolling-"
 
   var format = presentFormat
   var id: String
@@ -19,7 +20,7 @@ struct StoredRolling: Codable, Equatable, Sendable {
   var record: RollingRecord
 
   /// The run knows its own drains by this author.
-  var author: String { "rolling-\(id)" }
+  var author: String { Self.authorPrefix + id }
 }
 
 struct RollingStore: Sendable {

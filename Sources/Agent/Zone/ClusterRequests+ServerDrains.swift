@@ -1,6 +1,7 @@
 // Drains of the zone's servers. They stand in the register, and each core member reports on each of them apart, since one report
 // could not hold a thousand.
 
+internal import API
 internal import Control
 internal import Intents
 internal import Kernel
@@ -39,8 +40,27 @@ extension ClusterRequests {
     }
   }
 
+  /// Members whose agents do not report here. They may be dead, or may serve clients behind a partition.
+  var unheardMembers: [MemberConfiguration] {
+    plan.cluster.members.filter {
+      $0.name != plan.node && reports[$0.name].map({ Clock.monotonic - $0.at > DrainProgress.freshFor }) ?? true
+    }
+  }
+
+  /// Nil while this member hears a majority of the voters, or the core is too small to have one without all.
+  var isolation: String? {
+    let count = plan.cluster.members.count { $0.role != .observer }
+    let unheard = unheardMembers.filter { $0.role != .observer }.map(\.name.text)
+    guard count >= 3, 2 * unheard.count >= count else { return nil }
+    return "\(plan.node) does not hear \(unheard.shortList), which may go on sending it clients"
+  }
+
   /// Nil if the drain is admitted.
   func refusal(ofServer node: NodeName, from origin: NodeName) -> String? {
+    if let isolation {
+      return
+        "cannot drain \(node): \(isolation) (ask a member of the majority, or override with \(DrainAdmission.override))"
+    }
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
       return "cannot drain \(node): \(older) runs a version without zones, and would go on sending it clients "
         + "(upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain)"

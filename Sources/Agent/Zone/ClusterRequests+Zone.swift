@@ -49,6 +49,7 @@ extension ClusterRequests {
   func label(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
     guard !order.add.isEmpty || !order.remove.isEmpty else { throw Refusal(400, "name a label to add or to remove") }
     var records = try servers(order.names)
+    let before = Set(records.flatMap(\.labels.value))
     for index in records.indices {
       let labels = try Self.checked(records[index].labels.value.filter { !order.remove.contains($0) } + order.add)
       records[index].labels.set(labels, zoneStamp)
@@ -57,11 +58,17 @@ extension ClusterRequests {
     let change = (order.add.map { "+\($0)" } + order.remove.map { "-\($0)" }).joined(separator: " ")
     controls.record(
       "zone_labelled", subject: order.names.shortList, cause: "\(change), by \(order.by ?? "an operator")")
-    return APIZoneAnswer(names: records.map(\.name.text), warnings: Self.words(missing))
+    var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
+    warnings += emptiedPools(by: before) + Self.words(missing)
+    if missing.contains(where: { $0.fault == nil }) {
+      warnings.append("a later change of these servers' labels on such a member replaces this one")
+    }
+    return APIZoneAnswer(names: records.map(\.name.text), warnings: warnings)
   }
 
   func forget(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
-    let names = try servers(order.names).map(\.name)
+    let records = try servers(order.names)
+    let names = records.map(\.name)
     let ends = zone.register.ending(names, at: Clock.unixNanoseconds)
     let kept = try await keepOutOfPools(names)
     let missing = await record(ends)
@@ -75,7 +82,17 @@ extension ClusterRequests {
     _ = try await update { [author = plan.node] intents in
       for key in keys where intents.value(of: key) != nil { try intents.set(key, to: nil, author: author) }
     }
-    return APIZoneAnswer(names: names.map(\.text), warnings: kept + Self.words(missing))
+    return APIZoneAnswer(
+      names: names.map(\.text),
+      warnings: kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))
+  }
+
+  /// Warnings about the pools of these labels that have no server without a drain left.
+  private func emptiedPools(by labels: Set<String>) -> [String] {
+    let unserved = labels.subtracting(zone.register.servers.filter { $0.drain.value == nil }.flatMap(\.labels.value))
+    return (plan.balancer?.pools ?? []).filter { unserved.contains($0.labelled?.label ?? "") }.map {
+      "pool \($0.name) has no server left for its clients"
+    }
   }
 
   /// A drain ends with its server's record. Pools that name the machine's address must not send it clients again. Returns warnings.

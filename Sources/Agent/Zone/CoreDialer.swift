@@ -101,7 +101,9 @@ final class CoreDialer {
       try connection.receiveFrames(now: now, into: buffer) { frame in
         guard line.connection === connection else { return }
         if line.schedule.isOpen { line.schedule.heard(now: now) }
-        if !ZoneFrame.isAlive(frame), let message = try ChannelFrame.decode(CoreMessage.self, from: frame) {
+        if ZoneFrame.isAlive(frame) {
+          link.retrySaving()
+        } else if let message = try ChannelFrame.decode(CoreMessage.self, from: frame) {
           receive(message, on: line, now)
         }
       }

@@ -144,6 +144,12 @@ final class CoreLink: Sendable {
     disk.async { if self.save() { self.post(.tell(self.hello)) } }
   }
 
+  /// Tries again to write news that the disk has refused.
+  func retrySaving() {
+    guard shared.withLock({ $0.diskFault != nil }) else { return }
+    disk.async { if self.save() { self.post(.tell(self.hello)) } }
+  }
+
   func warn(_ words: String) {
     let before = shared.withLock { exchange(&$0.warning, with: (words, Clock.monotonic + Self.warningTime)) }
     if before?.words != words { controls.record("warning", subject: credentials.name.text, cause: words) }

@@ -97,6 +97,10 @@ package enum ZoneJoin {
       } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
         throw StartFailure(
           "the invitation is not accepted: it is of another cluster, or older than the cluster's key (\(error))")
+      } catch  where connection.phase == .handshaking {
+        throw StartFailure(
+          "it hung up: it is busy, or this is not its port for servers (cluster.zone_port, usually \(ZoneTerms.usualPort))"
+        )
       } catch {
         // The core closes right behind its answer.
         if answer == nil { throw error }

@@ -1,6 +1,8 @@
 // A core member's desk for servers, shared between the zone's thread and the rest of the agent. It carries the desk's effects out.
 // Before the first invitation it has no thread, port or file.
 
+internal import API
+internal import Control
 internal import Intents
 internal import Kernel
 internal import Primitives
@@ -132,6 +134,16 @@ final class ZoneKeeper: Sendable {
         }
         return lines
       }
+  }
+
+  /// A warning if the keys of `next` would shut servers out.
+  func lockOut(by next: ElectorConfiguration) -> String? {
+    let ids = ZoneKeys(cluster: next.clusterName, clusterKeys: next.keys).ids
+    let names = register.servers.filter { !$0.facts.value.keyIDs.contains(where: ids.contains) }.map(\.name.text)
+      .sorted()
+    return names.isEmpty
+      ? nil
+      : "these servers need an earlier key of the cluster: \(names.shortList) (list it in cluster.key until they have connected)"
   }
 
   // MARK: Changing

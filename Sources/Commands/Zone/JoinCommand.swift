@@ -39,6 +39,12 @@ struct JoinCommand: ParsableCommand {
 
   @OptionGroup var connection: ConnectionOptions
 
+  func validate() throws {
+    if invitation.count > 1, invitation[0].contains(where: { ".:".contains($0) }) {
+      throw ValidationError("separate the addresses by commas, without spaces")
+    }
+  }
+
   /// `join` stores the key and returns the cluster's name.
   func run(_ join: (JoinOrder) throws -> String) throws {
     let (name, invitation) = (try name(), try token())
