@@ -79,6 +79,7 @@ let package = Package(
     room("Services", ["Primitives"]),
     room("ACME", ["Primitives"]),
     room("Alerts", ["Primitives"]),
+    room("Migration", ["Primitives"]),
     room("Health", ["Primitives"]),
     room("Balancing", ["Primitives", "Health"]),
     room("HTTP1", ["Primitives"]),
@@ -137,7 +138,7 @@ let package = Package(
     room(
       "Commands",
       [
-        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates",
+        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
 
@@ -167,6 +168,7 @@ let package = Package(
     tests("ACMETests", ["ACME", "Primitives"]),
     tests("ACMEClientTests", ["ACMEClient", "ACME"]),
     tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
+    tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
     tests("HealthTests", ["Health", "Primitives"]),
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
     tests("HTTP1Tests", ["HTTP1", "Primitives"]),

@@ -34,6 +34,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat leave                  drain this server and take it out
       Set up:
         afloat keygen > cluster.key
+        afloat import haproxy.cfg keepalived.conf
         afloat check afloat.yaml
         afloat doctor                 what on this host or network would not work
         afloat agent --config afloat.yaml
@@ -50,7 +51,7 @@ package struct AfloatCommand: ParsableCommand {
       ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
       ConfigCommand.self,
       InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
-      CheckCommand.self, DoctorCommand.self, RecoverCommand.self,
+      ImportCommand.self, CheckCommand.self, DoctorCommand.self, RecoverCommand.self,
       KeygenCommand.self, AgentCommand.self, VersionCommand.self,
     ])
 

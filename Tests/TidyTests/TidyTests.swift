@@ -63,6 +63,7 @@ enum Repository {
     "Alerts": ["Primitives"],
     "AlertDelivery": ["Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Zone": ["Primitives", "Intents"],
+    "Migration": ["Primitives"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
     "HTTP1": ["Primitives"],
@@ -95,7 +96,7 @@ enum Repository {
       "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
-    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates"],
+    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration"],
     "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -104,7 +105,7 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [

@@ -1,0 +1,152 @@
+// `afloat import` – one Afloat file from the files of HAProxy and keepalived, with a report of every difference.
+
+internal import ArgumentParser
+internal import FoundationEssentials
+internal import Kernel
+internal import Migration
+internal import Primitives
+internal import Settings
+
+struct ImportCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "import", abstract: "Translate haproxy.cfg and keepalived.conf into an Afloat file.",
+    discussion: """
+      Prints the file, and on standard error each directive that is not carried over, with its nearest equal. \
+      An access rule that Afloat cannot express refuses more, never less, unless the report lists it as OPEN.
+
+      Exits 0 with a usable file, 3 if notes marked OPEN, CLOSED or INCOMPLETE need your decision first, \
+      and 2 if the input cannot be translated.
+
+        afloat import haproxy.cfg keepalived.conf --output afloat.yaml \\
+          --member lb1=192.0.2.11 --member lb2=192.0.2.12
+      """)
+
+  @Argument(
+    help: ArgumentHelp(
+      "HAProxy's files or folders in their order, and keepalived.conf of one or more nodes.", valueName: "file"))
+  var files: [String]
+
+  @Option(
+    help: ArgumentHelp(
+      "A node's host name and own address; repeat it in the order of the keepalived files.", valueName: "name=address"))
+  var member: [String] = []
+
+  @Option(
+    name: .shortAndLong,
+    help: ArgumentHelp("Write this file, and its scripts into scripts/ beside it.", valueName: "file"))
+  var output: String?
+
+  @Flag(help: "Replace files that exist.")
+  var force = false
+
+  @Flag(help: "Print the file, the scripts and the notes as JSON.")
+  var json = false
+
+  private struct Report: Encodable {
+    var configuration: String?
+    var scripts: [String: String]
+    var notes: [Note]
+    var errors: [String]
+  }
+
+  func run() throws {
+    let (sources, surroundings) = (try sources(), try surroundings())
+    let translation: Translation
+    do { translation = try Translation(sources, surroundings) } catch {
+      throw CommandFailure(error.description, exitStatus: 2)
+    }
+    let errors = errors(in: translation)
+    if let output, let yaml = translation.yaml { try write(yaml, to: output, translation.scripts) }
+    if json {
+      let scripts = Dictionary(uniqueKeysWithValues: translation.scripts.map { ($0.path, $0.text) })
+      Terminal.write(
+        try JSONLine.text(
+          Report(configuration: translation.yaml, scripts: scripts, notes: translation.notes, errors: errors)))
+    } else {
+      if output == nil { Terminal.write(translation.yaml ?? "") }
+      Terminal.write((report(translation) + errors).map { Words.printable($0) + "\n" }.joined(), toError: true)
+    }
+    if !errors.isEmpty { throw ExitCode(2) }
+    let lacksScripts = output == nil && !json && !translation.scripts.isEmpty
+    if lacksScripts || translation.notes.contains(where: \.kind.needsDecision) { throw ExitCode(3) }
+  }
+
+  private func sources() throws -> [Translation.File] {
+    let paths = files.flatMap { path -> [String] in
+      let names = ((try? Files.names(in: path)) ?? []).filter { $0.hasSuffix(".cfg") && !$0.hasPrefix(".") }
+      return names.isEmpty ? [path] : names.sorted().map { "\(path)/\($0)" }
+    }
+    return try paths.map { path in
+      do throws(SystemError) { return Translation.File(path: path, text: try Self.text(of: path)) } catch {
+        throw CommandFailure(
+          "cannot read \(path): \(error.cause) (name a readable file of at most 4 MiB)", exitStatus: 2)
+      }
+    }
+  }
+
+  private static func text(of path: String) throws(SystemError) -> String {
+    FileText.shown(try Files.read(path, limit: Translation.maximumFileByteCount))
+  }
+
+  private func surroundings() throws -> Translation.Surroundings {
+    var surroundings = Translation.Surroundings()
+    surroundings.read = { try? Self.text(of: $0) }
+    surroundings.names = { Files.exists($0) ? try? Files.names(in: $0) : nil }
+    surroundings.variable = { Terminal.environment($0) }
+    for text in member {
+      let parts = text.split(separator: "=").map(String.init)
+      guard parts.count == 2, NodeName.isValid(parts[0]), let address = IPAddress(parts[1]),
+        !surroundings.members.contains(where: { $0.name == parts[0] || $0.address == address })
+      else {
+        throw CommandFailure(
+          "--member \(text) is not a further NAME=ADDRESS (for instance lb1=192.0.2.11)", exitStatus: 2)
+      }
+      surroundings.members.append(.init(name: parts[0], address: address))
+    }
+    if let output {
+      let whole = output.hasPrefix("/") ? output : FileManager.default.currentDirectoryPath + "/" + output
+      surroundings.scriptFolder = whole.split(separator: "/").dropLast().map { "/\($0)" }.joined() + "/scripts"
+    }
+    return surroundings
+  }
+
+  /// The result goes through the reader that the agent uses.
+  private func errors(in translation: Translation) -> [String] {
+    guard let yaml = translation.yaml else {
+      return ["afloat: the files hold no frontend and no VRRP instance that Afloat can run"]
+    }
+    do {
+      _ = try Configuration.parse(Array(yaml.utf8), file: output ?? "afloat.yaml")
+      return []
+    } catch {
+      return ["afloat: the result needs these corrections:"] + error.lines
+    }
+  }
+
+  private func write(_ yaml: String, to path: String, _ scripts: [Translation.Script]) throws {
+    if !force, let taken = ([path] + scripts.map(\.path)).first(where: Files.exists) {
+      throw CommandFailure("\(taken) exists already (add --force to replace it)", exitStatus: 2)
+    }
+    do throws(SystemError) {
+      // Checks and header rules may hold passwords.
+      try Files.replace(path, with: Array(yaml.utf8), mode: 0o640)
+      for script in scripts {
+        try Files.makeDirectories(String(script.path.reversed().drop { $0 != "/" }.reversed()), mode: 0o755)
+        try Files.replace(script.path, with: Array(script.text.utf8), mode: script.isPrivate ? 0o700 : 0o755)
+      }
+    } catch {
+      throw CommandFailure("\(error) (choose another --output)")
+    }
+  }
+
+  /// The gravest notes come last here, where a terminal still shows them.
+  private func report(_ translation: Translation) -> [String] {
+    let groups = Note.Kind.allCases.map { kind in translation.notes.filter { $0.kind == kind } }.filter { !$0.isEmpty }
+    var lines = Note.report(groups.reversed().flatMap { $0 }) + [""]
+    lines += translation.scripts.map {
+      output == nil ? "The file needs \($0.path), which only --output writes." : "Wrote \($0.path)."
+    }
+    let counts = groups.map { "\($0.count) \($0[0].kind.rawValue)" }.joined(separator: ", ")
+    return lines + ["Imported \(translation.summary). Notes: \(groups.isEmpty ? "none" : counts)."]
+  }
+}

@@ -1,0 +1,97 @@
+// The Afloat file while the translators fill it. A draft lives for one migration.
+
+final class Draft {
+  /// Of all files together; more are refused.
+  private static let maximumDirectives = 50_000
+
+  let surroundings: Translation.Surroundings
+  var cluster = Mapping()
+  var vips = Mapping()
+  var listeners = Mapping()
+  var pools = Mapping()
+  /// Further keys of the top level.
+  var others = Mapping()
+  private(set) var scripts: [Translation.Script] = []
+  private var scriptNames = Mapping()
+  private var directives: [Directive] = []
+  private var bound: [String: [ClosedRange<Int>]] = [:]
+
+  init(_ surroundings: Translation.Surroundings) { self.surroundings = surroundings }
+
+  func register(_ directive: Directive) throws(TranslationFault) {
+    guard directives.count < Self.maximumDirectives else {
+      throw TranslationFault(
+        directive.file, "there are more than \(Self.maximumDirectives) directives", "import a part")
+    }
+    directives.append(directive)
+  }
+
+  /// Reads a file that a directive names. A relative path starts at the directive's own file.
+  func read(_ path: String, for directive: Directive) -> String? {
+    surroundings.read(path.hasPrefix("/") ? path : directive.file.folder + path)
+  }
+
+  /// The lines of a list or map file, without comments.
+  func entries(of path: String, for directive: Directive) -> [String]? {
+    read(path, for: directive)?.lines.map(\.trimmed).filter { !$0.isEmpty && !$0.hasPrefix("#") }
+  }
+
+  /// False, with a note, if another listener has one of these ports.
+  func claim(_ host: String, _ ports: ClosedRange<Int>, for directive: Directive) -> Bool {
+    if bound[host, default: []].contains(where: { $0.overlaps(ports) }) {
+      directive.note(.open, "An earlier line binds this address too, and its rules now decide alone. Keep one of them.")
+      return false
+    }
+    bound[host, default: []].append(ports)
+    return true
+  }
+
+  /// Returns the path of a shell script with these lines.
+  func script(_ name: String, _ lines: [String], isPrivate: Bool = true) -> YAML {
+    let text = (["#!/bin/sh", "# Written by afloat import."] + lines).joined(separator: "\n") + "\n"
+    if let known = scripts.first(where: { $0.text == text }) { return .text(known.path) }
+    let path = surroundings.scriptFolder + "/" + scriptNames.add(name, "")
+    scripts.append(.init(path: path, text: text, isPrivate: isPrivate))
+    return .text(path)
+  }
+
+  func finishNotes() -> [Note] {
+    for directive in directives where !directive.isTaken {
+      let advice = Advice.on(directive)
+      directive.noteBlock(advice.kind, advice.text)
+    }
+    let notes = directives.flatMap(\.notes).distinct
+    return Note.Kind.allCases.flatMap { kind in notes.filter { $0.kind == kind } }
+  }
+
+  func text(sources: [String], notes: [Note]) -> String {
+    var (listeners, pools) = (listeners, pools)
+    let defaults = YAML.of([
+      "listeners": Self.hoist(["timeouts", "limits", "error_pages"], from: &listeners),
+      "pools": Self.hoist(["balance", "timeouts", "retry", "queue", "passive", "reuse"], from: &pools),
+    ])
+    var file = Mapping([
+      "cluster": cluster.value, "vips": vips.value, "defaults": defaults, "listeners": listeners.value,
+      "pools": pools.value,
+    ])
+    file.merge(others)
+    func comments(_ notes: [Note]) -> [String] { Note.report(notes).map { $0.isEmpty ? "" : "# " + $0 } }
+    var lines = ["# Written by afloat import from \(sources.joined(separator: ", ").printable)."]
+    lines += comments(notes.filter(\.kind.needsDecision))
+    for entry in file.entries { lines += [""] + entry.value.lines(lead: entry.key + ":", depth: 0) }
+    lines += comments(notes.filter { !$0.kind.needsDecision })
+    return lines.joined(separator: "\n") + "\n"
+  }
+
+  /// Moves out the keys on which all entries agree.
+  private static func hoist(_ keys: [String], from group: inout Mapping) -> YAML? {
+    var maps = group.entries.map { if case .map(let map) = $0.value { map } else { Mapping() } }
+    var common = Mapping()
+    for key in keys where maps.count > 1 && maps.allSatisfy({ $0[key] == maps[0][key] }) {
+      common[key] = maps[0][key]
+      for index in maps.indices { maps[index][key] = nil }
+    }
+    for (entry, map) in zip(group.entries, maps) { group[entry.key] = .map(map) }
+    return common.value
+  }
+}

@@ -1,0 +1,208 @@
+// Health checks of a backend. HAProxy's checks of databases and mail become dialogues of bytes.
+
+struct CheckTranslator {
+  private static let kinds =
+    "httpchk tcp-check redis-check smtpchk pgsql-check mysql-check ldap-check ssl-hello-chk external-check"
+  private static let byScript = "check: {script: PATH} can test anything."
+
+  let backend: Section
+  let servers: [Server]
+  let draft: Draft
+
+  func check() -> YAML {
+    let checked = servers.filter { $0.options.has("check") }
+    guard !checked.isEmpty else {
+      return servers.contains { $0.line.words.contains("track") } ? "tcp" : "none"
+    }
+    _ = servers.shared("check") { $0.has("check") ? "yes" : nil }
+    var check = kind()
+    let ports = checked.map { $0.options["port"]?.port ?? $0.port }
+    if ports != checked.map(\.port) {
+      check["port"] = check["port"] ?? checked.shared("port") { $0.number("port", 1...65_535) }
+      if ports.distinct.count > 1 {
+        backend.head.note(
+          .incomplete, "The servers are checked on different ports, and a pool has one. \(Self.byScript)")
+      }
+    }
+    if check["script"] == nil {
+      check["tls"] = checked.shared("check-ssl") { $0.has("check-ssl") ? "yes" : nil } ?? check["tls"]
+    }
+    if check["tls"] != nil, let plain = checked.first(where: { !$0.options.has("ssl") }) {
+      check = Self.withHello(insteadOf: check, plain.line)
+    }
+    for (key, name) in [("every", "inter"), ("fast", "fastinter"), ("down", "downinter")] {
+      check[key] = checked.shared(name) { $0.duration(name) }
+    }
+    check["timeout"] = backend.timeout("check", hours: 1) ?? check["every"] ?? "2s"
+    for key in ["rise", "fall"] { check[key] = checked.shared(key) { $0.number(key, 1...100) } }
+    return .map(check)
+  }
+
+  private func kind() -> Mapping {
+    guard let option = backend.option(among: Self.kinds) else { return Self.dialogue([]) }
+    switch option[1] {
+    case "httpchk": return http(option)
+    case "tcp-check": return tcp()
+    case "redis-check": return Self.dialogue([("send", .text("PING\r\n")), ("expect", .text("+PONG"))])
+    case "smtpchk":
+      let greeting = option.words.count == 4 ? "\(option[2]) \(option[3])" : "HELO localhost"
+      return Self.dialogue([("expect", .text("220")), ("send", .text(greeting + "\r\n")), ("expect", .text("250"))])
+    case "pgsql-check":
+      // A StartupMessage of protocol 3.0, answered by an authentication request.
+      let body = Array("\0\u{3}\0\0user\0\(option[3])\0\0".utf8)
+      let message = (body.count + 4).hex(digits: 8) + body.map { $0.hex(digits: 2) }.joined()
+      return Self.dialogue([("send", Self.hex(message)), ("expect", Self.hex("52000000"))])
+    case "ldap-check":
+      // An anonymous bind, answered by success.
+      return Self.dialogue([("send", Self.hex("300c020101600702010304008000")), ("expect", Self.hex("0a0100"))])
+    case "mysql-check": return mysql(option)
+    case "ssl-hello-chk": return Self.hello
+    default: return external(option)
+    }
+  }
+
+  /// A ClientHello of TLS 1.2. As in HAProxy any record is a good answer, also an alert, and each holds the version 3.
+  private static var hello: Mapping {
+    let random = String(repeating: "00", count: 32)
+    return dialogue([("send", hex("160301002f 0100002b 0303 \(random) 00 0004c02bc02f 0100")), ("expect", hex("03"))])
+  }
+
+  /// Afloat verifies the certificate when only the check speaks TLS, which would take most such servers down.
+  static func withHello(insteadOf check: Mapping, _ line: Directive) -> Mapping {
+    line.note(
+      check["tcp"] == "yes" ? .changed : .incomplete,
+      "The check only awaits an answer to a ClientHello. Use check: {tls: yes} if the host trusts the certificate, or a script."
+    )
+    var result = hello
+    result["port"] = check["port"]
+    return result
+  }
+
+  private static func hex(_ digits: String) -> YAML { .map(Mapping(["hex": .text(digits)])) }
+
+  private static func dialogue(_ steps: [(String, YAML)]) -> Mapping {
+    Mapping(["tcp": steps.isEmpty ? "yes" : .list(steps.map { .map(Mapping([$0: $1])) })])
+  }
+
+  private func mysql(_ option: Directive) -> Mapping {
+    option.note(
+      .incomplete,
+      "The check reads the greeting and does not sign in, which MySQL counts against max_connect_errors. "
+        + "Set skip_name_resolve there, or call mysqladmin ping from check: {script: PATH}.")
+    return Self.dialogue([("expect", Self.hex("0000000a"))])
+  }
+
+  private func external(_ option: Directive) -> Mapping {
+    guard let command = backend.lines.take("external-check", "command") else {
+      option.note(.missing, "There is no external-check command, so a connection suffices.")
+      return Self.dialogue([])
+    }
+    command.note(.changed, "A script passes the server's name, address and port on. It runs as the user afloat.")
+    let lines = [
+      #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
+      #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,
+      #"exec \#(command[2].quotedForShell) NOT_USED NOT_USED "$AFLOAT_ADDRESS" "$AFLOAT_PORT""#,
+    ]
+    return Mapping(["script": draft.script("check-\(backend.name)", lines, isPrivate: false)])
+  }
+
+  /// The steps on the first connection. A backend's own steps replace those of its defaults.
+  private func steps(_ keyword: String, into check: inout Mapping) -> [Directive] {
+    let own = backend.head.children.all(keyword)
+    var steps = (own.isEmpty ? backend.inherited.all(keyword) : own).filter { $0[1] != "comment" }[...]
+    if let first = steps.first, first[1] == "connect" {
+      steps.removeFirst()
+      check["port"] = first.take().words.value(after: "port").flatMap { first.number($0, 1...65_535) }
+      if first.words.contains("ssl") { check["tls"] = "yes" }
+      if first.words.contains(where: { $0.isOne(of: "addr sni alpn proto send-proxy") }) {
+        first.note(.changed, "Only port and ssl are carried over. \(Self.byScript)")
+      }
+    }
+    return Array(steps.prefix { $0[1] != "connect" })
+  }
+
+  private func tcp() -> Mapping {
+    var check = Mapping(["tcp": ""])
+    var dialogue: [(String, YAML)] = []
+    for step in steps("tcp-check", into: &check) {
+      switch (step[1], step[2]) {
+      case ("send", let text) where text.allSatisfy(\.isASCII): dialogue.append(("send", .text(text)))
+      case ("send-binary", let digits): dialogue.append(("send", Self.hex(digits)))
+      case ("expect", "string"): dialogue.append(("expect", .text(step[3])))
+      case ("expect", "rstring") where step[3] == step[3].escapedForPattern: dialogue.append(("expect", .text(step[3])))
+      case ("expect", "binary"): dialogue.append(("expect", Self.hex(step[3])))
+      default:
+        step.note(.incomplete, "Steps send and expect fixed bytes, so servers pass without this one. \(Self.byScript)")
+      }
+      step.take()
+    }
+    check.merge(Self.dialogue(dialogue))
+    return check
+  }
+
+  private func http(_ option: Directive) -> Mapping {
+    var check = Mapping(["http": "", "method": ""])
+    var method = option.words.count > 3 ? option[2] : "OPTIONS"
+    var path = option.words[at: 3] ?? option.words[at: 2] ?? "/"
+    var headers = option.words(from: 4).joined(separator: " ").lines.dropFirst().filter { !$0.isEmpty }.map {
+      (name: $0.parts(":")[0], value: $0.drop { $0 != ":" }.dropFirst().trimmed, line: option)
+    }
+    var expect = Mapping()
+    for step in steps("http-check", into: &check) {
+      if step[1] == "expect" { expectation(step.take(), into: &expect) }
+      guard step[1] == "send" else { continue }
+      method = step.take().words.value(after: "meth") ?? method
+      path = step.words.value(after: "uri") ?? path
+      headers += step.words.indices.filter { step[$0] == "hdr" }.map { (step[$0 + 1], step[$0 + 2], step) }
+      if step.words.contains(where: { $0.isOne(of: "body body-lf uri-lf") }) {
+        step.note(.missing, "A check has a fixed path and no body. \(Self.byScript)")
+      }
+    }
+    for (name, value, line) in headers {
+      if name.lowercased() == "host", value.isMade(of: ".-_:") {
+        check["host"] = .text(value)
+      } else {
+        line.note(.missing, "\(name): a check sends only Host. check: {tcp: {send, expect}} can send a whole request.")
+      }
+    }
+    if !path.hasPrefix("/") || path.contains(" ") || !method.isToken {
+      option.note(.changed, "A check needs a method and a path, so it asks OPTIONS /.")
+      (method, path) = ("OPTIONS", "/")
+    }
+    check.merge(Mapping(["http": .text(path), "method": .text(method.uppercased()), "expect": expect.value]))
+    return check
+  }
+
+  private func expectation(_ line: Directive, into expect: inout Mapping) {
+    let isNegated = line[2].hasPrefix("!")
+    let words = line.words(from: line[2] == "!" ? 3 : 2) + ["", ""]
+    let (kind, value) = (words[0].after("!") ?? words[0], words[1])
+    if kind.isOne(of: "string rstring"), expect["body_regex"] == nil, expect["body_contains"] == nil {
+      let pattern = kind == "string" ? value.escapedForPattern : value
+      let key = kind == "string" && !isNegated ? "body_contains" : "body_regex"
+      expect[key] = .text(isNegated ? "(?s)^(?!.*(?:\(pattern)))" : value)
+      expect["status"] = expect["status"] ?? "200-599"
+    } else if let fits = Self.statusTest(kind, value), let ranges = Self.ranges({ fits($0) != isNegated }) {
+      expect["status"] = ranges
+    } else {
+      line.note(
+        .incomplete, "A check expects statuses and one text, so servers pass without this line. \(Self.byScript)")
+    }
+  }
+
+  private static func statusTest(_ kind: String, _ value: String) -> ((Int) -> Bool)? {
+    if kind == "rstatus", value.count <= 64, value.isMade(of: #"^$()[]|-.\{}"#), !value.contains("){"),
+      let pattern = try? Regex(value)
+    {
+      return { "\($0)".contains(pattern) }
+    }
+    let ranges = value.parts(",").map(Bind.ports)
+    guard kind == "status", !ranges.contains(nil) else { return nil }
+    return { status in ranges.contains { $0?.contains(status) == true } }
+  }
+
+  private static func ranges(_ fits: (Int) -> Bool) -> YAML? {
+    let runs = Array(200...599).split { !fits($0) }
+    return .oneOrList(runs.map { [$0.first, $0.last].compactMap { $0?.description }.distinct.joined(separator: "-") })
+  }
+}

@@ -1,0 +1,118 @@
+// `bind` lines: addresses, ports and TLS. A bind whose restriction cannot be kept is left out.
+
+import Primitives
+
+struct Bind {
+  /// Afloat's limit for a listener.
+  static let maximumPorts = 1024
+
+  var host: String
+  var ports: ClosedRange<Int>
+  var acceptsProxy = false
+  var tls: Mapping?
+
+  var yaml: YAML {
+    let range = ports.count == 1 ? "\(ports.lowerBound)" : "\(ports.lowerBound)-\(ports.upperBound)"
+    let address = YAML.text(host.withPort(range))
+    return acceptsProxy ? .map(Mapping(["address": address, "proxy_protocol": "yes"])) : address
+  }
+
+  static func ports(_ text: String) -> ClosedRange<Int>? {
+    let ends = text.parts("-")
+    guard ends.count <= 2, let first = ends[0].port, let last = ends.last?.port, first <= last,
+      last - first < maximumPorts
+    else { return nil }
+    return first...last
+  }
+}
+
+extension HAProxyTranslator {
+  func binds(of frontend: Section) -> [Bind] {
+    // Before version 1.6 an address could follow the section's name.
+    let lines =
+      (frontend.head[2].contains(":") ? [(frontend.head, 2)] : []) + frontend.lines.all("bind").map { ($0, 1) }
+    return lines.flatMap { line, place -> [Bind] in
+      let options = Options([(line, place + 1)])
+      if options.has("interface") || options.has("namespace") {
+        line.note(
+          .closed, "Afloat binds addresses, not interfaces, so this bind is left out. Bind the interface's address.")
+        return []
+      }
+      let tls = options.has("ssl") ? tls(options, line) : nil
+      if options.has("ssl"), tls == nil { return [] }
+      defer { options.noteTheRest() }
+      return line[place].parts(",").flatMap { text -> [Bind] in
+        guard let address = SocketAddress(text), let ports = Bind.ports(address.port), tls == nil || ports.count <= 16,
+          let host = ["*": "*", "localhost": "127.0.0.1"][address.host] ?? IPAddress(address.host)?.description
+        else {
+          line.note(.missing, "\(text): a listener binds IP addresses by TCP, with up to \(Bind.maximumPorts) ports.")
+          return []
+        }
+        // Linux gives IPv4 clients to a socket on `::` too, unless they have one of their own.
+        _ = options.has("v4v6")
+        let isDual = !options.has("v6only") && host == "::" && !bindsEveryIPv4(port: address.port)
+        return (isDual ? ["*", host] : [host]).filter { draft.claim($0, ports, for: line) }
+          .map { Bind(host: $0, ports: ports, acceptsProxy: options.has("accept-proxy"), tls: tls) }
+      }
+    }
+  }
+
+  private func bindsEveryIPv4(port: String) -> Bool {
+    sections.flatMap { $0.lines.all("bind") }.flatMap { $0[1].parts(",") }.compactMap(SocketAddress.init)
+      .contains { $0.host == "*" && $0.port == port }
+  }
+
+  private func tls(_ options: Options, _ line: Directive) -> Mapping? {
+    var files = options.all("crt").map(\.value)
+    for list in options.all("crt-list") {
+      guard let entries = draft.entries(of: list.value, for: line), !entries.contains(where: { $0.contains("verify") })
+      else {
+        line.note(
+          .closed, "\(list.value) is unreadable or verifies clients by name, so this bind is left out. Use crt.")
+        return nil
+      }
+      files += entries.compactMap(\.fields.first)
+      line.note(
+        .changed, "The names in the certificates choose among them; the list's filters and options are not used.")
+    }
+    let paths = files.flatMap { $0.hasPrefix("@") ? stored($0) : [path($0, base: "crt-base", for: line)] }
+    var tls = Mapping(["certificates": .oneOrList(paths.distinct)])
+    let verify = options["verify"] ?? "none"
+    let authorities = options["ca-verify-file"] ?? options["ca-file"]
+    guard !paths.isEmpty, verify == "none" || authorities != nil else {
+      line.note(.closed, "This bind names no certificate, or no ca-file for verify, so it is left out. Add that file.")
+      return nil
+    }
+    let common = global.all("ssl-default-bind-options").flatMap(\.words)
+    if options["ssl-min-ver"] ?? common.value(after: "ssl-min-ver") == "TLSv1.3"
+      || (common + line.words).contains(where: { $0.isOne(of: "force-tlsv13 no-tlsv12") })
+    {
+      tls["min_version"] = "1.3"
+    } else if options["ssl-min-ver"] ?? "TLSv1.2" != "TLSv1.2" {
+      line.note(.changed, "Afloat offers no TLS before 1.2.")
+    }
+    if verify != "none", let authorities {
+      tls["client_ca"] = .text(path(authorities, base: "ca-base", for: line))
+      tls["client_auth"] = verify == "optional" ? "optional" : "required"
+      tls["client_crl"] = options["crl-file"].map { .text(path($0, base: "ca-base", for: line)) }
+    }
+    return tls
+  }
+
+  /// The certificate and key of `@STORE/NAME`.
+  private func stored(_ reference: String) -> [String] {
+    for store in sections where store.kind == "crt-store" {
+      for load in store.lines.all("load") {
+        let name = load.words.value(after: "alias") ?? load.words.value(after: "crt") ?? ""
+        guard reference == "@\(store.name)/\(name)" else { continue }
+        store.head.take()
+        return ["crt", "key"].compactMap { key in
+          guard let file = load.take().words.value(after: key) else { return nil }
+          let folder = file.hasPrefix("/") ? nil : store.lines.take("\(key)-base")?[1]
+          return path(folder.map { "\($0)/\(file)" } ?? file, base: "\(key)-base", for: load)
+        }
+      }
+    }
+    return []
+  }
+}

@@ -1,0 +1,112 @@
+// Tracked scripts, processes and interfaces become `requires` of a VIP, and notify scripts its `on_change`.
+
+struct Tracking {
+  let node: [Directive]
+  /// The instances of the VIP, and their sync group.
+  let blocks: [Directive]
+  let replacesHAProxy: Bool
+  let draft: Draft
+
+  func requirements(interfaces: [String]) -> YAML? {
+    let lines = blocks.flatMap(\.children)
+    var found = interfaces.map { Mapping(["interface": .text($0), "strict": "yes"]) }
+    found += lines.inside("track_interface").compactMap { weighed(Mapping(["interface": .text($0[0])]), $0, nil) }
+    for (keyword, kind) in [("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")] {
+      for use in lines.inside(keyword) {
+        guard let definition = node.take(kind, use.take()[0]),
+          let subject = definition.children.take("script") ?? definition.children.take("process")
+        else {
+          use.note(.missing, "No \(kind) of this name says what to track. Add it to requires of the VIP.")
+          continue
+        }
+        if concernsHAProxy(subject) {
+          definition.noteBlock(.changed, "This watches HAProxy, so the VIP requires the balancer in its place.")
+          continue
+        }
+        let requirement =
+          subject[0] == "script" ? script(definition, subject) : Mapping(["process": .text(subject[1].fileName)])
+        if let weighed = weighed(requirement, use, definition) { found.append(weighed) }
+      }
+    }
+    var seen: Set<Mapping.Entry> = []
+    let entries = found.filter { seen.insert($0.entries[0]).inserted }.map(YAML.map)
+    return entries.isEmpty ? nil : .list((draft.listeners.isEmpty ? [] : ["balancer"]) + entries)
+  }
+
+  private func concernsHAProxy(_ line: Directive) -> Bool { replacesHAProxy && mentions("haproxy", line) }
+
+  /// Looks at a command, and into its shell scripts.
+  private func mentions(_ name: String, _ line: Directive) -> Bool {
+    let words = line.words(from: 1).flatMap(\.fields)
+    let scripts = words.prefix(2).filter { $0.hasPrefix("/") }.compactMap { draft.read($0, for: line) }.filter {
+      $0.hasPrefix("#")
+    }
+    let code = scripts.flatMap(\.lines).filter { !$0.trimmed.hasPrefix("#") }
+    return (words + code).contains { $0.lowercased().contains(name) }
+  }
+
+  /// Without a weight keepalived gives the address up, which is `strict`. With one, the last node keeps it.
+  private func weighed(_ requirement: Mapping, _ use: Directive, _ definition: Directive?) -> Mapping? {
+    let words = use.take().words + (definition?.children.take("weight")?.words ?? [])
+    if words.contains("reverse") {
+      use.note(.missing, "A requirement cannot be reversed. Require a script with the opposite status.")
+      return nil
+    }
+    var requirement = requirement
+    if words.value(after: "weight") ?? "0" == "0" {
+      requirement["strict"] = "yes"
+    } else {
+      use.note(.changed, "Afloat adds no weights: the VIP leaves a node that fails this, if another node passes.")
+    }
+    return requirement
+  }
+
+  private func script(_ definition: Directive, _ line: Directive) -> Mapping {
+    let lines = definition.children
+    let command = run(line.words(from: 1).joined(separator: " "), as: lines.take("user")?.words(from: 1) ?? [])
+    let isPath = command.hasPrefix("/") && command.isMade(of: "/._-")
+    let every = lines.take("interval").flatMap { $0.duration($0[1], 100...3_600_000) } ?? "1s"
+    var script = Mapping(["script": isPath ? .text(command) : draft.script(definition[1], [command]), "every": every])
+    script["timeout"] = lines.take("timeout").flatMap { $0.duration($0[1]) } ?? every
+    for key in ["rise", "fall"] { script[key] = lines.take(key).flatMap { $0.number($0[1], 1...100) } ?? "1" }
+    if mentions("stop keepalived", line) || mentions("keepalived stop", line) || mentions("killall keepalived", line) {
+      line.note(.incomplete, "This script stops keepalived to give the address up. Let it exit with status 1 instead.")
+    }
+    return script
+  }
+
+  /// The agent runs scripts as root, so a script of another user drops to that user first.
+  private func run(_ command: String, as own: [String]) -> String {
+    var account = own.isEmpty ? node.inside("global_defs").take("script_user")?.words(from: 1) ?? [] : own
+    if account.isEmpty, draft.surroundings.read("/etc/passwd")?.contains("\nkeepalived_script:") == true {
+      account = ["keepalived_script"]
+    }
+    guard let user = account.first?.quotedForShell, user != "root" else { return command }
+    let group = account[at: 1]?.quotedForShell ?? "\"$(id -g \(user))\""
+    return "setpriv --reuid \(user) --regid \(group) --clear-groups sh -c \(command.quotedForShell)"
+  }
+
+  func hook(named name: String) -> YAML? {
+    var cases: [String] = []
+    for (event, state) in [("gained", "MASTER"), ("lost", "BACKUP"), ("failed", "FAULT")] {
+      var commands: [String] = []
+      for block in blocks {
+        for line in ["notify_\(state.lowercased())", "notify"].compactMap({ block.children.take($0) }) {
+          if concernsHAProxy(line) {
+            line.note(
+              .missing, "This may start HAProxy, whose ports are Afloat's now. Put its other work into on_change.")
+            continue
+          }
+          line.note(
+            .changed, "on_change runs this when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT).")
+          let priority = block.children.all("priority").last?[1] ?? "0"
+          let arguments = [block[0] == "vrrp_instance" ? "INSTANCE" : "GROUP", block[1], state, priority]
+          let words = [line[1]] + (line[0] == "notify" ? arguments.map(\.quotedForShell) : [])
+          commands.append("    " + run(words.joined(separator: " "), as: line.words(from: 2)))
+        }
+      }
+      if !commands.isEmpty { cases += ["  \(event))"] + commands + ["    ;;"] }
+    }
+    return cases.isEmpty ? nil : draft.script("\(name)-changed", [#"case "$AFLOAT_EVENT" in"#] + cases + ["esac"])
+  }
+}

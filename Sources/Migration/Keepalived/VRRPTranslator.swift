@@ -1,0 +1,200 @@
+// VRRP instances become VIPs, and their nodes a cluster. Each file describes one node, so the files of the peers add
+// addresses and priorities.
+
+import Primitives
+
+struct VRRPTranslator {
+  /// Afloat's limit for a VIP.
+  private static let maximumAddresses = 16
+
+  /// The top-level blocks of each file.
+  let nodes: [[Directive]]
+  let replacesHAProxy: Bool
+  let draft: Draft
+
+  private typealias Address = (prefix: AddressPrefix, interface: String)
+
+  func translate() {
+    for node in nodes { node.take("global_defs") }
+    let instances = nodes.flatMap { $0.all("vrrp_instance") }
+    for instance in instances where addresses(of: instance).isEmpty {
+      instance.noteBlock(.missing, "This instance has no usable address. A VIP needs one.")
+    }
+    guard let first = instances.first(where: { !addresses(of: $0).isEmpty }) else { return }
+    let (members, owners) = members(noting: first)
+    let isUnicast = instances.contains { !$0.children.all("unicast_peer").isEmpty }
+    draft.cluster = Mapping([
+      "name": .text("vrrp-\(Int(first.children.take("virtual_router_id")?[1] ?? "") ?? 0)"),
+      "interface": .text(interface(of: first)), "key": "file:cluster.key", "transport": isUnicast ? "unicast" : nil,
+      "members": members.value, "adopt": "keepalived",
+    ])
+    draft.cluster.comment =
+      "With adopt, the agent waits for `afloat adopt keepalived`. Remove that line where no keepalived runs."
+    addMail()
+    var placed: Set<IPAddress> = []
+    for node in nodes {
+      for (head, group) in groups(in: node) {
+        let new = group.flatMap(addresses).filter { placed.insert($0.prefix.address).inserted }
+        if new.isEmpty {
+          for block in [head] + group { compare(block) }
+        } else {
+          addVIPs(head, group, new, in: node, order: order(group[0], members.entries.map(\.key), owners))
+        }
+      }
+    }
+    for block in nodes.dropFirst().joined() where block[0].isOne(of: "vrrp_script vrrp_track_process") {
+      compare(block)
+    }
+  }
+
+  private func addMail() {
+    let global = nodes[0].inside("global_defs")
+    let switches = nodes[0].flatMap(\.children).all("smtp_alert").filter { !$0[1].isOne(of: "false no off") }
+    guard !switches.isEmpty, let server = global.take("smtp_server") else { return }
+    let receivers = global.inside("notification_email").filter { $0[0].contains("@") }.flatMap { $0.take().words }
+    guard let mail = YAML.oneOrList(receivers.distinct) else { return }
+    for line in switches {
+      line.note(.changed, "The cluster sends one mail for each event, also for servers and members.")
+    }
+    var alert = Mapping(["mail": mail, "smtp": .text(server[1].withPort(server[2].port ?? 25))])
+    alert["from"] = global.all("notification_email_from").last { $0[1].contains("@") }.map { .text($0.take()[1]) }
+    draft.others["alerts"] = .list([.map(alert)])
+  }
+
+  /// All members share one file, so a peer's lines count only where they repeat those of the first node.
+  private func compare(_ block: Directive) {
+    func content(_ line: Directive) -> [String] { line.words + line.children.flatMap(content) }
+    let known = nodes[0].all(block[0]).filter { $0 !== block }.flatMap(\.children).map(content)
+    for line in block.take().children {
+      if known.contains(content(line)) {
+        line.takeBlock()
+      } else if !line.isTaken || line[0] == "interface" {
+        line.noteBlock(
+          .missing, "The first file says otherwise, and holds for all members. Change this node's copy if needed.")
+      }
+    }
+  }
+
+  /// Sync groups, and each other instance alone.
+  private func groups(in node: [Directive]) -> [(head: Directive, instances: [Directive])] {
+    var single = node.all("vrrp_instance").filter { !addresses(of: $0).isEmpty }
+    var groups: [(head: Directive, instances: [Directive])] = []
+    for group in node.all("vrrp_sync_group") {
+      let names = group.children.inside("group").flatMap { $0.take().words }
+      let instances = single.filter { names.contains($0[1]) }
+      single.removeAll { names.contains($0[1]) }
+      if instances.isEmpty {
+        group.noteBlock(.missing, "This group names no usable instance.")
+      } else {
+        groups.append((group, instances))
+      }
+    }
+    return groups + single.map { ($0, [$0]) }
+  }
+
+  private func interface(of instance: Directive) -> String {
+    if let name = instance.children.take("interface")?[1], name.isMade(of: "._-"), name.count <= 15 { return name }
+    instance.note(.incomplete, "The instance names no usable interface, so eth0 stands in. Correct it.")
+    return "eth0"
+  }
+
+  private func addresses(of instance: Directive) -> [Address] {
+    ["virtual_ipaddress", "virtual_ipaddress_excluded"].flatMap(instance.children.inside).compactMap { line in
+      guard let prefix = line.take()[0].addressPrefix, prefix.address.isHost, !prefix.address.isLoopback else {
+        line.note(.missing, "This is not an address for a VIP.")
+        return nil
+      }
+      let device = line.words.value(after: "dev")
+      if line.words.count > (device == nil ? 1 : 3) {
+        line.note(.changed, "Only the address and its interface are carried over.")
+      }
+      return (prefix, device ?? interface(of: instance))
+    }
+  }
+
+  /// `owners` has the member of each file.
+  private func members(noting first: Directive) -> (members: Mapping, owners: [String?]) {
+    let link = interface(of: first)
+    var peers: [IPAddress] = []
+    let sources = nodes.map { node -> IPAddress? in
+      let lines = node.all("vrrp_instance").filter { $0.children.all("interface").last?[1] ?? link == link }.flatMap(
+        \.children)
+      peers += lines.inside("unicast_peer").compactMap { IPAddress($0.take()[0]) }
+      return (lines.take("unicast_src_ip") ?? lines.take("mcast_src_ip")).flatMap { IPAddress($0[1]) }
+    }
+    let named = (sources.compactMap { $0 } + peers).distinct
+    var list = draft.surroundings.members
+    if list.isEmpty {
+      var addresses = named.filter { $0.family == named[0].family && !$0.isLinkLocal }
+      let examples = (addresses.first?.family == .v6 ? ["2001:db8::1", "2001:db8::2"] : ["192.0.2.1", "192.0.2.2"])
+      addresses =
+        examples.compactMap { IPAddress($0) }.filter { !addresses.contains($0) }.prefix(max(0, 2 - addresses.count))
+        + addresses
+      list = addresses.enumerated().map { .init(name: "node\($0 + 1)", address: $1) }
+      first.note(
+        .incomplete,
+        "The members are placeholders. Add --member HOSTNAME=ADDRESS for each node, this file's node first.")
+    } else if let stranger = named.first(where: {
+      !list.map(\.address).contains($0) && $0.family == list[0].address.family
+    }) {
+      first.note(.incomplete, "The files name the node \(stranger), which is no member. Add it with --member.")
+    }
+    var members = Mapping()
+    for member in list { members[member.name] = .text(member.address.description) }
+    let owners = sources.enumerated().map { index, source in
+      (list.first { $0.address == source } ?? list[at: index])?.name
+    }
+    return (members, owners)
+  }
+
+  /// `prefer` and `failback`. A node without a file ranks below a MASTER, and otherwise has the default priority.
+  private func order(_ instance: Directive, _ members: [String], _ owners: [String?]) -> Mapping {
+    let address = addresses(of: instance)[0].prefix.address
+    var twins: [String: [Directive]] = [:]
+    for (node, owner) in zip(nodes, owners) {
+      guard let owner else { continue }
+      twins[owner] =
+        node.all("vrrp_instance").first { addresses(of: $0).contains { $0.prefix.address == address } }?.children
+    }
+    let hasMaster = twins.values.map { $0.take("state")?[1].uppercased() }.contains("MASTER")
+    let priorities = twins.mapValues { Double(Int($0.take("priority")?[1] ?? "") ?? 100) }
+    let assumed = hasMaster ? 0 : 100.5
+    if !hasMaster, twins.count < members.count {
+      instance.note(.changed, "The order in prefer is a guess. Name the other nodes' keepalived.conf too.")
+    }
+    let ranked = members.sorted { priorities[$0] ?? assumed > priorities[$1] ?? assumed }
+    let lines = twins[ranked[0]] ?? instance.children
+    lines.take("preempt")
+    var failback = lines.take("preempt_delay").flatMap { $0.duration($0[1], 0...1_000_000) } ?? "at_once"
+    if lines.take("nopreempt") != nil || twins.count > 1 && Set(priorities.values).count == 1 { failback = "never" }
+    return Mapping(["prefer": .list(ranked.map(YAML.text)), "failback": failback])
+  }
+
+  private func addVIPs(
+    _ head: Directive, _ group: [Directive], _ addresses: [Address], in node: [Directive], order: Mapping
+  ) {
+    let blocks = (head === group[0] ? group : [head] + group).map { $0.take() }
+    for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
+    {
+      line.note(.needless, "The group's first instance gives the order of the nodes.")
+    }
+    let interfaces = addresses.map(\.interface).distinct
+    let parts = interfaces.flatMap { name in addresses.filter { $0.interface == name }.chunks(of: Self.maximumAddresses)
+    }
+    if parts.count > 1 {
+      head.note(
+        .changed,
+        "A VIP has one interface and 16 addresses. These VIPs share order and requirements; move them together.")
+    }
+    let tracking = Tracking(node: node, blocks: blocks, replacesHAProxy: replacesHAProxy, draft: draft)
+    let requires = tracking.requirements(interfaces: interfaces.count > 1 ? interfaces : [])
+    for (index, part) in parts.enumerated() {
+      var vip = Mapping(["addresses": .list(part.map { .text($0.prefix.description) })], comment: head.origin)
+      if draft.cluster["interface"] != .text(part[0].interface) { vip["interface"] = .text(part[0].interface) }
+      vip.merge(order)
+      vip["requires"] = requires
+      if index == 0 { vip["on_change"] = tracking.hook(named: head[1]) }
+      draft.vips.add(head[1], .map(vip))
+    }
+  }
+}

@@ -1,0 +1,125 @@
+// keepalived's virtual servers (IPVS) become listeners in mode tcp with their pools.
+
+import Primitives
+
+struct VirtualServers {
+  /// The top-level blocks of all files.
+  let blocks: [Directive]
+  let draft: Draft
+
+  func translate() {
+    var seen: Set<[String]> = []
+    for block in blocks.all("virtual_server") {
+      guard block.children.take("protocol")?[1].uppercased() ?? "TCP" == "TCP" else {
+        block.noteBlock(.missing, "Afloat balances TCP only. Keep IPVS for this service.")
+        continue
+      }
+      if seen.insert(block.words).inserted {
+        add(block)
+      } else {
+        block.noteBlock(.needless, "An earlier block describes this service.")
+      }
+    }
+  }
+
+  private func add(_ block: Directive) {
+    let lines = block.children
+    let places =
+      block[1] == "group"
+      ? (blocks.take("virtual_server_group", block[2])?.children ?? []).map { ($0, 0) } : [(block, 1)]
+    let binds = places.compactMap { line, start -> Bind? in
+      guard let host = IPAddress(line[start])?.description, let port = line[start + 1].port else { return nil }
+      return draft.claim(host, port...port, for: line.take()) ? Bind(host: host, ports: port...port) : nil
+    }
+    guard let port = binds.first?.ports.lowerBound, let servers = servers(lines, port: port) else {
+      return block.noteBlock(
+        .missing, "A listener needs single addresses with ports, and servers. Firewall marks have no equal.")
+    }
+    block.note(
+      .open,
+      "Afloat is a proxy: servers see the node's address, so their rules on sources no longer hold. See proxy_protocol."
+    )
+    if let kind = lines.take("lb_kind") ?? lines.take("lvs_method"), kind[1] != "NAT" {
+      kind.note(
+        .changed, "Answers pass through Afloat. Servers must listen on their own addresses, and need the VIP no more.")
+    }
+    var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
+    if let line = lines.take("persistence_timeout"), line[1] != "0" {
+      pool["affinity"] = "source"
+      line.note(.changed, "A hash of the source keeps clients on their servers, without a time limit.")
+    }
+    let name = draft.pools.add("lvs-\(block[1])-\(block[2])", .map(pool))
+    let listener = Mapping(
+      ["bind": .list(binds.map(\.yaml)), "mode": "tcp", "pool": .text(name)], comment: block.origin)
+    draft.listeners.add(name, .map(listener))
+  }
+
+  private func servers(_ lines: [Directive], port: Int) -> YAML? {
+    var servers = Mapping()
+    var seen: Set<String> = []
+    for line in lines.all("real_server") + lines.all("sorry_server") {
+      let address = line[1].withPort(line[2].port ?? port)
+      guard IPAddress(line[1])?.isHost == true, seen.insert(address).inserted else {
+        line.noteBlock(.missing, "Each server of a pool needs an address of its own.")
+        continue
+      }
+      let weight = line.take().children.take("weight").flatMap { $0.number($0[1], 0...1000) } ?? "1"
+      servers.add(
+        line[1],
+        .map(Mapping(["address": .text(address), "weight": weight, "backup": line[0] == "sorry_server" ? "yes" : nil])))
+    }
+    return servers.value
+  }
+
+  private func balance(_ lines: [Directive]) -> YAML? {
+    guard let line = lines.take("lb_algo") ?? lines.take("lvs_sched") else { return "least_connections" }
+    if line[1].isOne(of: "rr wrr") { return nil }
+    if line[1].isOne(of: "sh mh") { return .of(["hash": "source"]) }
+    if !line[1].isOne(of: "lc wlc sed") { line.note(.changed, "The nearest algorithm is least_connections.") }
+    return "least_connections"
+  }
+
+  private func check(_ lines: [Directive]) -> YAML {
+    let checkers = lines.all("real_server").flatMap(\.children).filter {
+      $0[0].hasSuffix("_CHECK") || $0[0].hasSuffix("_GET")
+    }
+    let checks = checkers.map { check($0.take(), host: lines.take("virtualhost")) }
+    guard var check = checks.first else { return "none" }
+    for (checker, other) in zip(checkers, checks) where other != check {
+      checker.note(.changed, "A pool has one check, so the first one holds for all servers.")
+    }
+    check["every"] = lines.take("delay_loop").flatMap { $0.duration($0[1]) }
+    return .map(check)
+  }
+
+  private func check(_ checker: Directive, host: Directive?) -> Mapping {
+    let lines = checker.children
+    var check = Mapping(["tcp": "yes"])
+    if checker[0].hasSuffix("_GET"), let url = lines.all("url").first?.take().children {
+      let path = url.take("path")?[1] ?? "/"
+      check = Mapping(["http": .text(path.hasPrefix("/") ? path : "/" + path)])
+      check["host"] = (url.take("virtualhost") ?? lines.take("virtualhost") ?? host).map { .text($0[1]) }
+      check["expect"] = .of([
+        "status": .oneOrList(url.take("status_code")?.words(from: 1) ?? ["200-299"]),
+        "body_regex": url.take("regex").map { .text($0[1]) },
+      ])
+      url.take("digest")?.note(.missing, "The nearest equal is expect: {body_contains}.")
+      for other in lines.all("url").dropFirst() {
+        other.noteBlock(.missing, "A check asks for one path; a script can ask for more.")
+      }
+    } else if checker[0] == "SMTP_CHECK" {
+      check["tcp"] = .of(["expect": .text("220")])
+    } else if checker[0] != "TCP_CHECK" {
+      checker.noteBlock(
+        .missing, "A connection suffices now. check: {script: PATH} gets each server's address and port.")
+    }
+    if checker[0] == "SSL_GET" { check = CheckTranslator.withHello(insteadOf: check, checker) }
+    check["port"] = lines.take("connect_port").flatMap { $0.number($0[1], 1...65_535) }
+    check["timeout"] = lines.take("connect_timeout").flatMap { $0.duration($0[1]) }
+    check["fast"] = lines.take("delay_before_retry").flatMap { $0.duration($0[1]) }
+    check["fall"] = (lines.take("retry") ?? lines.take("nb_get_retry")).flatMap { line in
+      line.number(Int32(line[1]).map { "\(Int($0) + 1)" } ?? line[1], 1...100)
+    }
+    return check
+  }
+}

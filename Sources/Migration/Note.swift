@@ -1,0 +1,40 @@
+// A remark on a directive that Afloat does not follow to the letter.
+
+package struct Note: Hashable, Encodable, Sendable {
+  package enum Kind: String, CaseIterable, Encodable, Sendable {
+    case open, closed, incomplete, missing, changed, needless
+
+    package var needsDecision: Bool { [.open, .closed, .incomplete].contains(self) }
+
+    package var heading: String {
+      switch self {
+      case .open: "OPEN: Afloat may pass requests that the original stopped"
+      case .closed: "CLOSED: Afloat refuses all that these lines might have guarded"
+      case .incomplete: "INCOMPLETE: the files do not say this"
+      case .missing: "MISSING: not carried over"
+      case .changed: "CHANGED: carried over with a difference"
+      case .needless: "NEEDLESS: without a use in Afloat"
+      }
+    }
+  }
+
+  package let kind: Kind
+  package let file: String
+  package let line: Int
+  /// Without passwords.
+  package let directive: String
+  /// The reason, and the nearest equal.
+  package let advice: String
+
+  /// Neighbours with the same advice share it.
+  package static func report(_ notes: [Note]) -> [String] {
+    var lines: [String] = []
+    for (index, note) in notes.enumerated() {
+      if notes[at: index - 1]?.kind != note.kind { lines += ["", note.kind.heading] }
+      lines.append("  \(note.file):\(note.line): \(note.directive)")
+      let next = notes[at: index + 1]
+      if next?.advice != note.advice || next?.kind != note.kind { lines.append("      \(note.advice)") }
+    }
+    return lines
+  }
+}

@@ -1,0 +1,247 @@
+// Reads the action of a rule. An action on requests that is not known to be harmless closes the way.
+
+struct ActionReader {
+  private static let harmless = [
+    "set-var", "unset-var", "track-sc", "sc-", "capture", "cache-", "set-log-level", "set-nice", "set-tos", "set-mark",
+    "set-priority", "set-timeout", "wait-for-", "early-hint", "disable-l7-retry", "strict-mode", "inspect-delay",
+  ]
+  private static let ofOneHop =
+    "connection content-length expect keep-alive max-forwards proxy-authenticate proxy-authorization proxy-connection te "
+    + "trailer transfer-encoding upgrade via date"
+  /// Afloat's limits for the body of `respond` and for a header's value.
+  private static let largestBody = 16 * 1024
+  private static let largestValue = 1024
+
+  let line: Directive
+  let proxy: Section
+  var isOfResponse = false
+  let translator: HAProxyTranslator
+
+  /// Nil for a rule without an effect on routes; it has a note then.
+  func action(_ words: [String]) -> Rule.Action? {
+    let rest = Array(words.dropFirst())
+    switch line[0] {
+    case "use_backend":
+      return line[1].contains("%")
+        ? .close("A route names a fixed pool. Write one use_backend for each.") : .backend(line[1])
+    case "use-server": return .close("Routes choose pools. Give this server a backend of its own.")
+    case "monitor-uri": return .answer(Self.respond(200))
+    case "stats":
+      line.note(.missing, Advice.statistics)
+      return .answer(Self.respond(404))
+    case "option": return edit(words.value(after: "header") ?? "", "%[src]")
+    case "block": return .deny(errorPage(403))
+    case "redirect": return redirect(rest)
+    case "tcp-request", "tcp-response": return modern(line[1] == "inspect-delay" ? rest : Array(rest.dropFirst()))
+    default: return line[0].hasPrefix("http-") ? modern(rest) : old()
+    }
+  }
+
+  private func modern(_ words: [String]) -> Rule.Action? {
+    let (verb, first, second) = (words.first ?? "", words[at: 1] ?? "", words[at: 2] ?? "")
+    if line[0] == "http-after-response" { line.note(.changed, "This holds for the answers of servers only.") }
+    switch verb {
+    case "allow", "accept": return .allow
+    case "set-header", "add-header": return edit(first, second, replaces: verb == "set-header")
+    case "del-header" where words.count == 2: return edit(first, nil)
+    case "del-header":
+      return skip(.open, "Afloat removes fields by their whole names. List them under headers of the route.")
+    case "replace-header", "replace-value":
+      line.note(
+        isOfResponse ? .missing : .open, "The field passes unchanged. A route's headers can set, add and remove.")
+      return isOfResponse ? nil : .alter(.header(first.lowercased()))
+    case _ where Self.harmless.contains(where: verb.hasPrefix):
+      return skip(Advice.on(option: verb).kind, Advice.on(option: verb).text)
+    case _ where isOfResponse: return skip(.open, "Afloat passes every answer on. Let the servers do this.")
+    case "deny": return .deny(reply(words, usual: 403) ?? errorPage(403))
+    case "reject", "silent-drop", "tarpit":
+      if proxy.isHTTP { line.note(.changed, "Afloat answers such requests at once, with an error status.") }
+      return .deny(reply(words, usual: verb == "tarpit" ? 500 : 403) ?? errorPage(403))
+    case "return":
+      return reply(words, usual: 200).map { .answer($0) }
+        ?? .close("respond sends fixed text of up to 16 KiB; static sends files.")
+    case "redirect": return redirect(Array(words.dropFirst()))
+    case "replace-path", "replace-uri", "replace-pathq":
+      return rewrite(PrefixRewrite(pattern: first, replacement: second))
+    case "set-path", "set-uri", "set-pathq": return rewrite(verb == "set-path" ? PrefixRewrite(format: first) : nil)
+    case "set-src":
+      line.note(
+        .missing, "The client is the connection's source, or the one in a PROXY header (proxy_protocol of a bind).")
+      return .alter(.source)
+    case "auth": return .close("Afloat asks for no passwords. Use tls: {client_ca}, or let the servers ask.")
+    case "use-service" where first == "prometheus-exporter":
+      line.note(.missing, Advice.statistics)
+      return .answer(Self.respond(404))
+    default: return .close("Afloat has no action like \(verb). Let the servers do it, and remove the line.")
+    }
+  }
+
+  /// The `req…` and `rsp…` rules of versions before 2.1.
+  private func old() -> Rule.Action? {
+    let verb = String(line[0].dropFirst(3).drop { $0 == "i" })
+    let name = String(line[1].drop { $0 == "^" }.prefix { $0 != ":" && $0 != "." })
+    let value = line[1].drop { $0 != ":" }.dropFirst().trimmed
+    switch verb {
+    case "add": return edit(name, value.replacing("%", with: "%%"), replaces: false)
+    case "del" where name.isMade(of: "-_") && ["", ".*", ".*$"].contains(value): return edit(name, nil)
+    case "allow", "pass": return skip(.missing, "Write it as http-request allow, and import again.")
+    case _ where isOfResponse || verb == "del":
+      return skip(
+        verb == "rep" ? .missing : .open, "The message passes unchanged. A route's headers can set, add and remove.")
+    case "rep":
+      let pattern = ["^([^ :]*) ", "^([^ ]*) ", "^([^ ]+) "].compactMap(line[1].after).first
+      guard let pattern, let replacement = line[2].after("\\1 ") else { return rewrite(nil) }
+      return rewrite(PrefixRewrite(pattern: pattern, replacement: replacement, groups: 1))
+    default: return .close("Afloat matches no raw lines. Write it as http-request deny or use_backend with an ACL.")
+    }
+  }
+
+  private func skip(_ kind: Note.Kind, _ advice: String) -> Rule.Action? {
+    line.note(kind, advice)
+    return nil
+  }
+
+  /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
+  private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
+    guard let rewrite else { return .close("rewrite: {prefix: {from, to}} exchanges only the start of a path.") }
+    if rewrite.from == rewrite.to { return skip(.needless, "This leaves the path as it is.") }
+    if !rewrite.from.isEmpty {
+      line.note(.changed, "Afloat rewrites \(rewrite.from) only as whole segments at the start of a path.")
+    }
+    return .rewrite(rewrite)
+  }
+
+  /// The text of a log format without placeholders.
+  private static func literal(_ format: String) -> String? {
+    format.replacing("%%", with: "").contains("%") ? nil : format.replacing("%%", with: "%")
+  }
+
+  private static func fieldValue(_ format: String) -> String? {
+    literal(format.trimmed).flatMap { $0.isPlainASCII && (1...largestValue).contains($0.count) ? $0 : nil }
+  }
+
+  private func edit(_ name: String, _ format: String?, replaces: Bool = true) -> Rule.Action? {
+    let lower = name.lowercased()
+    if !isOfResponse, lower == "host" {
+      if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
+        return .close("Only a named server can get another Host, by its key host. Set a fixed one in the backend.")
+      }
+    } else if !isOfResponse, HeaderEdit.isForwarded(lower) {
+      if format == nil || lower.after("x-forwarded-")?.isOne(of: "for proto host port") == true {
+        line.note(
+          .changed, "Afloat drops a stranger's X-Forwarded-*, and writes For, Proto, Host and Port from the connection."
+        )
+      } else {
+        line.note(.missing, "Routes may write this field only with forwarded: {style: none}.")
+      }
+    } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
+      line.note(.missing, "Routes cannot change this field; Afloat writes the fields of a connection itself.")
+    } else {
+      let value = format.flatMap(Self.fieldValue)
+      if format != nil, value == nil {
+        if isOfResponse { return skip(.missing, "Routes write fixed values only. Let the servers send this field.") }
+        line.note(
+          .missing,
+          "Routes write fixed values, so \(name) is removed against forgery. Servers get X-Forwarded-* and Client-Cert."
+        )
+      }
+      return .edit(HeaderEdit(isOfResponse: isOfResponse, name: name, value: value, replaces: replaces || value == nil))
+    }
+    return isOfResponse ? nil : .alter(.header(lower))
+  }
+
+  // MARK: Answers
+
+  static func respond(_ status: Int, body: String = "", headers: Mapping = Mapping()) -> Mapping {
+    Mapping([
+      "respond": .of(["status": .number(status), "body": body.isEmpty ? nil : .text(body), "headers": headers.value])
+    ])
+  }
+
+  /// The proxy's error file for a status, or the bare status.
+  func errorPage(_ status: Int) -> Mapping {
+    guard let file = translator.errorFiles(proxy).last(where: { $0[1] == "\(status)" }) else {
+      return Self.respond(status)
+    }
+    if let page = rawAnswer(file.take()[2]) { return page }
+    file.note(.missing, "The file is unreadable or above 16 KiB, so routes answer \(status) without it.")
+    return Self.respond(status)
+  }
+
+  private func body(of path: String) -> String? {
+    translator.draft.read(path, for: line).flatMap {
+      $0.utf8.count <= Self.largestBody && !$0.contains("\u{fffd}") ? $0 : nil
+    }
+  }
+
+  private func rawAnswer(_ path: String) -> Mapping? {
+    guard let lines = body(of: path)?.lines, let status = Int(lines[0].fields[at: 1] ?? ""),
+      (200...599).contains(status)
+    else { return nil }
+    let head = lines.prefix { !$0.isEmpty }
+    var headers = Mapping()
+    for field in head.dropFirst() {
+      let name = field.parts(":")[0]
+      if !name.lowercased().isOne(of: Self.ofOneHop) { headers[name] = .text(field.dropFirst(name.count + 1).trimmed) }
+    }
+    return Self.respond(status, body: lines.dropFirst(head.count + 1).joined(separator: "\n"), headers: headers)
+  }
+
+  private func reply(_ words: [String], usual: Int) -> Mapping? {
+    var (status, text, headers) = (usual, String?.some(""), Mapping())
+    var rest = words.dropFirst()
+    while let key = rest.popFirst() {
+      if key == "default-errorfiles" { continue }
+      let value = rest.popFirst() ?? ""
+      switch key {
+      case "status", "deny_status": status = Int(value) ?? 0
+      case "content-type": headers["Content-Type"] = .text(value)
+      case "string": text = value
+      case "lf-string": text = Self.literal(value)
+      case "file": text = body(of: value)
+      case "lf-file": text = body(of: value).flatMap(Self.literal)
+      case "errorfile": return rawAnswer(value)
+      case "hdr":
+        let content = rest.popFirst().flatMap(Self.fieldValue)
+        if content == nil { line.note(.missing, "\(value): routes write fixed values only.") }
+        if !value.lowercased().isOne(of: Self.ofOneHop) { headers[value] = content.map(YAML.text) }
+      default: text = nil
+      }
+    }
+    guard let text, (200...599).contains(status) else {
+      line.note(.missing, "This answer is not fixed text that the import can read.")
+      return nil
+    }
+    return text.isEmpty && headers.isEmpty && usual != 200
+      ? errorPage(status) : Self.respond(status, body: text, headers: headers)
+  }
+
+  private func redirect(_ words: [String]) -> Rule.Action {
+    let addsSlash = words.contains("append-slash")
+    let tail = addsSlash ? "{path}/" : words.contains("drop-query") ? "{path}" : "{uri}"
+    if addsSlash { line.note(.changed, "The slash is always added, and the query is dropped.") }
+    var target =
+      words.value(after: "location") ?? words.value(after: "prefix").map { ($0 == "/" ? "" : $0) + tail }
+      ?? words.value(after: "scheme").map { $0 + "://{host}" + tail } ?? ""
+    let placeholders = [
+      ("{host}", "hdr(host) hdr(Host) req.hdr(host) req.hdr(Host)"), ("{uri}", "capture.req.uri url pathq"),
+      ("{path}", "path"), ("{query}", "query"),
+    ]
+    for (ours, samples) in placeholders {
+      for sample in samples.fields { target = target.replacing("%[\(sample)]", with: ours) }
+    }
+    guard let to = line[0] == "redirect" && !target.contains("%[") ? target : Self.literal(target), !to.hasPrefix("//"),
+      ["/", "http://", "https://", "{uri}", "{path}"].contains(where: to.hasPrefix),
+      let status = Int(words.value(after: "code") ?? "302")
+    else {
+      return .close(
+        "A redirect leads to a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
+    }
+    var route = Mapping(["redirect": .of(["to": .text(to), "status": .number(status)])])
+    let cookie =
+      words.value(after: "set-cookie").map { $0 + "; path=/;" }
+      ?? words.value(after: "clear-cookie").map { $0 + "; path=/; Max-Age=0;" }
+    route["headers"] = .of(["response": .of(["add": .of(["Set-Cookie": cookie.map(YAML.text)])])])
+    return .answer(route)
+  }
+}

@@ -1,0 +1,110 @@
+// Writes a match as the `match:` of routes, within Afloat's limits.
+
+import Primitives
+
+extension Match {
+  /// One entry for each route that is needed, since long lists are split. At most one criterion may be excluded.
+  var yaml: [YAML?] {
+    precondition(excluded.count <= 1)
+    var variants: [[Criterion]] = [[]]
+    for criterion in required {
+      let pieces = criterion.values.chunks(of: Criterion.maximumValues).map {
+        Criterion(subject: criterion.subject, values: $0)
+      }
+      variants = variants.prefix([Match].maximumCount + 1).flatMap { start in pieces.map { start + [$0] } }
+    }
+    return variants.map {
+      var match = Self.mapping($0)
+      match["not"] = Self.mapping(excluded).value
+      return match.value
+    }
+  }
+
+  private static func mapping(_ criteria: [Criterion]) -> Mapping {
+    var match = Mapping()
+    var headers = Mapping()
+    var paths: [[String]] = []
+    for criterion in criteria {
+      let texts = criterion.values.map(\.text)
+      switch criterion.subject {
+      case .host: match["host"] = .oneOrList(texts)
+      case .sni: match["sni"] = .oneOrList(texts)
+      case .method: match["method"] = .oneOrList(texts)
+      case .source: match["source"] = .oneOrList(texts)
+      case .path:
+        if let (key, values) = criterion.plainPaths {
+          match[key] = .oneOrList(values)
+        } else {
+          paths.append(criterion.patterns)
+        }
+      case .header(let name):
+        // A field may be repeated, so two criteria on it stay apart. Their keys differ in case.
+        let spellings = (0...name.count).map { name.prefix($0).uppercased() + name.dropFirst($0) }
+        // Where the spellings run out, an invalid name makes `afloat check` refuse the file.
+        headers[spellings.first { headers[$0] == nil } ?? "\(name) too often"] = .oneOrList(texts)
+      }
+    }
+    let together = "^" + paths.map { "(?=.*(?:" + $0.map { "(?:\($0))" }.joined(separator: "|") + "))" }.joined()
+    let patterns = paths.count > 1 ? [together] : paths.first ?? []
+    // A decoded path may hold a line break, which a dot has to match too.
+    match["path_regex"] = .oneOrList(patterns.map { $0.replacing("\\.", with: "").contains(".") ? "(?s)" + $0 : $0 })
+    match["header_regex"] = headers.value
+    return match
+  }
+}
+
+extension Criterion {
+  /// Afloat's limit of alternatives.
+  static let maximumValues = 256
+
+  /// `path_prefix` means whole segments, so HAProxy's `path_beg /api` stays a pattern.
+  fileprivate var plainPaths: (key: String, values: [String])? {
+    let texts = values.map(\.text)
+    if values == texts.map(Value.exact) { return ("path", texts) }
+    var prefixes: [String] = []
+    for value in values {
+      if case .exact(let path) = value, values.contains(.prefix(path + "/")) { continue }
+      guard case .prefix(let path) = value, let bare = path.before("/") else { return nil }
+      prefixes.append(values.contains(.exact(bare)) ? bare : path)
+    }
+    return ("path_prefix", prefixes)
+  }
+
+  fileprivate var patterns: [String] {
+    values.map {
+      switch $0 {
+      case .exact(let text): "^\(text.escapedForPattern)$"
+      case .prefix(let text): "^\(text.escapedForPattern)"
+      default: $0.text
+      }
+    }
+  }
+
+  /// The networks of all other sources.
+  var otherSources: Criterion {
+    func rest(of whole: AddressPrefix, without holes: [Value]) -> [Value] {
+      if holes.contains(where: { $0.covers(.network(whole)) }) { return [] }
+      let inside = holes.filter(Value.network(whole).covers)
+      if inside.isEmpty { return [.network(whole)] }
+      let start = whole.address
+      let bit = start.bitCount - whole.length - 1
+      let upper =
+        start.v4Value.map { IPAddress(v4: $0 | 1 << bit) }
+        ?? IPAddress(v6High: start.high | 1 << (bit - 64), low: start.low | 1 << bit)
+      return [start, upper].compactMap { AddressPrefix(address: $0, length: whole.length + 1) }
+        .flatMap { rest(of: $0, without: inside) }
+    }
+    let everything = [IPAddress.anyV4, .anyV6].compactMap { AddressPrefix(address: $0, length: 0) }
+    return Criterion(subject: .source, values: everything.flatMap { rest(of: $0, without: values) })
+  }
+}
+
+extension Criterion.Value {
+  var text: String {
+    switch self {
+    case .exact(let text), .prefix(let text), .pattern(let text): text
+    case .suffix(let text): "*" + text
+    case .network(let network): network.description
+    }
+  }
+}

@@ -1,0 +1,103 @@
+// A list of routes in which the first that fits wins and the last fits everything. It is brought into the forms that Afloat
+// has: one `not` for each route, and no refusing route in mode tcp.
+
+struct RouteTable {
+  struct Overflow: Error {}
+
+  private struct Route {
+    var match: Match
+    var action: Mapping
+    var comment: String?
+
+    func narrowed(to other: Match) -> Route? {
+      match.and(other).map { Route(match: $0, action: action, comment: comment) }
+    }
+  }
+
+  /// Of routes before they are merged.
+  private static let maximumDrafts = 1024
+  private var routes: [Route] = []
+
+  mutating func add(_ match: Match, _ action: Mapping, comment: String?) throws(Overflow) {
+    guard routes.count < Self.maximumDrafts else { throw Overflow() }
+    routes.append(Route(match: match, action: action, comment: comment))
+  }
+
+  func keys(isHTTP: Bool) throws(Overflow) -> Mapping {
+    let drafts = Self.pruned(routes)
+    var routes = Self.pruned(isHTTP ? try Self.withSingleExceptions(drafts) : try Self.withoutRefusals(drafts))
+    var pool: YAML?
+    if let last = routes.last, last.match == Match(), last.action.entries.map(\.key) == ["pool"] {
+      pool = routes.removeLast().action["pool"]
+    }
+    let items = routes.flatMap { route in
+      route.match.yaml.map { match -> YAML in
+        var item = Mapping(["match": match], comment: route.comment)
+        item.merge(route.action)
+        return .map(item)
+      }
+    }
+    guard items.count <= [Match].maximumCount else { throw Overflow() }
+    return Mapping(["routes": items.isEmpty ? nil : .list(items), "pool": pool])
+  }
+
+  /// Drops routes that no request reaches or that a later one makes needless, and joins neighbours with one action.
+  private static func pruned(_ routes: [Route]) -> [Route] {
+    var reached: [Route] = []
+    for route in routes where !reached.contains(where: { $0.match.covers(route.match) }) { reached.append(route) }
+    var kept: [Route] = []
+    for var route in reached.reversed() {
+      let heir = kept.last {
+        $0.action == route.action ? $0.match.covers(route.match) : $0.match.and(route.match) != nil
+      }
+      if heir?.action == route.action { continue }
+      if let next = kept.last, next.action == route.action, case let both = [route.match].or([next.match]),
+        both.count == 1
+      {
+        route.match = both[0]
+        kept.removeLast()
+      }
+      kept.append(route)
+    }
+    return kept.reversed()
+  }
+
+  /// Requests that a further exception excludes are served first, by a narrowed copy of the routes that follow.
+  private static func withSingleExceptions(_ routes: [Route]) throws(Overflow) -> [Route] {
+    var rest: [Route] = []
+    for var route in routes.reversed() {
+      let kept = route.match.excluded.first { $0.values.count <= Criterion.maximumValues }
+      let detours = route.match.excluded.filter { $0 != kept }.flatMap { exception in
+        rest.compactMap { $0.narrowed(to: Match(required: route.match.required + [exception])) }
+      }
+      route.match.excluded = kept.map { [$0] } ?? []
+      guard detours.count + rest.count < maximumDrafts else { throw Overflow() }
+      rest = pruned(detours) + [route] + rest
+    }
+    return rest
+  }
+
+  /// In mode tcp a connection is refused by fitting no route, so each route excludes the refusals before it.
+  private static func withoutRefusals(_ routes: [Route]) throws(Overflow) -> [Route] {
+    var admitted = [Match()]
+    var result: [Route] = []
+    for route in routes {
+      guard route.action["pool"] != nil else {
+        guard let fewer = admitted.and(route.match.negated) else { throw Overflow() }
+        admitted = fewer
+        continue
+      }
+      for var one in admitted.compactMap(route.narrowed) {
+        var others = Match()
+        if let place = one.match.excluded.firstIndex(where: { $0.subject == .source }),
+          one.match.excluded.count > 1 || one.match.excluded[place].values.count > Criterion.maximumValues
+        {
+          others.required = [one.match.excluded.remove(at: place).otherSources]
+        }
+        if let narrowed = one.narrowed(to: others) { result.append(narrowed) }
+      }
+      guard result.count <= maximumDrafts else { throw Overflow() }
+    }
+    return result
+  }
+}

@@ -1,0 +1,103 @@
+// The rules of each proxy, in the order in which HAProxy runs them.
+
+final class RuleBook {
+  let translator: HAProxyTranslator
+  /// Whether any rule overwrites X-Forwarded-* or Forwarded. No listener may then believe them from everybody.
+  let editsForwarded: Bool
+  private var known: [ObjectIdentifier: [Rule]] = [:]
+  private var lists: [String: [String]] = [:]
+
+  init(_ translator: HAProxyTranslator) {
+    self.translator = translator
+    editsForwarded = translator.sections.flatMap(\.head.children).contains {
+      $0[1].hasSuffix("-header") && $0[2].lowercased().contains("forwarded")
+        || $0[0].hasPrefix("req") && $0[1].lowercased().contains("forwarded")
+    }
+  }
+
+  func rules(of proxy: Section) -> [Rule] {
+    if let rules = known[ObjectIdentifier(proxy.head)] { return rules }
+    let isHTTP = proxy.isHTTP
+    var found = proxy.lines.flatMap { self.rules(in: $0, of: proxy, isHTTP: isHTTP) }
+    if proxy.isFrontend, let line = proxy.lines.take("default_backend") ?? (proxy.isBackend ? proxy.head : nil) {
+      found.append(Rule(line: line, proxy: proxy, phase: .fallback, action: .backend(line[1])))
+    }
+    let rules = Rule.Phase.allCases.flatMap { phase in found.filter { $0.phase == phase } }
+    known[ObjectIdentifier(proxy.head)] = rules
+    return rules
+  }
+
+  func backends(of frontend: Section) -> [Section] {
+    rules(of: frontend).compactMap { if case .backend(let name) = $0.action { name } else { nil } }.distinct
+      .compactMap { translator.backends[$0] }
+  }
+
+  func noteUnreached(_ proxy: Section) {
+    for rule in rules(of: proxy) where !rule.line.isTaken {
+      rule.line.note(
+        .missing, "No request reaches this rule. Rules live in routes, so a new route to its pool needs it again.")
+    }
+  }
+
+  func list(_ path: String, for line: Directive) -> [String]? {
+    guard let entries = lists[path] ?? translator.draft.entries(of: path, for: line) else { return nil }
+    lists[path] = entries
+    line.note(.changed, "The entries of \(path) are copied into the routes. Later changes of that file have no effect.")
+    return entries
+  }
+
+  private func rules(in line: Directive, of proxy: Section, isHTTP: Bool) -> [Rule] {
+    guard let phase = Self.phase(of: line) else { return [] }
+    let words = Array(line.words.prefix { $0 != "if" && $0 != "unless" })
+    var condition = line.words(from: words.count)
+    guard isHTTP || line[0].hasPrefix("tcp-") || line[0].hasPrefix("use") else {
+      if phase != .statistics, proxy.head.children.contains(where: { $0 === line }) {
+        line.note(.needless, "HAProxy ignores this in mode tcp too.")
+      }
+      return []
+    }
+    if phase == .switching, line[1].contains("%"), condition.isEmpty, let rules = mapped(line, proxy) { return rules }
+    if phase == .monitor { condition = ["if", "{", "path", line[1], "}"] }
+    if phase == .statistics { condition = ["if", "{", "path_beg", line[2], "}"] }
+    let reader = ActionReader(line: line, proxy: proxy, isOfResponse: phase == .response, translator: translator)
+    return reader.action(words).map { [Rule(line: line, proxy: proxy, phase: phase, condition: condition, action: $0)] }
+      ?? []
+  }
+
+  private static func phase(of line: Directive) -> Rule.Phase? {
+    switch line[0] {
+    case "tcp-request": line[1] == "connection" ? .connection : line[1] == "session" ? .session : .content
+    case "monitor-uri": .monitor
+    case "block": .block
+    case "http-request": .request
+    case "option" where line[1] == "forwardfor" && line.words.contains("header"): .oldRequest
+    case "stats" where line[1] == "uri" && !line[2].contains("?"): .statistics
+    case "redirect", "use-server": .redirect
+    case "use_backend": .switching
+    case "http-response", "http-after-response", "tcp-response": .response
+    default: line[0].hasPrefix("req") ? .oldRequest : line[0].hasPrefix("rsp") ? .response : nil
+    }
+  }
+
+  /// `use_backend %[SAMPLE,map(FILE,DEFAULT)]` as one rule for each entry.
+  private func mapped(_ line: Directive, _ proxy: Section) -> [Rule]? {
+    guard let parts = line[1].after("%[")?.before("]")?.split(separator: ",map"), parts.count == 2 else { return nil }
+    let map = Sample(String(parts[1]))
+    let arguments = map.argument.parts(",")
+    guard map.converters.isEmpty, var entries = list(arguments[0], for: line)?.map(\.fields),
+      entries.allSatisfy({ $0.count == 2 })
+    else { return nil }
+    let method = map.name.after("_") ?? "str"
+    guard method != "ip" else { return nil }
+    // HAProxy looks prefixes up in a tree, where the longest wins.
+    if method == "beg" { entries.sort { $0[0].count > $1[0].count } }
+    var rules = entries.map {
+      let condition = ["if", "{", String(parts[0]), "-m", method, "--", $0[0], "}"]
+      return Rule(line: line, proxy: proxy, phase: .switching, condition: condition, action: .backend($0[1]))
+    }
+    // Without an entry HAProxy goes straight to the default backend.
+    rules.append(
+      Rule(line: line, proxy: proxy, phase: .switching, action: arguments[at: 1].map { .backend($0) } ?? .allow))
+    return rules
+  }
+}

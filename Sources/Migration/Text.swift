@@ -1,0 +1,88 @@
+// Small operations on text and lists that the translators share.
+
+import Primitives
+
+extension StringProtocol {
+  var lines: [String] {
+    split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }.map { String($0) }
+  }
+  var fields: [String] { split(whereSeparator: \.isWhitespace).map { String($0) } }
+  var trimmed: String { String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) }
+  func parts(_ separator: Character) -> [String] {
+    split(separator: separator, omittingEmptySubsequences: false).map { String($0) }
+  }
+}
+
+extension String {
+  var fileName: String { parts("/").last ?? self }
+  var folder: String { lastIndex(of: "/").map { String(self[...$0]) } ?? "" }
+  func after(_ start: String) -> String? { hasPrefix(start) ? String(dropFirst(start.count)) : nil }
+  func before(_ end: String) -> String? { hasSuffix(end) ? String(dropLast(end.count)) : nil }
+  func isOne(of words: String) -> Bool { words.utf8.split(separator: 32).contains { $0.elementsEqual(utf8) } }
+
+  /// Letters and digits of ASCII, and `others`; not empty.
+  func isMade(of others: String) -> Bool {
+    !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) || others.contains($0) }
+  }
+  var isToken: Bool { utf8.count <= 64 && isMade(of: "!#$%&'*+-.^_`|~") }
+  var isPlainASCII: Bool { utf8.allSatisfy { (32...126).contains($0) } }
+
+  /// Safe for a terminal and for a comment of YAML, which also ends at Unicode's line breaks.
+  var printable: String {
+    String(map { $0.isLetter || $0 == "…" || String($0).isPlainASCII ? $0 : "?" })
+  }
+  var escapedForPattern: String { map { #"\^$.|?*+()[]{}"#.contains($0) ? "\\\($0)" : "\($0)" }.joined() }
+  var quotedForShell: String { isMade(of: "/._-") ? self : "'" + replacing("'", with: #"'\''"#) + "'" }
+
+  /// `bare`: the milliseconds of a number without a unit.
+  func milliseconds(bare: Double = 1) -> Int? {
+    let digits = prefix { $0.isNumber || $0 == "." }
+    let units: [String: Double] = ["": bare, "us": 0.001, "ms": 1, "s": 1e3, "m": 6e4, "h": 36e5, "d": 864e5]
+    guard let count = Double(digits), count < 1e10, let unit = units[String(dropFirst(digits.count))] else {
+      return nil
+    }
+    return Int((count * unit).rounded(.up))
+  }
+
+  /// An address, alone or with a prefix length or a dotted mask.
+  var addressPrefix: AddressPrefix? {
+    let parts = parts("/")
+    guard parts.count <= 2, let address = IPAddress(parts[0]) else { return nil }
+    guard parts.count == 2 else { return AddressPrefix(address: address, length: address.bitCount) }
+    guard let mask = IPAddress(parts[1])?.v4Value else { return AddressPrefix(self) }
+    let length = mask.nonzeroBitCount
+    return length + mask.trailingZeroBitCount == 32 ? AddressPrefix(address: address, length: length) : nil
+  }
+
+  var port: Int? { Endpoint.parsePort(self).map(Int.init) }
+  func withPort(_ port: some CustomStringConvertible) -> String {
+    contains(":") ? "[\(self)]:\(port)" : "\(self):\(port)"
+  }
+}
+
+extension Int {
+  /// Milliseconds in the largest unit that fits.
+  var asDuration: String {
+    for (size, unit) in [(3_600_000, "h"), (60_000, "m"), (1000, "s")] where self >= size && isMultiple(of: size) {
+      return "\(self / size)\(unit)"
+    }
+    return "\(self)ms"
+  }
+}
+
+extension Array {
+  subscript(at index: Int) -> Element? { indices.contains(index) ? self[index] : nil }
+
+  func chunks(of size: Int) -> [[Element]] {
+    stride(from: 0, to: count, by: size).map { Array(self[$0..<Swift.min($0 + size, count)]) }
+  }
+}
+
+extension Array where Element: Hashable {
+  var distinct: [Element] {
+    var seen: Set<Element> = []
+    return filter { seen.insert($0).inserted }
+  }
+
+  func value(after key: Element) -> Element? { firstIndex(of: key).flatMap { self[at: $0 + 1] } }
+}

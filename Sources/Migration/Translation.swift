@@ -1,0 +1,90 @@
+// The way into this room: files of HAProxy and keepalived go in, and one Afloat file comes out with its notes and scripts.
+
+package import Primitives
+
+package struct Translation {
+  /// Limit of each file that is read.
+  package static let maximumFileByteCount = 4 << 20
+
+  package struct File: Equatable, Sendable {
+    package var path: String
+    package var text: String
+
+    package init(path: String, text: String) {
+      self.path = path
+      self.text = text
+    }
+  }
+
+  package struct Script: Equatable, Sendable {
+    package let path: String
+    package let text: String
+    /// Only the agent runs it, and its command line may hold a password.
+    package let isPrivate: Bool
+  }
+
+  package struct Member: Equatable, Sendable {
+    package var name: String
+    package var address: IPAddress
+
+    package init(name: String, address: IPAddress) {
+      self.name = name
+      self.address = address
+    }
+  }
+
+  /// Facts that the files refer to and do not hold.
+  package struct Surroundings {
+    /// In the order of the keepalived files.
+    package var members: [Member] = []
+    package var scriptFolder = "/etc/afloat/scripts"
+    package var read: (_ path: String) -> String? = { _ in nil }
+    package var names: (_ folder: String) -> [String]? = { _ in nil }
+    package var variable: (_ name: String) -> String? = { _ in nil }
+
+    package init() {}
+  }
+
+  /// Nil if the files hold neither a usable listener nor a VIP.
+  package let yaml: String?
+  /// The gravest come first.
+  package let notes: [Note]
+  /// Afloat runs programs without arguments, so command lines become small scripts.
+  package let scripts: [Script]
+  package let summary: String
+
+  package init(_ files: [File], _ surroundings: Surroundings = Surroundings()) throws(TranslationFault) {
+    let draft = Draft(surroundings)
+    var haproxy = HAProxyParser(draft)
+    var nodes: [[Directive]] = []
+    for file in files {
+      if Self.isOfKeepalived(file) {
+        var parser = KeepalivedParser(draft, host: surroundings.members[at: nodes.count]?.name)
+        nodes.append(try parser.parse(file))
+      } else {
+        try haproxy.parse(file)
+      }
+    }
+    HAProxyTranslator(sections: haproxy.sections, draft: draft).translate()
+    let replacesHAProxy = !draft.listeners.isEmpty
+    VirtualServers(blocks: nodes.flatMap { $0 }, draft: draft).translate()
+    VRRPTranslator(nodes: nodes, replacesHAProxy: replacesHAProxy, draft: draft).translate()
+    notes = draft.finishNotes()
+    scripts = draft.scripts
+    yaml = draft.listeners.isEmpty && draft.vips.isEmpty ? nil : draft.text(sources: files.map(\.path), notes: notes)
+    summary = [(draft.vips, "VIP"), (draft.listeners, "listener"), (draft.pools, "pool")]
+      .map { "\($0.entries.count) \($1)\($0.entries.count == 1 ? "" : "s")" }.joined(separator: ", ")
+  }
+
+  private static func isOfKeepalived(_ file: File) -> Bool {
+    let marks = ["global_defs", "vrrp_", "virtual_server", "static_ipaddress", "include"]
+    return file.text.lines.contains { line in marks.contains(where: line.trimmed.hasPrefix) }
+  }
+}
+
+/// A file cannot be read with certainty, so nothing is translated.
+package struct TranslationFault: Error, Equatable, CustomStringConvertible {
+  package let description: String
+
+  init(_ place: String, _ cause: String, _ remedy: String) { description = "\(place): \(cause) (\(remedy))".printable }
+}

@@ -1,0 +1,115 @@
+// A tree of YAML with comments, and its text. Libraries write no comments, and this file is meant to be kept and edited.
+
+enum YAML: Hashable, ExpressibleByStringLiteral {
+  /// Written as it is: our own words and numbers.
+  case word(String)
+  /// From a source file; quoted where needed.
+  case text(String)
+  case list([YAML])
+  case map(Mapping)
+
+  private static let longestLine = 120
+
+  init(stringLiteral value: String) { self = .word(value) }
+
+  /// Nil if no value is left.
+  static func of(_ pairs: KeyValuePairs<String, YAML?>) -> YAML? { Mapping(pairs).value }
+  static func number(_ value: Int) -> YAML { .word("\(value)") }
+  static func oneOrList(_ texts: [String]) -> YAML? {
+    texts.count > 1 ? .list(texts.map(text)) : texts.first.map(text)
+  }
+
+  private var inline: String {
+    switch self {
+    case .word(let word): word
+    case .text(let text): Self.quoted(text)
+    case .list(let items): "[" + items.map(\.inline).joined(separator: ", ") + "]"
+    case .map(let map):
+      "{" + map.entries.map { "\(Self.quoted($0.key)): \($0.value.inline)" }.joined(separator: ", ") + "}"
+    }
+  }
+
+  private var comment: String? { if case .map(let map) = self { map.comment } else { nil } }
+
+  /// `lead` is a key with its colon, or the dash of a list.
+  func lines(lead: String, depth: Int) -> [String] {
+    let margin = String(repeating: "  ", count: depth)
+    let above = comment.map { ["\(margin)# \($0.printable)"] } ?? []
+    let children: [(lead: String, value: YAML)] =
+      switch self {
+      case .word, .text: []
+      case .list(let items): items.map { ("-", $0) }
+      case .map(let map): map.entries.map { (Self.quoted($0.key) + ":", $0.value) }
+      }
+    let line = "\(margin)\(lead) \(inline)"
+    let fits = depth > 1 && line.count <= Self.longestLine && children.allSatisfy { $0.value.comment == nil }
+    if fits || children.isEmpty { return above + [line] }
+    let below = children.flatMap { $0.value.lines(lead: $0.lead, depth: depth + 1) }
+    guard lead == "-" else { return above + [margin + lead] + below }
+    return above + ["\(margin)- \(below[0].trimmed)"] + below.dropFirst()
+  }
+
+  private static func quoted(_ text: String) -> String {
+    if text.isMade(of: "/._-:"), !"-:.".contains(text.prefix(1)), !text.hasSuffix(":"),
+      !text.lowercased().isOne(of: "null yes no true false off none")
+    {
+      return text
+    }
+    if text.isPlainASCII, text.contains("\\") || text.contains("\"") {
+      return "'" + text.replacing("'", with: "''") + "'"
+    }
+    let escapes: [Unicode.Scalar: String] = ["\n": "\\n", "\r": "\\r", "\t": "\\t", "\"": "\\\"", "\\": "\\\\"]
+    let pieces = text.unicodeScalars.map { scalar -> String in
+      if let escape = escapes[scalar] { return escape }
+      return (32...126).contains(scalar.value) ? String(scalar) : "\\U" + scalar.value.hex(digits: 8)
+    }
+    return "\"" + pieces.joined() + "\""
+  }
+}
+
+/// A map that keeps its order.
+struct Mapping: Hashable {
+  struct Entry: Hashable {
+    var key: String
+    var value: YAML
+  }
+
+  private(set) var entries: [Entry]
+  var comment: String?
+
+  init(_ pairs: KeyValuePairs<String, YAML?> = [:], comment: String? = nil) {
+    entries = pairs.compactMap { key, value in value.map { Entry(key: key, value: $0) } }
+    self.comment = comment
+  }
+
+  var isEmpty: Bool { entries.isEmpty }
+  var value: YAML? { isEmpty ? nil : .map(self) }
+
+  subscript(key: String) -> YAML? {
+    get { entries.first { $0.key == key }?.value }
+    set {
+      let place = entries.firstIndex { $0.key == key }.map { $0..<$0 + 1 } ?? entries.count..<entries.count
+      entries.replaceSubrange(place, with: newValue.map { [Entry(key: key, value: $0)] } ?? [])
+    }
+  }
+
+  mutating func merge(_ other: Mapping) {
+    for entry in other.entries { self[entry.key] = entry.value }
+  }
+
+  /// Adds a value under the nearest name that Afloat takes and that is free, and returns that name.
+  @discardableResult mutating func add(_ wish: String, _ value: YAML) -> String {
+    let letters = wish.map { String($0).isMade(of: "._-") ? $0 : "-" }.drop { "._-".contains($0) }.prefix(56)
+    let stem = letters.isEmpty ? "unnamed" : String(letters)
+    let taken = Set(entries.map(\.key))
+    let name = (1...).lazy.map { $0 == 1 ? stem : "\(stem)-\($0)" }.first { !taken.contains($0) } ?? stem
+    entries.append(Entry(key: name, value: value))
+    return name
+  }
+}
+
+extension BinaryInteger {
+  func hex(digits: Int) -> String {
+    String((String(repeating: "0", count: digits) + String(self, radix: 16)).suffix(digits))
+  }
+}

@@ -1,0 +1,126 @@
+// Translations, line by line. Every result goes through Afloat's own reader; integration/migration compares behaviour.
+
+import Migration
+import Primitives
+import Settings
+import Testing
+
+@Suite("Translation") struct TranslationTests {
+  private func translate(_ texts: String..., files: [String: String] = [:]) throws -> (yaml: String, notes: [Note]) {
+    var surroundings = Translation.Surroundings()
+    surroundings.members = [1, 2].map { .init(name: "n\($0)", address: IPAddress(v4: 0xc000_020a + $0)) }
+    surroundings.read = { files[$0] }
+    let translation = try Translation(texts.map { .init(path: "f", text: $0) }, surroundings)
+    if let yaml = translation.yaml { _ = try Configuration.parse(Array(yaml.utf8), file: "/afloat.yaml") }
+    return (translation.yaml ?? "", translation.notes)
+  }
+
+  private func site(_ lines: String) -> String {
+    "listen web\nmode http\nbind :80\nserver a 192.0.2.21:80 check\n" + lines
+  }
+
+  private func instance(_ lines: String) -> String {
+    "vrrp_instance web {\ninterface eth0\nvirtual_ipaddress { 192.0.2.100/24 }\n\(lines)\n}\n"
+  }
+
+  @Test(
+    "HAProxy's lines become these keys",
+    arguments: [
+      ("srvtimeout 90000", "response: 90s"),
+      ("cookie JSESSIONID prefix", "{name: JSESSIONID, set_by: server}"),
+      ("balance hdr(X-User)", "{hash: {header: X-User}}"),
+      (#"option httpchk HEAD /up HTTP/1.1\r\nHost:\ example.org"#, "http: /up, method: HEAD, host: example.org"),
+      ("option httpchk\nhttp-check expect rstatus (2|3)[0-9][0-9]", "status: 200-399"),
+      ("option pgsql-check user a", "000000100003000075736572006100"),
+      (#"reqrep ^([^\ :]*)\ /cam/(.*) \1\ /\2"#, "{from: /cam, to: /}"),
+      (#"rspadd X-A:\ it\'s\ \"b\""#, #"X-A: 'it''s "b"'"#),
+      ("bind :::81", #""*:81", "[::]:81""#),
+      ("bind :443 ssl crt /s.pem novel verify required ca-file /c.pem", "client_ca: /c.pem, client_auth: required"),
+      ("server b 192.0.2.22:443 ssl verify none", "tls: {verify: no}"),
+      ("backend x\nserver-template s 5 app.example:80", "{dns: app.example, port: 80}"),
+      ("errorfile 503 /e.http", "{503: /e.http}"),
+      ("log 192.0.2.9 local0", "syslog://192.0.2.9:514"),
+    ])
+  func keys(_ lines: String, _ expected: String) throws {
+    #expect(try translate(site(lines)).yaml.contains(expected))
+  }
+
+  @Test(
+    "a guard that cannot be carried over leaves no way to the pool",
+    arguments: [
+      "http-request auth unless { http_auth(x) }", "http-request deny if { src -f /absent }", "http-request lua.guard",
+      "http-request deny if undefined", "http-request deny if { hdr(x_y) 1 }", "http-request deny if { path_sub %2e }",
+      "http-request allow if { rand lt 5 }\nhttp-request deny", "redirect location /in unless { var(txn.a) -m found }",
+      "http-request set-src hdr(a)\nhttp-request deny if { src 192.0.2.1 }", "reqideny ^x",
+      "http-request set-path /only",
+      "http-request deny if { src bad.example }",
+    ])
+  func closes(_ lines: String) throws {
+    let (yaml, notes) = try translate(site(lines))
+    #expect(!yaml.contains("pool: web") && notes.first?.kind == .closed)
+  }
+
+  @Test(
+    "protection that is lost is reported as open",
+    arguments: [
+      "http-response deny", "rate-limit sessions 5", "http-request deny if { sc0_get_gpc0 gt 0 }", "filter spoe",
+      "http-reqest deny", ".if defined(A)\nhttp-request deny\n.endif",
+    ])
+  func opens(_ lines: String) throws {
+    #expect(try translate(site(lines)).notes.first?.kind == .open)
+  }
+
+  @Test(
+    "unknown words are reported",
+    arguments: ["novel 1", "option novel", "bind :81 novel", "server b b.example:1 novel 1"])
+  func unknown(_ line: String) throws {
+    #expect(try translate(site(line)).notes.contains { $0.line == 5 && $0.kind == .missing })
+  }
+
+  @Test("rules that multiply beyond the limit close the listener") func overflow() throws {
+    let rules = (1...30).map { "http-request set-header A\($0) 1 if { hdr(b\($0)) 1 }\n" }.joined()
+    #expect(try !translate(site(rules)).yaml.contains("pool: web"))
+  }
+
+  @Test("a long list is split over routes") func longList() throws {
+    let list = (1...300).map { "2001:db8::\($0)\n" }.joined()
+    let (yaml, notes) = try translate(site("http-request deny unless { src -f /l }"), files: ["/l": list])
+    #expect(yaml.contains("2001:db8::300/128") && notes.first?.kind == .changed)
+  }
+
+  @Test(
+    "doubtful text is refused",
+    arguments: [
+      "listen a\nbind \"$PORT\"", "listen a\nbind \":80", ".if feature(LUA)\n.endif", "global_defs { } }", "include /a",
+    ])
+  func refused(_ text: String) {
+    #expect(throws: TranslationFault.self) { try translate(text, files: ["/a": "include /a"]) }
+  }
+
+  @Test(
+    "keepalived's lines become these keys",
+    arguments: [
+      ("state BACKUP\npriority 90", "prefer: [n2, n1]"), ("nopreempt ! why", "failback: never"),
+      ("$D=300\n@n1 preempt_delay ${D}\n@^n1 nopreempt", "failback: 5m"),
+      ("unicast_peer\n{\n192.0.2.12\n}", "transport: unicast"),
+      ("track_interface { eth1 }", "{interface: eth1, strict: yes}"),
+      (
+        "smtp_alert }\nglobal_defs {\nnotification_email { a@example.org }\nsmtp_server 192.0.2.9", "smtp: 192.0.2.9:25"
+      ),
+      (
+        "}\nvirtual_server 192.0.2.100 25 {\nreal_server 192.0.2.21 26 { weight 2 }",
+        "{address: 192.0.2.21:26, weight: 2}"
+      ),
+    ])
+  func vips(_ lines: String, _ expected: String) throws {
+    #expect(try translate(instance(lines)).yaml.contains(expected))
+  }
+
+  @Test("a sync group is one VIP, and the peer's file gives the order") func pair() throws {
+    let rest =
+      "vrrp_sync_group g { group { web b } }\nvrrp_instance b {\ninterface eth0\nvirtual_ipaddress { 192.0.2.101 } }"
+    let (yaml, notes) = try translate(instance("priority 150") + rest, instance("priority 200\nnotify /x") + rest)
+    #expect(yaml.contains("[192.0.2.100/24, 192.0.2.101/32]") && yaml.contains("prefer: [n2, n1]"))
+    #expect(notes.map(\.directive) == ["notify /x"])
+  }
+}
