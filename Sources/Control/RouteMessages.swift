@@ -45,6 +45,8 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     package var methods: [String] = []
     /// All of them have to fit.
     package var fields: [Field] = []
+    /// The same, with patterns as values.
+    package var fieldPatterns: [Field]?
     package var sources: [AddressPrefix] = []
     /// Names in the ClientHello, written like `hosts`; in mode tcp only.
     package var serverNames: [String]?
@@ -124,7 +126,11 @@ extension RouteConfiguration.Match {
     hosts.map { "host \($0)" } + paths.map { "path \($0)" } + pathPrefixes.map { "path_prefix \($0)" }
       + pathPatterns.map { "path_regex \($0)" } + methods.map { "method \($0)" }
       + fields.map { "header \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
-      + connectionWords
+      + patternWords + connectionWords
+  }
+
+  private var patternWords: [String] {
+    (fieldPatterns ?? []).map { "header_regex \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
   }
 
   private var connectionWords: [String] { sources.map { "source \($0)" } + (serverNames ?? []).map { "sni \($0)" } }

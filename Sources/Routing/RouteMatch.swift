@@ -38,6 +38,7 @@ package enum RouteCondition: @unchecked Sendable {
   case method(UnsafeBufferPointer<Text>)
   /// A field of that name (in lower case) that servers get has one of the values; without values: is there.
   case field(name: Text, values: UnsafeBufferPointer<Text>)
+  case fieldPattern(name: Text, patterns: UnsafeBufferPointer<Pattern>)
   case source(UnsafeBufferPointer<AddressPrefix>)
 }
 
@@ -126,6 +127,9 @@ package struct RouteMatch: @unchecked Sendable {
         if !isAny(of: methods, method) { return .differs }
       case .field(let name, let values): if !fieldHolds(name, values, request) { return .differs }
       case .source(let prefixes): if !contains(prefixes, request.source) { return .differs }
+      case .fieldPattern(let name, let patterns):
+        let verdict = fieldVerdict(name, patterns, request, matcher)
+        if verdict != .matches { return verdict }
       case .pathPattern(let patterns):
         switch search(patterns, request.path.text, matcher) {
         case .found: break
@@ -153,6 +157,20 @@ package struct RouteMatch: @unchecked Sendable {
       }
     }
     return false
+  }
+
+  private static func fieldVerdict(
+    _ name: Text, _ patterns: UnsafeBufferPointer<Pattern>, _ request: RouteRequest, _ matcher: PatternMatcher
+  ) -> RouteVerdict {
+    var fields = PassedFieldValues(named: name, in: request.head, scratch: request.scratch)
+    while let value = fields.next(request.bytes) {
+      switch search(patterns, Text(start: request.bytes + value.offset, count: value.count), matcher) {
+      case .found: return .matches
+      case .tooHard: return .tooHard
+      case .absent: continue
+      }
+    }
+    return .differs
   }
 
   private static func contains(_ prefixes: UnsafeBufferPointer<AddressPrefix>, _ source: IPAddress) -> Bool {

@@ -26,7 +26,8 @@ extension RouteConfiguration.Match {
     let prefixesHold =
       pathPrefixes.isEmpty || !other.paths.isEmpty && other.paths.allSatisfy(isBelow)
       || !other.pathPrefixes.isEmpty && other.pathPrefixes.allSatisfy(isBelow)
-    return prefixesHold && holds(hosts, other.hosts) && holds(paths, other.paths)
+    let patternsHold = (fieldPatterns ?? []).allSatisfy { other.fieldPatterns?.contains($0) == true }
+    return prefixesHold && patternsHold && holds(hosts, other.hosts) && holds(paths, other.paths)
       && holds(pathPatterns, other.pathPatterns) && holds(methods, other.methods)
       && holds(serverNames ?? [], other.serverNames ?? [])
       && fields.allSatisfy { other.fields.contains($0) }

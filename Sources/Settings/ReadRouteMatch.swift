@@ -23,7 +23,7 @@ extension Reader {
 
   private func match(_ field: Field, isTCP: Bool, mayExcept: Bool) -> RouteConfiguration.Match {
     var match = RouteConfiguration.Match()
-    let ofHTTP = ["host", "path", "path_prefix", "path_regex", "method", "header"]
+    let ofHTTP = ["host", "path", "path_prefix", "path_regex", "method", "header", "header_regex"]
     let keys = Keys(ofHTTP + ["source", "sni"] + (mayExcept ? ["not"] : []))
     guard let fields = self.fields(field, keys, shape: "{host: www.example.org, path_prefix: /api}") else {
       return match
@@ -40,6 +40,7 @@ extension Reader {
       match.serverNames = alternatives(sni, item: "www.example.org") { matchedServerName($0) }
     }
     if let header = fields["header"] { match.fields = matchedFields(header) }
+    match.fieldPatterns = fields["header_regex"].map { matchedFields($0, arePatterns: true) }
     return match
   }
 
@@ -142,7 +143,7 @@ extension Reader {
   }
 
   /// A map of NAME: VALUE or NAME: [VALUE, …]; "*" is any value.
-  private func matchedFields(_ field: Field) -> [RouteConfiguration.Match.Field] {
+  private func matchedFields(_ field: Field, arePatterns: Bool = false) -> [RouteConfiguration.Match.Field] {
     guard case .mapping(let pairs) = field.value.content, !pairs.isEmpty else {
       wrongType(field, "a map of headers", example: "{X-Version: \"2\"}")
       return []
@@ -158,6 +159,7 @@ extension Reader {
       let values = alternatives(
         Field(path: path, keyPosition: pair.keyPosition, value: pair.value), item: "\"2\""
       ) { item -> String? in
+        if arePatterns { return matchedPattern(item) }
         guard let text = text(item, "the value of a header", example: "\"2\"") else { return nil }
         if HTTPWords.isFieldValue(text) { return text }
         add(item.position, "\(item.path): no header has this value", "printable ASCII without spaces at its ends")

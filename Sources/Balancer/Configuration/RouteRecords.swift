@@ -154,16 +154,20 @@ struct RouteBuilder {
     for field in match.fields {
       conditions.append(.field(name: memory.text(field.name.lowercased()), values: texts(field.values)))
     }
-    if !match.pathPatterns.isEmpty {
+    func compiled(_ texts: [String]) throws(BalancerFault) -> UnsafeBufferPointer<Pattern> {
       var patterns: [Pattern] = []
-      for text in match.pathPatterns {
+      for text in texts {
         do throws(PatternFault) {
           patterns.append(memory.pattern(try Pattern(text)))
         } catch {
           throw BalancerFault("route \(route): \(text) is not a regular expression: \(error.message)")
         }
       }
-      conditions.append(.pathPattern(memory.keep(patterns)))
+      return memory.keep(patterns)
+    }
+    if !match.pathPatterns.isEmpty { conditions.append(.pathPattern(try compiled(match.pathPatterns))) }
+    for field in match.fieldPatterns ?? [] {
+      conditions.append(.fieldPattern(name: memory.text(field.name.lowercased()), patterns: try compiled(field.values)))
     }
     return memory.keep(conditions)
   }
