@@ -76,7 +76,8 @@ package struct AlertDesk: Sendable {
   /// Call every `AlertTiming.step`.
   package mutating func step(_ seen: Observation, now time: AlertTime) -> [Effect] {
     let now = time.instant
-    if now - lastStep >= AlertTiming.listen { listensUntil = now + AlertTiming.listen }
+    // The peers may have taken over during a stall, so this node meets them anew.
+    if now - lastStep >= AlertTiming.listen { (peers, agreedAt, listensUntil) = ([:], now, now + AlertTiming.listen) }
     lastStep = now
     if seniority == nil, now - started >= AlertTiming.listen { seniority = ledger.nextStamp(time) }
     peers = peers.filter { now - $1.heardAt < AlertTiming.lapse }
