@@ -72,7 +72,11 @@ def complaints(afloat, tmp_path):
             (tmp_path / "afloat.yaml").write_text(yaml.dump(planted(file, path, value), Dumper=yaml.CSafeDumper))
             done = afloat("check", tmp_path / "afloat.yaml")
             assert done.returncode in {0, 2}, done.stderr
-            yield (done.stdout + done.stderr).replace("[0]", "")
+            said = (done.stdout + done.stderr).replace("[0]", "")
+            yield said
+            # The key's own reader has answered, so further variants add nothing.
+            if f": {path.removesuffix('.' + WRONG)} must be " in said:
+                return
 
     return run
 
