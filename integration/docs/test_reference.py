@@ -75,7 +75,7 @@ def complaints(afloat, tmp_path):
             said = (done.stdout + done.stderr).replace("[0]", "")
             yield said
             # The key's own reader has answered, so further variants add nothing.
-            if f": {path.removesuffix('.' + WRONG)} must be " in said:
+            if f": {path.removesuffix('.' + WRONG)} must be " in said and "must be a list" not in said:
                 return
 
     return run
