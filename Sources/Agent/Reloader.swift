@@ -182,7 +182,7 @@ package actor Reloader: ReloadRequests {
     events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
     if let complaint {
       events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
-      throw LateReload(complaint: complaint, answer: answer)
+      throw LateReload(complaint: complaint)
     }
     answer.applied = true
     return answer
@@ -374,7 +374,6 @@ package actor Reloader: ReloadRequests {
 /// The new configuration is in force, but a child has not said in time that it goes by it.
 struct LateReload: Error {
   let complaint: Refusal
-  let answer: APIReloadAnswer
 }
 
 /// What cannot change while the agent runs.

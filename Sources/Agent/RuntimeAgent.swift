@@ -111,6 +111,7 @@ package enum AgentProgram {
     }
 
     // First: an agent that finds another one at work must not touch the other's gate.
+    if configuration.cluster?.adopt == nil { AdoptionRecord.removeFinished(directory: directories.state) }
     let (record, wholePlan) = (
       try configuration.cluster?.adopt.map { _ in try AdoptionRecord(directory: directories.state) }, plan
     )

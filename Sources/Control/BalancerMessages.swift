@@ -40,7 +40,7 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var servedByHeader: String?
   package var forwardedTrust: [AddressPrefix]
   package var forwardedStyle: ForwardedStyle
-  /// False: servers get no X-Forwarded-Port.
+  /// Whether servers get X-Forwarded-Port; nil: only where the request's Host names the same port.
   package var forwardedPort: Bool?
   /// Single statuses come before classes.
   package var errorPages: [ErrorPage]?

@@ -40,6 +40,8 @@ package struct PassedFieldValues {
   private let cuts: UnsafePointer<ByteRange>
   private let cutCount: Int
   private var nextCut = 0
+  /// The host of a target, where HTTP/1.0 has no Host field: the server gets one that says so.
+  private var impliedHost: ByteRange?
 
   /// `name` in lower case; `scratch` is that of the head's parse.
   package init(named name: UnsafeBufferPointer<UInt8>, in head: RequestHead, scratch: HeadScratch) {
@@ -47,10 +49,14 @@ package struct PassedFieldValues {
     whereCut = Self.whereCut(name, head)
     cuts = UnsafePointer(scratch.cuts)
     cutCount = Int(head.cutCount)
+    if !head.host.isEmpty, head.host.start < head.fieldsStart, name.elementsEqual("host".utf8) {
+      impliedHost = head.host
+    }
   }
 
   /// `bytes` are those of the parse.
   package mutating func next(_ bytes: UnsafePointer<UInt8>) -> ByteRange? {
+    if let host = impliedHost.take() { return host }
     while let field = values.nextField(bytes) {
       if !isCut(field.line) { return field.value }
       switch whereCut {

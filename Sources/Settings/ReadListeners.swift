@@ -163,7 +163,7 @@ extension Reader {
       "x-forwarded": .xForwarded, "forwarded": .forwarded, "both": .both, "none": .none,
     ]
     if let style = choice(fields["style"], styles) { listener.forwardedStyle = style }
-    if flag(fields["port"]) == false { listener.forwardedPort = false }
+    if fields["port"]?.word != "auto" { listener.forwardedPort = flag(fields["port"]) }
     guard let trust = fields["trust"], let items = list(trust, item: "198.51.100.0/24") else { return }
     if items.count > 256 {
       add(trust.position, "\(trust.path) has \(items.count) entries", "at most 256 are supported")

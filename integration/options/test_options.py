@@ -69,7 +69,8 @@ def test_the_applications_cookie_keeps_its_client_and_reaches_it_unchanged(lone)
         server, cookies, _ = seen(site, f"Cookie: a=1; SID={tag}~a~b; b={tag}~\r\nCookie: {quoted}\r\n", wire=wire)
         assert (server, cookies) == (body.decode().split("|")[0], f'a=1; SID=a~b; b={tag}~, SID="q"')
     for sent in ("SID=old", f"SID={'0' * 16}~old"):
-        assert {tuple(seen(site, f"Cookie: {sent}\r\n", wire=wire)[:2]) for _ in range(4)} == {(one.address, "SID=old") for one in site.servers}
+        answers = {tuple(seen(site, f"Cookie: {sent}\r\n", wire=wire)[:2]) for _ in range(4)}
+        assert answers == {(one.address, "SID=old") for one in site.servers}
 
 
 @pytest.mark.parametrize(("listener", "fields", "port"), [
@@ -78,6 +79,19 @@ def test_the_applications_cookie_keeps_its_client_and_reaches_it_unchanged(lone)
     ("forwarded: {trust: [192.0.2.0/24]}", "X-Forwarded-Proto: https\r\n", "")])
 def test_servers_learn_the_port(lone, listener, fields, port):
     assert seen(lone(mirror, listener=listener), fields)[2] == port
+
+
+def test_a_port_that_the_host_contradicts_is_told_only_on_request(lone):
+    site = lone(mirror, listener="forwarded: {port: auto}")
+    assert [seen(site, host=host)[2] for host in ("h:8080", "h:80", "192.0.2.1", "[2001:db8::1]")] == ["", "80", "80", "80"]
+    change(site, "auto", "yes")
+    assert seen(site, host="h:8080")[2] == "80"
+
+
+def test_a_rule_on_the_host_field_holds_for_the_host_of_a_target(lone):
+    wire = lone(mirror, listener="routes: [{match: {header_regex: {Host: admin}}, respond: {status: 403}}]").dial()
+    wire.send("GET http://admin.example/ HTTP/1.0\r\n\r\n")
+    assert wire.response()[0].status == 403
 
 
 @pytest.mark.parametrize("on_down", ["finish", "reset"])

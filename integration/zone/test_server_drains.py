@@ -113,7 +113,7 @@ def test_a_member_without_a_majority_drains_no_server(zone, servers):
         zone[name].stop()
     try:
         wait_until(lambda: "does not hear n2, n3" in " ".join(zone["n1"].afloat("drain", "s3", "--check").stderr.split()), 10, "a refusal")
-        assert "n2 is not heard" in zone["n1"].afloat("rolling", "--label", "app", "--check", "--", "true").stderr
+        assert "n2 is not heard" in zone["n1"].afloat("rolling", "--label", "app", "--check", "--", "true").stdout
     finally:
         for name in ("n2", "n3"):
             zone[name].start()

@@ -2,12 +2,18 @@
 // drains and services, and so get half a core at the most.
 
 actor Turnstile {
+  /// Further callers are refused.
+  private static let maximumWaitingCount = 256
+
   private var isTaken = false
   /// One for each connection, and those of closed connections until their turn.
   private var waiting: [CheckedContinuation<Void, Never>] = []
   private var restEnd = ContinuousClock.now
 
   func pass<Value: Sendable>(_ work: @Sendable () async throws -> Value) async throws -> Value {
+    guard waiting.count < Self.maximumWaitingCount else {
+      throw Refusal(503, "too many requests wait (try again, or send the token)")
+    }
     if isTaken { await withCheckedContinuation { waiting.append($0) } }
     isTaken = true
     defer { if waiting.isEmpty { isTaken = false } else { waiting.removeFirst().resume() } }

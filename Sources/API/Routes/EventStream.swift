@@ -21,15 +21,17 @@ struct EventStream: Sendable {
   let since: APITime?
 
   var response: Response {
+    // The opening is made here, so that the limit on callers without a token covers its cost.
+    let opening = Result { try self.opening() }
     var fields: HTTPFields = [.contentType: "text/event-stream", .cacheControl: "no-store"]
     // Without it nginx holds the events back.
     if let name = HTTPField.Name("X-Accel-Buffering") { fields[name] = "no" }
-    return Response(status: .ok, headers: fields, body: ResponseBody { try await write(to: &$0) })
+    return Response(status: .ok, headers: fields, body: ResponseBody { try await write(opening.get(), to: &$0) })
   }
 
-  private func write(to writer: inout any ResponseBodyWriter) async throws {
+  private func write(_ opening: (text: String, cursor: Int), to writer: inout any ResponseBodyWriter) async throws {
     let occasions = makeOccasions()
-    var (text, cursor) = try opening()
+    var (text, cursor) = opening
     for await _ in occasions {
       let news = log.events(after: cursor)
       if news.events.count < news.cursor - cursor { text += Self.gap }

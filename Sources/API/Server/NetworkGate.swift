@@ -127,7 +127,13 @@ final class NetworkGate: Sendable {
   private func answerWithoutToken(_ request: Request, _ caller: APICaller) async throws -> Response {
     guard let access = routes.route(for: request)?.access, access != .open, await caller.refusal(of: access) == nil
     else { return try await routes.respond(to: request, context: caller) }
-    return try await turnstile.pass { [self] in
+    do { return try await answerInTurn(request, caller) } catch let refusal as Refusal {
+      return try APIRoutes.refuse(refusal)
+    }
+  }
+
+  private func answerInTurn(_ request: Request, _ caller: APICaller) async throws -> Response {
+    try await turnstile.pass { [self] in
       guard unsentByteCount.load(ordering: .relaxed) <= Self.maximumUnsentByteCount else {
         return try APIRoutes.refuse(
           Refusal(503, "too many answers wait for slow clients (try again, or send the token)"))

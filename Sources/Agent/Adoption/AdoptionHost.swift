@@ -20,6 +20,8 @@ struct AdoptionHost {
   private var stoppedAt: Instant?
   private var startedAt: Instant?
   private var failure: String?
+  /// A unit that cannot be barred holds no run up, since the agent stops every keepalived that appears.
+  private var barFault: String?
 
   init(_ record: AdoptionRecord, directory: String) {
     self.record = record
@@ -76,8 +78,11 @@ struct AdoptionHost {
       }
     }
     noted = Set(daemons.map(\.pid))
-    guard !record.isBarred else { return }
-    for launch in record.launches { try launch.bar() }
+    guard !record.isBarred, barFault == nil else { return }
+    for launch in record.launches {
+      do { try launch.bar() } catch { barFault = "\(error) (disable keepalived by hand)" }
+    }
+    guard barFault == nil else { return }
     try write { $0.isBarred = true }
   }
 
@@ -99,6 +104,7 @@ struct AdoptionHost {
 
   private mutating func start() throws -> String? {
     if startedAt == nil {
+      barFault = nil
       try write { $0.isBarred = false }
       for launch in record.launches { try launch.allow() }
       for launch in record.launches where launch.unit != nil || daemons.isEmpty { try launch.start() }
@@ -163,7 +169,7 @@ struct AdoptionHost {
     var report = AdoptionReport(order: record.order)
     report.keepalivedRuns = !daemons.isEmpty
     report.canStartKeepalived = !record.launches.isEmpty
-    report.failure = failure
+    report.failure = failure ?? barFault
     let held = try Self.foreignAddresses(of: vips)
     if report.keepalivedRuns || record.order.phase == .watching { report.foreignVIPs = Set(held.keys) }
     guard record.order.phase == .watching else { return report }

@@ -268,7 +268,9 @@ actor AdoptionKeeper: AdoptionRequests, Service {
     let chosen = survey.members.first { $0.text == request.to }
     if let name = request.to, chosen == nil { throw Refusal(404, "there is no member \(name) (see afloat members)") }
     guard own.order.phase.leadsToAfloat == undoes else {
-      if forces, request.check != true, !own.order.phase.isRest { excused = Set(survey.absent) }
+      if forces, request.check != true, !own.order.phase.isRest {
+        excused = Set(survey.absent).intersection(survey.unheard)
+      }
       return survey.shown
     }
     guard own.order.phase.isRest else {

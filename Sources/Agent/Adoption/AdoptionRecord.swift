@@ -1,5 +1,6 @@
 // A node's part in an adoption, in the state folder. Only root may write the file, since it names a command that the agent runs.
 
+internal import Control
 internal import FoundationEssentials
 internal import Kernel
 
@@ -32,4 +33,11 @@ struct AdoptionRecord: Codable, Equatable, Sendable {
   }
 
   private static func path(_ directory: String) -> String { directory + "/adoption.json" }
+}
+
+extension AdoptionRecord {
+  /// A later adoption has to begin by watching.
+  static func removeFinished(directory: String) {
+    if (try? AdoptionRecord(directory: directory))?.order.phase == .adopted { try? Files.remove(path(directory)) }
+  }
 }

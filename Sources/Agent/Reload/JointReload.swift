@@ -20,7 +20,7 @@ actor JointReload: JointReloadRequests {
     let leader: NodeName
     let file: FileContents
     let since = Clock.monotonic
-    var commit: Task<(answer: APIReloadAnswer, before: FileContents?), any Error>?
+    var commit: Task<Reloader.Applied, any Error>?
     var revert: Task<Void, any Error>?
   }
 
@@ -118,7 +118,7 @@ actor JointReload: JointReloadRequests {
       guard known.revert == nil else { throw Refusal(409, "the reload was taken back") }
       let task = known.commit ?? Task { [reloader] in try await reloader.apply(known.file, by: by) }
       part?.commit = task
-      return try await task.value.answer
+      return try await task.value.answer.get()
     case .revert:
       let known = try known(id)
       let task =

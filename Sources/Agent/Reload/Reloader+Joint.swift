@@ -6,6 +6,12 @@ internal import Primitives
 internal import Settings
 
 extension Reloader {
+  struct Applied: Sendable {
+    /// A refusal here means that the file is in force, but that a child does not go by it.
+    var answer: Result<APIReloadAnswer, Refusal>
+    var before: FileContents?
+  }
+
   /// A file with errors counts as one with the present members, so that all of them report their errors.
   func membersNowAndNext() -> (Set<NodeName>, Set<NodeName>) {
     let now = board.configuration.cluster?.members ?? []
@@ -20,17 +26,14 @@ extension Reloader {
   }
 
   /// Throws only if nothing has changed.
-  func apply(_ file: FileContents, by: String) async throws -> (answer: APIReloadAnswer, before: FileContents?) {
+  func apply(_ file: FileContents, by: String) async throws -> Applied {
     try await begin()
     defer { isBusy = false }
     let before = fileInForce
     do {
-      return (try await take(file, check: false, by: by), before)
+      return Applied(answer: .success(try await take(file, check: false, by: by)), before: before)
     } catch let late as LateReload {
-      var answer = late.answer
-      answer.applied = true
-      answer.warnings.append(late.complaint.description)
-      return (answer, before)
+      return Applied(answer: .failure(late.complaint), before: before)
     } catch let refusal as Refusal {
       noteRefusal(refusal)
       throw refusal

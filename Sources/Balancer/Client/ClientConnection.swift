@@ -98,7 +98,7 @@ struct ClientConnection: SlabItem {
   var file = SentFile()
   var address = IPAddress.anyV4
   var port: UInt16 = 0
-  /// The port that it connected to, here or at the proxy before us.
+  /// The port that it was accepted on.
   var localPort: UInt16 = 0
   var stream = Transport()
   /// Bytes that the client sent of its body or took of its answer since its deadline was last put off.

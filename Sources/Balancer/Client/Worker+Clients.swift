@@ -135,10 +135,7 @@ extension Worker {
         client.pointee.address = source.address
         client.pointee.port = source.port
       }
-      if let destination = header.destination {
-        proxiedTo[index] = destination
-        client.pointee.localPort = destination.port
-      }
+      if let destination = header.destination { proxiedTo[index] = destination }
       client.pointee.isSecure = header.isSecure
       client.pointee.stream.holdNext(receiveStart + header.byteCount, count - header.byteCount, &buffers)
       client.pointee.phase = .head

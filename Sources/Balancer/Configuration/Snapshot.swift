@@ -46,7 +46,8 @@ struct ListenerRecord {
   var tls: UnsafePointer<TLSRecord>?
   /// Some route of mode tcp matches the name in a ClientHello.
   var routesByName = false
-  var tellsPort = false
+  /// Nil: only where Host agrees.
+  var tellsPort: Bool?
   var errorPages = UnsafeBufferPointer<LocalPage>(start: nil, count: 0)
 }
 

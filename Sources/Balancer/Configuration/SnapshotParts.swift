@@ -169,7 +169,7 @@ final class ListenerPart {
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,
       routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil },
-      tellsPort: listener.forwardedPort != false, errorPages: memory.keep(pages))
+      tellsPort: listener.forwardedPort, errorPages: memory.keep(pages))
   }
 }
 

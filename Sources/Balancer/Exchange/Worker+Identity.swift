@@ -34,6 +34,19 @@ extension Worker {
     additions.via = Text(start: scratch, count: RequestID.lineByteCount + via.count)
   }
 
+  /// 0: none. Behind NAT the client has used another port than ours, which shows in Host, and ours would break redirects.
+  @inline(__always)  // once per request
+  func forwardedPort(_ index: ClientIndex, _ client: Client, _ head: RequestHead, isTold: Bool?) -> UInt16 {
+    let port = (proxiedTo.isEmpty ? nil : proxiedTo[index]?.port) ?? client.pointee.localPort
+    if let isTold { return isTold ? port : 0 }
+    var (place, named, scale) = (head.host.endOffset &- 1, 0, 1)
+    while place > head.host.offset && receiveStart[place] &- 48 < 10 {
+      (named, scale, place) = (named &+ scale &* Int(receiveStart[place] &- 48), scale &* 10, place &- 1)
+    }
+    if scale == 1 || receiveStart[place] != UInt8(ascii: ":") { named = client.pointee.isSecure ? 443 : 80 }
+    return named == port ? port : 0
+  }
+
   /// Writes the head of a server's answer to the scratch memory, and returns its length.
   @inline(__always)  // once per answer
   func write(_ head: ResponseHead, _ additions: ResponseAdditions, of server: ServerSlot) -> Int {

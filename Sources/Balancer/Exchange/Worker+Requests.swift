@@ -169,7 +169,7 @@ extension Worker {
 
     prepareForwarding(index, client)
     var additions = RequestAdditions(forwarding: client.pointee.forwardingText, via: snapshot.via)
-    if listener.pointee.tellsPort { additions.port = client.pointee.localPort }
+    additions.port = forwardedPort(index, client, head, isTold: listener.pointee.tellsPort)
     var head = head
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }

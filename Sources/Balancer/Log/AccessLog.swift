@@ -206,7 +206,10 @@ final class AccessLog: Sendable {
         sink = .descriptor(incoming)
       }
       if case .remote(let host, let port)? = target {
-        if remote?.host != host || remote?.port != port { remote = RemoteSyslog(host: host, port: port) }
+        if remote?.host != host || remote?.port != port {
+          close()
+          remote = RemoteSyslog(host: host, port: port)
+        }
         if let raw = remote?.connectIfDue(now: Clock.monotonic) {
           close()
           sink = .syslog(raw)

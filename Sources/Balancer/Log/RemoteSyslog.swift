@@ -13,6 +13,7 @@ struct RemoteSyslog {
   var refusedAt: Instant?
   private var due = Instant(nanoseconds: 0)
   private var fault: String?
+  private var hasSocket = false
 
   init(host: String, port: UInt16) {
     self.host = host
@@ -25,7 +26,9 @@ struct RemoteSyslog {
     let address = IPAddress(host) ?? (try? NameLookup.addresses(of: host).get())?.addresses.first
     let raw = address.map { LogTarget.connectSyslog(SocketAddress(Endpoint(address: $0, port: port))) } ?? -1
     fault = raw >= 0 ? nil : address == nil ? "the name \(host) has no usable address" : "there is no route to \(host)"
-    due = Clock.monotonic + (raw >= 0 ? Self.renewal : Self.retry)
+    hasSocket = hasSocket || raw >= 0
+    // A look-up holds the log up, so a working socket is not renewed sooner after a failure.
+    due = Clock.monotonic + (hasSocket ? Self.renewal : Self.retry)
     return raw >= 0 ? raw : nil
   }
 
