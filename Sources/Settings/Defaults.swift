@@ -142,11 +142,11 @@ extension Defaults {
   var positions: (keys: Set<Position>, values: [Position]) {
     var keys = Set((listeners + pools).map(\.keyPosition))
     var values: [Position] = []
-    var open = (listeners + pools).map(\.value)
-    while let value = open.popLast() {
+    var unseen = (listeners + pools).map(\.value)
+    while let value = unseen.popLast() {
       values.append(value.position)
       keys.formUnion(value.pairs.map(\.keyPosition))
-      open += value.items + value.pairs.map(\.value)
+      unseen += value.items + value.pairs.map(\.value)
     }
     return (keys, values)
   }

@@ -158,7 +158,7 @@ import Testing
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
-        "24: unknown key \"not\" in listeners.web.routes[0].match.not (known here: host, path, path_prefix, path_regex, method, header, source, sni)"
+        "24: unknown key \"not\" in listeners.web.routes[0].match.not (known here: host, path, path_prefix, path_regex, method, header, header_regex, source, sni)"
       ),
       (
         "{match: {hots: a.test}, pool: app}",
