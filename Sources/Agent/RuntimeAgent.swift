@@ -64,7 +64,8 @@ package enum AgentProgram {
         let warnings =
           loaded.configuration.warnings
           + loaded.configuration.machineWarnings(
-            program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
+            program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup,
+            exists: Files.exists)
           + loaded.configuration.bindWarnings(NetlinkConnection.ownAddresses())
         for warning in warnings + ofCertificates { sink.write("warning: \(warning)") }
         return 0
@@ -245,7 +246,7 @@ package enum AgentProgram {
   static func noting(_ plan: SupervisorPlan, in configuration: Configuration) -> Configuration {
     var configuration = configuration
     configuration.warnings += configuration.machineWarnings(
-      program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
+      program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
     if plan.user == Privileges.standInUser, plan.elector != nil || plan.balancer != nil {
       configuration.warnings.append("there is no user afloat: elector and balancer run as \(plan.user)")
     }

@@ -8,6 +8,8 @@ internal import Primitives
 package struct Courier: Sendable {
   private struct Fault: Error, CustomStringConvertible { var description: String }
 
+  /// The result of a delivery that `isWithdrawn` has ended.
+  package static let withdrawal = "withdrawn, since this node hears a majority again"
   /// A longer file fails the delivery.
   private static let maximumSecretByteCount = 4_096
   private static let maximumAuthoritiesByteCount = 1024 * 1024
@@ -94,12 +96,22 @@ package struct Courier: Sendable {
     throws
   {
     if let fault = Files.faultOfProgram(path) { throw Fault(description: "\(path): \(fault)") }
+    if Self.hasWindowsInterpreterLine(path) {
+      throw Fault(description: "\(path) has CRLF line ends, so its interpreter is not found (run dos2unix \(path))")
+    }
     let child = try Program(
       path, arguments: arguments, environment: environment + variables, wholeInput: Array(input.utf8))
     let (ending, words) = try wait(for: child, timeout)
     guard ending == .exited(0) else {
       throw Fault(description: "\(path) ended with \(ending.words)\(words.map { ": \($0)" } ?? "")")
     }
+  }
+
+  /// The kernel takes a carriage return as part of the interpreter's name, unless an argument comes between them.
+  private static func hasWindowsInterpreterLine(_ path: String) -> Bool {
+    guard let file = try? Files.readWithMode(path, limit: 256) else { return false }
+    let line: ArraySlice<UInt8> = file.bytes.prefix(while: { $0 != 10 })
+    return line.starts(with: "#!".utf8) && line.dropFirst(3).first(where: { $0 <= 32 }) == 13
   }
 
   /// Processes that the child leaves behind live on, since sendmail delivers in the background.
@@ -115,7 +127,7 @@ package struct Courier: Sendable {
       output = Array((output + (child.read(&room) ?? [])).suffix(Self.keptOutputByteCount))
       if let ending { return (ending, output.split(separator: 10).last.map { String(decoding: $0, as: UTF8.self) }) }
       if mayWithdraw, output.isEmpty, isWithdrawn() {
-        (deadline, cause) = (Clock.monotonic, "withdrawn, since this node hears a majority again")
+        (deadline, cause) = (Clock.monotonic, Self.withdrawal)
         break
       }
       Threads.sleep(.milliseconds(10))

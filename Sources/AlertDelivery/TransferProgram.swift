@@ -60,10 +60,34 @@ package enum TransferProgram {
     // The answer's body is never shown, since error pages quote the URL.
     if job.to.isEmpty, answer.status >= 200 { return answer.status < 300 ? nil : "the server answers \(answer.status)" }
     switch answer.code {
-    case 0: return nil
+    case 0:
+      limitFarewell()
+      return nil
     case malformedURL: return "the URL is malformed"
     case notVerified: return "\(String(cString: answer.error)) (ca: FILE names a private authority)"
-    default: return String(cString: answer.error) + (answer.status >= 400 ? " (last reply: \(answer.status))" : "")
+    default: return String(cString: answer.error) + (answer.status >= 400 ? " (last reply: \(reply(answer)))" : "")
     }
+  }
+
+  /// Closing waits for the answer to QUIT. The server has accepted the mail by then, so a stall is no failure.
+  private static func limitFarewell() {
+    do {
+      try Threads.start("afloat-quit") {
+        Threads.sleep(.seconds(1))
+        _exit(0)
+      }
+    } catch { _exit(0) }
+  }
+
+  /// The mail server's refusal. A refused login shows only its number, since its text may quote the password.
+  private static func reply(_ answer: afloat_curl_answer) -> String {
+    let number = String(answer.status)
+    let loginDenied: Int32 = 67
+    let bytes = [UInt8](UnsafeBufferPointer<UInt8>(start: answer.head, count: answer.head_count))
+    let lines: [ArraySlice<UInt8>] = bytes.split(whereSeparator: { $0 == 10 || $0 == 13 })
+    guard answer.code != loginDenied, let line = lines.first(where: { $0.starts(with: number.utf8) }) else {
+      return number
+    }
+    return String(decoding: line.prefix(200), as: UTF8.self)
   }
 }

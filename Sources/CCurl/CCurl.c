@@ -147,8 +147,8 @@ static int connected(void *data, char *far, char *near, int far_port, int near_p
 afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter letter) {
   struct list no_expect = {"Expect:", 0}, fields = {"Content-Type: application/json", &no_expect}, to = {letter.to, 0};
   struct blob authorities = {letter.authorities, strlen(letter.authorities), 1};
-  afloat_curl_answer answer = {0};
-  handle->body.count = handle->error[0] = 0;
+  afloat_curl_answer answer = {.head = handle->head.bytes};
+  handle->head.count = handle->body.count = handle->error[0] = 0;
   SET(option_url, letter.url);
   SET(option_timeout, letter.timeout_seconds + letter.pause_seconds);
   // libcurl before 7.80 lacks these options, and sends without the pause.
@@ -161,6 +161,8 @@ afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter lett
   SET(option_write_data, &handle->body);
   if (*letter.to) {
     SET(option_protocols, (long)(protocol_smtp | protocol_smtps));
+    SET(option_header_function, collect);
+    SET(option_header_data, &handle->head);
     SET(option_mail_from, letter.from);
     SET(option_mail_to, &to);
     SET(option_upload, 1L);
@@ -184,6 +186,7 @@ afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter lett
   if (!answer.code) answer.code = curl.perform(handle->easy);
   curl.get(handle->easy, info_status, &answer.status);
   answer.error = handle->error[0] ? handle->error : curl.words(answer.code);
+  answer.head_count = handle->head.count;
   curl.reset(handle->easy);
   return answer;
 }

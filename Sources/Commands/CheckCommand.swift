@@ -51,7 +51,8 @@ struct CheckCommand: ParsableCommand {
       let remarks =
         configuration.warnings + ofCertificates
         + configuration.machineWarnings(
-          program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
+          program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup,
+          exists: Files.exists)
         + configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + loaded.absentKeys.map { "the key \($0) is not here" }

@@ -99,7 +99,8 @@ package struct Doctor: Sendable {
       let warnings =
         loaded.configuration.warnings
         + loaded.configuration.machineWarnings(
-          program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup)
+          program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup,
+          exists: Files.exists)
         + loaded.configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + loaded.configuration.networkWarnings(NetlinkConnection.ownNetworks())
       findings += warnings.map { Finding(.configuration, .warning, $0) }

@@ -15,6 +15,19 @@ extension Configuration {
       }
   }
 
+  func alertFileWarnings(_ exists: (String) -> Bool) -> [String] {
+    var warnings: [String] = []
+    for receiver in alerts {
+      var paths: [String?] = [receiver.authoritiesFile]
+      if case .webhookFile(let path) = receiver.way { paths.append(path) }
+      if case .smtp(_, let relay) = receiver.way { paths.append(relay.passwordFile) }
+      for case let path? in paths where !exists(path) {
+        warnings.append("alerts to \(receiver.name) need \(path), which is not here")
+      }
+    }
+    return warnings
+  }
+
   func alertWarnings(_ fault: (String) -> String?) -> [String] {
     alerts.compactMap { receiver in
       switch receiver.way {

@@ -18,7 +18,9 @@ extension LoadedConfiguration {
         }
         let words = ((try? FileText.decode(contents.bytes)) ?? "").utf8.split { $0 <= 32 }.map { Array($0) }
         if let fault = fault(ofToken: words) {
-          problems.append(Problem(named.position, "the token \(path) \(fault)", "make a new one: \(making)"))
+          // The file may hold another secret, so the remedy never overwrites it.
+          let remedy = "name a new file in api.token: (umask 077; afloat keygen > NEW_FILE)"
+          problems.append(Problem(named.position, "the token \(path) \(fault)", remedy))
         }
         apiTokens += words
       } catch {

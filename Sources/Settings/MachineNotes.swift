@@ -15,10 +15,13 @@ extension Configuration {
   }
 
   /// Of programs, of folders with files and of the API's group; each function says what is wrong with one.
+  /// `exists` looks for the files that alerts read.
   package func machineWarnings(
-    program: (String) -> String?, folder: (String) -> String?, group: (String) -> String?
+    program: (String) -> String?, folder: (String) -> String?, group: (String) -> String?,
+    exists: (String) -> Bool = { _ in true }
   ) -> [String] {
-    programWarnings(program) + alertWarnings(program) + folderWarnings(folder)
+    let ofAlerts = alertWarnings(program) + alertFileWarnings(exists)
+    return programWarnings(program) + ofAlerts + folderWarnings(folder)
       + groupProblems(group).map { "\($0.message): only root may use the API" }
   }
 

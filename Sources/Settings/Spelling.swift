@@ -1,12 +1,12 @@
 // "Did you mean": the nearest known word to one that is not known.
 
-enum Spelling {
+package enum Spelling {
   /// Words longer than this are not compared.
   static let maximumLength = 64
 
   /// The candidate with the fewest edits, if it is near enough to be meant: one edit for short words, two or three for
   /// longer ones.
-  static func nearest(to word: String, among candidates: some Sequence<String>) -> String? {
+  package static func nearest(to word: String, among candidates: some Sequence<String>) -> String? {
     let letters = Array(word.lowercased().utf8)
     guard letters.count <= maximumLength else { return nil }
     var best: (word: String, distance: Int)?

@@ -106,6 +106,8 @@ import Testing
     sources.view.elector!.vips[0].ineligible = "the balancer is not ready"
     #expect(sources.status.verdict == .critical)
     #expect(sources.status.reasons == ["nobody holds VIP web, and this node may not: the balancer is not ready"])
+    sources.view.elector!.vips[0].ineligible = "a member holds it that does not hear this node, and no other does"
+    #expect(sources.status.reasons == ["VIP web is held by a member that does not hear \(sources.node)"])
   }
 
   @Test func `a holder that is known from another member only degrades, and is not said to hold what it should not`()

@@ -74,4 +74,9 @@ import Testing
     let joined = parts.dropFirst().reduce(into: parts[0]) { $0.append($1) }
     #expect(joined == whole)
   }
+
+  @Test func `the other links of a member that does not hear this node are unknown`() {
+    let told = faults([deaf(3, to: 1), deaf(3, to: 2)].known(to: node(1))).links
+    #expect(told.count == 1 && told[0].hasPrefix("n3 does not hear n1"))
+  }
 }

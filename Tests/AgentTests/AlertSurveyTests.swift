@@ -10,6 +10,10 @@ import Testing
 
 @Suite struct AlertSurveyTests {
   private func problems(uptime: Int64 = 100, _ change: (inout APISources) -> Void) throws -> [String] {
+    try facts(uptime: uptime, change).filter(\.isProblem).map(\.key)
+  }
+
+  private func facts(uptime: Int64 = 100, _ change: (inout APISources) -> Void) throws -> [Fact] {
     let file = """
       cluster: {name: z, interface: eth0, key: file:k, members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}}
       vips: {web: {addresses: [192.0.2.100/24], quorum: majority}}
@@ -31,7 +35,7 @@ import Testing
     var sources = APISources(
       node: names[0], version: "", started: APITime(unixNanoseconds: 0), configuration: configuration, view: view)
     change(&sources)
-    return AlertSurvey(sources, isRefused: false, uptime: .seconds(uptime)).facts.filter(\.isProblem).map(\.key)
+    return AlertSurvey(sources, isRefused: false, uptime: .seconds(uptime)).facts
   }
 
   @Test("a lost majority is told, except during the start", arguments: [Int64(1), 100]) func quorum(_ uptime: Int64)
@@ -54,5 +58,35 @@ import Testing
 
   @Test("another file on one member is a problem") func files() throws {
     #expect(try problems { $0.view.elector?.members[2].configurationDigest = 1 } == ["configuration/files"])
+  }
+
+  @Test("only a member that was never heard gets time to boot") func resigned() throws {
+    let found = try problems(uptime: 20) {
+      for index in 1...2 {
+        $0.view.elector?.members[index].state = .dead
+        $0.view.elector?.members[index].lastHeardAgo = nil
+      }
+      $0.view.elector?.members[2].configurationDigest = nil
+    }
+    #expect(found == ["member_gone/n2"])
+  }
+
+  @Test("another key is named at once") func otherKey() throws {
+    let found = try facts {
+      $0.view.elector?.members[2].state = .dead
+      $0.view.elector?.members[2].refused = RefusedMember(.otherKey, lasting: .zero)
+    }
+    let texts = found.map(\.text)
+    #expect(texts.contains("member n3 is gone: it signs with another key than n1"))
+  }
+
+  @Test("a stranger with a VIP's address is a problem") func duplicate() throws {
+    let found = try problems { $0.network.claims = ["web": "02:00:5e:00:53:99"] }
+    #expect(found == ["configuration/duplicate/web"])
+  }
+
+  @Test("a vacancy is not told as the cause of a move") func vacancy() throws {
+    let found = try facts { $0.view.elector?.vips[0].cause = "nobody held it" }
+    #expect(found.contains(Fact.held(.vipMoved, "web", by: "n1", cause: "")))
   }
 }

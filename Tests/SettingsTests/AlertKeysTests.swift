@@ -27,4 +27,11 @@ import Testing
     #expect(try parse(web).changes(to: file) == ["alerts: h.example is new"])
     #expect(!"\(file) \(file.alertSummary) \(FileText.shownWithoutSecrets(Array(text.utf8)))".contains("SECRET"))
   }
+
+  @Test("a receiver's absent files are warned of") func absentFiles() throws {
+    let file = try parse(web + "alerts: [{name: chat, webhook: file:/url, ca: /ca}]\n")
+    let warnings = file.machineWarnings(
+      program: { _ in nil }, folder: { _ in nil }, group: { _ in nil }, exists: { _ in false })
+    #expect(warnings == ["alerts to chat need /ca, which is not here", "alerts to chat need /url, which is not here"])
+  }
 }

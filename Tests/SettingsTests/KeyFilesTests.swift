@@ -98,4 +98,11 @@ import Testing
     }
     #expect(error?.lines == ["x.yaml:1:1: cannot read the configuration: permission denied"])
   }
+
+  @Test("the remedy for a wrong token does not overwrite the key") func keyAsToken() {
+    let text = cluster + "\napi: {listen: 127.0.0.1:7780, token: file:cluster.key}\n"
+    let files = ["/etc/afloat/cluster.key": FileContents(bytes: Self.line, mode: 0o600)]
+    let error = #expect(throws: SettingsError.self) { try load(text, files) }
+    #expect(error?.lines.first?.hasSuffix("keygen > NEW_FILE))") == true)
+  }
 }

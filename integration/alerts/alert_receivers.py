@@ -58,7 +58,7 @@ class Webhook:
 
 
 class MailServer:
-    """Plain on port 25, TLS on 465, and STARTTLS with a password on 587."""
+    """Plain on port 25, TLS with a stalling QUIT on 465, and STARTTLS with a password on 587."""
 
     def __init__(self, host: Host, tls: ssl.SSLContext) -> None:
         self.mails: dict[str, Any] = {}
@@ -76,8 +76,15 @@ class MailServer:
         return AuthResult(success=tuple(arguments[-1]) == (b"lb", SECRET.encode()), handled=False)
 
     async def handle_DATA(self, _server: Any, _session: Any, envelope: Any) -> str:  # noqa: N802  (aiosmtpd names it)
+        if envelope.rcpt_tos[0].startswith("full@"):
+            return "552 the mailbox is full"
         self.mails[envelope.rcpt_tos[0]] = email.message_from_bytes(envelope.content, policy=email.policy.strict)
         return "250 OK"
+
+    async def handle_QUIT(self, server: Any, _session: Any, _envelope: Any) -> str:  # noqa: N802  (aiosmtpd names it)
+        if server.transport.get_extra_info("sockname")[1] == 465:
+            await asyncio.sleep(60)
+        return "221 Bye"
 
     def close(self) -> None:
         self.loop.call_soon_threadsafe(self.loop.stop)

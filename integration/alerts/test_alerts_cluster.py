@@ -52,3 +52,4 @@ def test_each_event_is_told_once_and_explained(stage, tmp_path):
         cluster.backends[0].recover()
         told(("member_gone", sender.name, "resolved"), ("server_down", "app/b1", "resolved"))
         wait_until(lambda: "no open problems" in sender.afloat("alerts").stdout, 20, "equal ledgers", 0.3)
+        assert "withdrawn" not in sender.afloat("alerts").stdout

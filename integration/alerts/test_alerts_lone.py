@@ -49,6 +49,8 @@ def test_a_test_alert_goes_every_way_and_each_failure_has_its_cause(stage, tmp_p
             "webhook: file:open": "chmod 600",
             f"mail: a@example.org, smtp: {{server: {far}, {login}}}": "STARTTLS",
             f"mail: b@example.org, smtp: {{server: {far}:587, user: x, password: file:password}}, ca: ca.pem": "535",
+            f"mail: full@example.org, smtp: {far}": "552 the mailbox is full",
+            "run: " + pki.replace(tmp_path / "dos", b"#!/bin/sh\r\n", 0o755): "CRLF",
             f"mail: c@example.org, sendmail: {tmp_path}/absent": "install a mail server",
             "run: " + program(tmp_path / "fail", "echo no credit; exit 3"): "exit status 3: no credit",
             "timeout: 1s, run: " + program(tmp_path / "hang", "sleep 100"): "no result within 1 s",

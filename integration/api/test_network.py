@@ -180,6 +180,7 @@ def test_odd_requests_get_their_answers(agent):
     last = b"GET /healthz HTTP/1.0\r\n\r\n"
     answers = exchange(api, b"HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n" * 50 + last)
     assert (answers.count(b" 200 OK"), answers.count(b'"node"')) == (51, 1)
+    assert b" 405 " not in exchange(api, b"OPTIONS /v1/leader/web HTTP/1.0\r\n\r\n")
     for line in (b"GET /\xff HTTP/1.0", b"GET http://localhost/ HTTP/1.0", b"OPTIONS * HTTP/1.0", b"nonsense"):
         assert b" 400 " in exchange(api, line + b"\r\n\r\n")
     chance = random.Random(1)

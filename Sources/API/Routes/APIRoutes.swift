@@ -22,7 +22,10 @@ struct APIRoutes: HTTPResponder {
   }
 
   func route(for request: Request) -> Route? {
-    candidates(request.uri.path).first { $0.method == (request.method == .head ? .get : request.method) }
+    // HAProxy's checks use OPTIONS by default.
+    let isCheck = request.method == .options && request.uri.path.hasPrefix("/v1/leader/")
+    let method: HTTPRequest.Method = request.method == .head || isCheck ? .get : request.method
+    return candidates(request.uri.path).first { $0.method == method }
   }
 
   private func candidates(_ path: String) -> [Route] {

@@ -2,6 +2,7 @@
 
 internal import HTTPTypes
 internal import Hummingbird
+internal import Settings
 
 struct Route: Sendable {
   var method: HTTPRequest.Method
@@ -31,6 +32,9 @@ struct Route: Sendable {
   ) -> Route {
     Route(method: .post, path: path, access: access) { request, caller in
       let order: Order<Body> = try await APIRoutes.body(of: request)
+      if case .network = caller, let field = order.mistypedCheck {
+        throw Refusal(400, "there is no field \"\(field)\", so nothing is done (did you mean \"check\"?)")
+      }
       if order.needsPreflight {
         guard let preflight else { throw Refusal(400, "\(path) has no preflight, so nothing is done (remove check)") }
         return try APIRoutes.json(await preflight(order.body))
@@ -44,13 +48,20 @@ struct Route: Sendable {
 /// Unknown fields are ignored, but an ignored `check` would carry out an order that was only meant as a question.
 private struct Order<Body: Decodable>: Decodable {
   private struct Flag: Decodable { var check: Bool? }
+  private struct Skipped: Decodable { init(from decoder: any Decoder) {} }
 
   let body: Body
   let needsPreflight: Bool
+  /// A field that was probably meant as `check`.
+  let mistypedCheck: String?
 
   init(from decoder: any Decoder) throws {
     let body = try Body(from: decoder)
     needsPreflight = try Flag(from: decoder).check == true && Mirror(reflecting: body).descendant("check") == nil
+    let fields = try [String: Skipped](from: decoder)
+    mistypedCheck = fields.keys.sorted().first { (field: String) -> Bool in
+      field != "check" && Spelling.nearest(to: field, among: ["check", "check_only", "dry_run", "preflight"]) != nil
+    }
     self.body = body
   }
 }

@@ -16,8 +16,13 @@ package struct NetworkFaults: Equatable, Sendable {
 
 extension [LinkStatus] {
   /// A member tells of its links in its heartbeats. If `node` does not hear those, the links are unknown rather than broken.
+  /// The elector also ignores the reports of a member that does not hear `node`, so its other links are unknown too.
   package func known(to node: NodeName) -> [LinkStatus] {
     let unheard = Set(filter { $0.hearer == node && !$0.isHeard }.map(\.other))
-    return unheard.isEmpty ? self : filter { $0.isHeard || !unheard.contains($0.hearer) }
+    let deaf = Set(filter { $0.other == node && !$0.isHeard }.map(\.hearer))
+    return filter { (link: LinkStatus) -> Bool in
+      if link.isHeard { return true }
+      return !unheard.contains(link.hearer) && (link.other == node || !deaf.contains(link.hearer))
+    }
   }
 }

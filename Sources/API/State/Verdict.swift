@@ -35,6 +35,10 @@ package enum Verdict {
     for vip in sources.vips where vip.holder == nil {
       // Without a leader of its service there is no holder, and that is said of the service.
       if let service = vip.follows, !services.contains(where: { $0.name == service && $0.leader != nil }) { continue }
+      if vip.ineligible?.hasPrefix("a member holds it") == true {
+        critical.append("VIP \(vip.name) is held by a member that does not hear \(sources.node)")
+        continue
+      }
       let why = vip.ineligible.map { ", and this node may not: \($0)" } ?? ""
       critical.append("nobody holds VIP \(vip.name)\(why)")
     }

@@ -164,7 +164,7 @@ final class AlertKeeper: Service, AlertRequests {
             preconditionFailure("the desk serves configured receivers only")
           }
           withdrawn.withLock { _ = $0.remove(id) }
-          deliver(notice, to: receiver) { fault in self.work { $0.desk.finish(id, fault: fault, now: Self.now) } }
+          deliver(notice, to: receiver) { fault in self.finish(id, fault: fault) }
         }
       }
     }
@@ -218,8 +218,20 @@ final class AlertKeeper: Service, AlertRequests {
     }
   }
 
+  /// A withdrawn message has not arrived, but its receiver is not shown as faulty.
+  private func finish(_ id: String, fault: String?) {
+    work { state in
+      let effects = state.desk.finish(id, fault: fault, now: Self.now)
+      if fault == Courier.withdrawal { state.desk.tested(id, fault: nil) }
+      return effects
+    }
+  }
+
   /// Only the first failure in a row is an event, or retries would fill the log.
   private func count(_ notice: Notice, _ receiver: Receiver, fault: String?) {
+    if fault == Courier.withdrawal {
+      return events.record("alert_withdrawn", subject: receiver.name, cause: "this node hears a majority again")
+    }
     let tally = state.withLock { $0?.tallies[receiver.id] } ?? (sent: 0, failed: 0, fault: nil)
     let failed = fault == nil ? 0 : 1
     state.withLock { $0?.tallies[receiver.id] = (tally.sent + 1 - failed, tally.failed + failed, fault) }

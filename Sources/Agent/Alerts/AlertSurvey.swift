@@ -28,7 +28,9 @@ package struct AlertSurvey {
     self.uptime = uptime
   }
 
-  package var facts: [Fact] { [outages, moves, members, zone, servers, certificates, files].flatMap { $0 } }
+  package var facts: [Fact] {
+    [outages, moves, members, zone, servers, certificates, files, duplicates].flatMap { $0 }
+  }
 
   var observation: AlertDesk.Observation {
     let heard = Set(present.filter { !$0.isSelf }.compactMap { NodeName($0.name) })
@@ -92,8 +94,10 @@ package struct AlertSurvey {
   // MARK: Nodes
 
   private var moves: [Fact] {
-    let vips = status.vips.filter { $0.holders.count < 2 }.compactMap { vip in
-      vip.holder.map { Fact.held(.vipMoved, vip.name, by: $0, cause: $0 == status.node ? vip.cause : "") }
+    let vips = status.vips.filter { $0.holders.count < 2 }.compactMap { vip -> Fact? in
+      // A vacancy explains no move, and during a partition it was only the view of one side.
+      let cause = vip.holder == status.node && vip.cause != "nobody held it" ? vip.cause : ""
+      return vip.holder.map { Fact.held(.vipMoved, vip.name, by: $0, cause: cause) }
     }
     return vips
       + status.services.compactMap { service in
@@ -104,13 +108,18 @@ package struct AlertSurvey {
   private var members: [Fact] {
     let here = Set(present.map(\.name))
     return status.members.filter { !here.contains($0.name) }.map { member in
-      let isExcused =
-        status.drains.contains { $0.node == member.name }
-        || member.lastHeardMilliseconds == nil && uptime < Self.bootGrace
+      // A member that has resigned has no time of its last heartbeat, but its configuration stays known.
+      let wasHeard = member.lastHeardMilliseconds != nil || member.configuration != nil
+      let isExcused = status.drains.contains { $0.node == member.name } || !wasHeard && uptime < Self.bootGrace
       if lacksElector || isExcused { return .unknown(.memberGone, member.name) }
+      let seen = sources.view.elector?.members.first { $0.name.text == member.name }
+      let hasOtherKey = seen?.refused?.reason == .otherKey
+      let cause =
+        hasOtherKey ? "it signs with another key than \(status.node)" : "no heartbeats come from \(member.address)"
+      // A state of its own tells of the key even if the member's absence has been told already.
       return Fact(
-        .memberGone, member.name,
-        text: "member \(member.name) is gone: \(member.fault ?? "no heartbeats come from \(member.address)")",
+        .memberGone, member.name, state: hasOtherKey ? "key" : "bad",
+        text: "member \(member.name) is gone: \(member.fault ?? cause)",
         recovery: "member \(member.name) is no longer missing")
     }
   }
@@ -178,6 +187,20 @@ package struct AlertSurvey {
   }
 
   // MARK: Configuration
+
+  /// Strangers that claim a VIP. A rival among the members is an outage instead.
+  private var duplicates: [Fact] {
+    guard let elector = sources.view.elector, uptime >= Self.startGrace else {
+      return [.unknown(.configuration, "duplicate/")]
+    }
+    return elector.vips.compactMap { vip -> Fact? in
+      let start = "VIP \(vip.name) is claimed by "
+      guard vip.rivals.isEmpty, let text = status.reasons.first(where: { $0.hasPrefix(start) }) else { return nil }
+      return Fact(
+        .configuration, "duplicate/\(vip.name)", text: text,
+        recovery: "no other machine is heard claiming VIP \(vip.name) any more")
+    }
+  }
 
   private var files: [Fact] {
     var facts = status.members.filter { !$0.isSelf }.map { Fact.unknown(.configuration, "refused/\($0.name)") }

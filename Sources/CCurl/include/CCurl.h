@@ -44,5 +44,5 @@ typedef struct {
   unsigned pause_seconds;
 } afloat_curl_letter;
 
-// The answer has no head and no body.
+// The answer has no body. Its head holds the replies of a mail server.
 afloat_curl_answer afloat_curl_send(afloat_curl *handle, afloat_curl_letter letter);

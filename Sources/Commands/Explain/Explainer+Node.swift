@@ -86,6 +86,8 @@ extension Explainer {
       let limit =
         member.detectionMilliseconds.map { "; it counts as dead after \(Words.milliseconds($0)) of silence" } ?? ""
       lines.append("it was last heard \(Words.milliseconds(silence)) ago\(limit)")
+    } else if member.state == .dead, member.configuration != nil {
+      lines.append("it was heard until its agent or its elector ended")
     } else {
       lines.append("it has not been heard since this agent's start")
     }
