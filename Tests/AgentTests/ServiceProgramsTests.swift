@@ -92,8 +92,11 @@ private let term = Term("17.n2")!
     #expect(result.outcome == .retry && result.reason.hasSuffix("demote took longer than 700 ms and was killed: waits"))
     let pid = try #require(try written().first)
     // It stays for a moment until somebody has reaped it.
-    let state = try? String(contentsOfFile: "/proc/\(pid)/stat", encoding: .utf8)
-    #expect(state?.contains(") Z ") ?? true)
+    func isDead() -> Bool {
+      (try? String(contentsOfFile: "/proc/\(pid)/stat", encoding: .utf8))?.contains(") Z ") ?? true
+    }
+    for _ in 0..<200 where !isDead() { usleep(10_000) }
+    #expect(isDead())
   }
 
   @Test func `are ended at once where something more urgent comes`() async throws {
