@@ -34,5 +34,21 @@ public func fuzzCookies(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     found += 1
     require(found <= count, "the search does not move on")
   }
+  if !UnsafeBufferPointer(start: data + 1, count: size - 1).contains(where: { $0 < 32 }) {
+    fuzzTags(cookie, Array(UnsafeBufferPointer(start: bytes, count: count)))
+  }
   return 0
+}
+
+/// Tags come and go within the head, and leave its end as it was.
+private func fuzzTags(_ name: CookieName, _ value: [UInt8]) {
+  let head = Array("A\r\nSet-Cookie: ".utf8) + value + Array("\r\nCookie: ".utf8) + value + Array("\r\n\r\n".utf8)
+  let bytes = exactCopy(head + [UInt8](repeating: 0, count: 17), head.count + 17, filler: 0)
+  defer { bytes.deallocate() }
+  let longer = TaggedCookie.add(1, to: name, inResponse: bytes, count: head.count, capacity: head.count + 17)
+  let count = TaggedCookie.removeTags(from: name, inRequest: bytes, count: longer)
+  require((count - head.count) % 17 == 0, "something other than a tag has come or gone")
+  require(
+    UnsafeBufferPointer(start: bytes, count: count).suffix(4).elementsEqual(head.suffix(4)), "the head has lost its end"
+  )
 }

@@ -15,6 +15,12 @@ package struct ClusterPlan: Equatable, Sendable {
   package var drainShares: [String: DrainShare] = [:]
   package var zonePort = ZoneTerms.usualPort
 
+  /// The file's listeners while another proxy still serves on their ports, during an adoption.
+  var waitingListeners: [ListenerConfiguration] = []
+
+  /// A drain waits for the clients of these ports.
+  var listenerPorts: Set<UInt16> { Set((balancer?.listeners ?? waitingListeners).flatMap(\.bind).map(\.port)) }
+
   package init(
     cluster: ElectorConfiguration, balancer: BalancerConfiguration?, drainTimeout: TimeSpan, maximumDraining: Int = 1,
     services: [ServiceConfiguration] = [], version: String

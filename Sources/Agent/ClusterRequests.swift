@@ -379,14 +379,13 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.reloadsJointly = true
     report.services = plan.services.isEmpty ? nil : services.views
     report.servers = uses.map { Array($0.prefix(NodeReport.maximumServerCount)) }
-    if drains[plan.node] != nil, let balancer = plan.balancer {
+    if drains[plan.node] != nil, case let ports = plan.listenerPorts, !ports.isEmpty {
       // Connections at addresses that stay behind the shut gate are served here. Once an address has left, nothing can arrive
       // on its connections: what the kernel still lists then are remains whose clients are elsewhere by now (their FIN went to
       // the new holder), and they end with the balancer's idle time-out.
       let here = view.keptVIPs.union(report.vipsHeld ?? [])
       let addresses = Set(
         plan.cluster.vips.filter { here.contains($0.name) }.flatMap { $0.addresses.map(\.address) })
-      let ports = Set(balancer.listeners.flatMap { $0.bind.map(\.port) })
       // What cannot be counted is not known to be gone.
       report.clientConnections = (try? ConnectionTable.openCount(addresses: addresses, ports: ports)) ?? 1
     }

@@ -71,6 +71,9 @@ extension ClusterRequests {
   }
 
   func admitDrain(of node: NodeName, from origin: NodeName) throws {
+    if let phase = controls.view.adoption?.phase, phase != .adopted, !isServer(node) {
+      throw Refusal(409, "cannot drain \(node): keepalived decides about its VIPs (run afloat adopt keepalived first)")
+    }
     let why =
       isServer(node)
       ? refusal(ofServer: node, from: origin)

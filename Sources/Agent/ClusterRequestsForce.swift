@@ -60,7 +60,7 @@ extension ClusterRequests {
   private var clientEnds: [ConnectionReset.End] {
     let kept = controls.view.keptVIPs
     // Other programs may serve the same addresses: their clients are theirs.
-    let ports = Set((plan.balancer?.listeners ?? []).flatMap(\.bind).map(\.port))
+    let ports = plan.listenerPorts
     return plan.cluster.vips.filter { kept.contains($0.name) }.flatMap(\.addresses).flatMap { address in
       ports.map { ConnectionReset.End(address.address, port: $0) }
     }

@@ -52,7 +52,9 @@ package enum AgentProgram {
       var options = options
       let hasJoined = Files.exists(ServerCredentials.path(in: options.stateDirectory))
       let isBare = hasJoined && !Files.exists(options.configurationFile)
-      let loaded = isBare ? LoadedConfiguration.ofBareServer : try ConfigurationFiles.load(options.configurationFile)
+      let loaded =
+        isBare
+        ? LoadedConfiguration.ofBareServer : try ConfigurationFiles.load(options.configurationFile, mayLackPages: true)
       if isBare { options.node = ServerCredentials.name(in: options.stateDirectory)?.text ?? options.node }
       let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
       if options.checkOnly {
@@ -236,6 +238,7 @@ package enum AgentProgram {
         cluster: $0, balancer: plan.balancer, drainTimeout: configuration.balancer.drainTimeout,
         maximumDraining: configuration.cluster?.maximumDraining ?? 1, services: configuration.services,
         version: Software.version)
+      if plan.balancer == nil { cluster.waitingListeners = configuration.listeners }
       cluster.drainShares = configuration.cluster?.drainShares ?? [:]
       cluster.zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort
       return cluster

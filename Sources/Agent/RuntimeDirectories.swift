@@ -94,8 +94,10 @@ package final class Directories: Sendable {
 /// How the configuration and its keys are read.
 package enum ConfigurationFiles {
   /// Reads and validates the file and the keys that it names. `text` stands for what is in the file.
-  package static func load(_ path: String, text: FileContents? = nil) throws(SettingsError) -> LoadedConfiguration {
-    try LoadedConfiguration.load(path: path) { (other, limit) throws(FileFault) in
+  package static func load(_ path: String, text: FileContents? = nil, mayLackPages: Bool = false) throws(SettingsError)
+    -> LoadedConfiguration
+  {
+    try LoadedConfiguration.load(path: path, mayLackPages: mayLackPages) { (other, limit) throws(FileFault) in
       if let text, other == path { return text }
       return try read(other, limit)
     }

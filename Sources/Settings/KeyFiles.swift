@@ -77,9 +77,9 @@ package struct LoadedConfiguration: Sendable {
 
   /// Reads and validates the file at `path` and the keys that it names. Throws all errors at once.
   /// `mayLackKeys`: an absent key file is no error, as when a configuration is checked away from its nodes. `networks`: see
-  /// `Configuration.parse`.
+  /// `Configuration.parse`. `mayLackPages`: an absent error page is only a warning, so that it keeps no agent from starting.
   package static func load(
-    path: String, mayLackKeys: Bool = false, read: ReadFile,
+    path: String, mayLackKeys: Bool = false, mayLackPages: Bool = false, read: ReadFile,
     networks: @escaping (String) -> [AddressPrefix] = { _ in [] }
   ) throws(SettingsError) -> LoadedConfiguration {
     let start = Position(line: 1, column: 1)
@@ -91,7 +91,7 @@ package struct LoadedConfiguration: Sendable {
     }
     let configuration = try Configuration.parse(file.bytes, file: path, networks: networks)
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
-    var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys, read: read)
+    var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys || mayLackPages, read: read)
     for keyFile in configuration.cluster?.keyFiles ?? [] {
       let keyPath = resolve(keyFile.path, besides: path)
       do throws(FileFault) {

@@ -42,6 +42,7 @@ extension Configuration {
           }
         }
       } catch {
+        for index in listeners.indices { listeners[index].errorPages?.removeAll { $0.path == path } }
         let words = "cannot use the error page \(path): \(error.cause)"
         if error.isAbsent && mayLackFiles { warnings.append(words) } else { problems.append(Problem(position, words)) }
       }

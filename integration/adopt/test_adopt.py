@@ -60,6 +60,9 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
     assert len(copies(n1.host, WEB)) == 1
     assert start_keepalived(n2.host, instance(1, WEB, 50)).wait(10) is not None
     for agent, proxy in zip(cluster.agents, proxies, strict=True):
+        assert agent.afloat("drain", agent.name, "--detach").returncode == 0
+        wait_until(lambda agent=agent: agent.query("vips")[0]["holder"] not in (agent.name, None), every=0.2)
+        proxy.send_signal(signal.SIGUSR1)
         assert agent.afloat("drain", agent.name).returncode == 0
         proxy.terminate()
         wait_until(lambda agent=agent: agent.server_states() == {"b1": "up"}, every=0.2)

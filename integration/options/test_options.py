@@ -45,6 +45,11 @@ def test_error_pages_replace_our_own_errors_only(lone, tmp_path):
         (tmp_path / "busy.html").write_bytes(content)
         assert words in site.agent.afloat("reload").stderr
     assert ask(site)[1] == b"new"
+    (tmp_path / "busy.html").unlink()
+    site.agent.stop()
+    site.agent.start()
+    wait_until(lambda: "cannot use the error page" in site.agent.afloat("status").stdout, 10, "a start without the page")
+    assert ask(site)[1] == b"refused\n"
 
 
 def test_reuse_never_holds_from_the_reload_on(lone):

@@ -263,6 +263,10 @@ actor AdoptionKeeper: AdoptionRequests, Service {
 
   func adopt(_ request: APIAdoptionRequest) async throws -> APIAdoption {
     guard isConfigured else { throw Refusal.noAdoption }
+    // Agents that have just started need a moment to hear each other.
+    for _ in 0..<40 where survey.unheard.contains(where: link.connected.contains) {
+      try await Task.sleep(for: .milliseconds(100))
+    }
     try await refreshReports()
     let (survey, undoes, forces) = (survey, request.undo == true, request.force == true)
     let chosen = survey.members.first { $0.text == request.to }

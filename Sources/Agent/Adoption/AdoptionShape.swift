@@ -26,6 +26,8 @@ struct AdoptionShape: Equatable, Sendable {
     case .watching, .startingBackups:
       vips = []
       plan.ungatedVIPs = own
+      // The elector hears of standings before it drops the VIPs, and would take and announce a free one in between.
+      if order.phase == .startingBackups { plan.withheldVIPs = all.subtracting(own) }
     case .returning:
       for index in vips.indices {
         vips[index].failback = .never

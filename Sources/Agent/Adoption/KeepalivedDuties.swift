@@ -32,6 +32,9 @@ package enum KeepalivedDuties {
       if first == "notify_stop" {
         found.insert("keepalived would run its notify_stop (make sure that this stops no service)")
       }
+      if first == "notify" {
+        found.insert("keepalived would run its notify with STOP (make sure that this stops no service)")
+      }
       if first.hasPrefix("virtual_ipaddress") {
         isInAddresses = true
         words.removeFirst()
