@@ -75,6 +75,19 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
     assert stranger.poll() is None
 
 
+def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
+    cluster, _ = beside(stage, [instance(1, f"{WEB}/24", priority) for priority in (200, 50)], backends=1)
+    n1, n2 = cluster.start().agents
+    wait_until_ready(n2)
+    assert "keepalived decides" in n1.afloat("drain", "n1").stderr
+    adopt(n2)
+    wait_until(lambda: n1.server_states() == n2.server_states() == {"b1": "up"}, every=0.2)
+    cluster.give_time_to_settle()
+    with served(cluster.lan, {WEB: [cluster.wait_for_holder().host]}):
+        adopt(n2, "--undo")
+    assert "vip_gained" not in Path(n2.log).read_text().split("to undo it")[1]
+
+
 def test_each_node_holds_some_and_gets_them_back(stage):
     files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second) + instance(3, WEB6, second)
              for first, second in ((250, 100), (100, 250), (20, 20))]
