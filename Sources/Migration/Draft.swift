@@ -11,6 +11,8 @@ final class Draft {
   var pools = Mapping()
   /// Further keys of the top level.
   var others = Mapping()
+  /// A command with all words of one set reaches HAProxy's statistics: a socket, a port, or a port and a path.
+  var statistics: [Set<String>] = []
   private(set) var scripts: [Translation.Script] = []
   private var scriptNames = Mapping()
   private var directives: [Directive] = []

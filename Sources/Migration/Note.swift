@@ -10,7 +10,7 @@ package struct Note: Hashable, Encodable, Sendable {
       switch self {
       case .open: "OPEN: Afloat may pass requests that the original stopped"
       case .closed: "CLOSED: Afloat refuses all that these lines might have guarded"
-      case .incomplete: "INCOMPLETE: the files do not say this"
+      case .incomplete: "INCOMPLETE: you have to supply or replace something"
       case .missing: "MISSING: not carried over"
       case .changed: "CHANGED: carried over with a difference"
       case .needless: "NEEDLESS: without a use in Afloat"

@@ -66,6 +66,11 @@ package struct Translation {
       }
     }
     HAProxyTranslator(sections: haproxy.sections, draft: draft).translate()
+    for line in haproxy.sections.flatMap({ $0.lines.all("stats", "socket") }) {
+      if let place = line[2].split(whereSeparator: { "@:".contains($0) }).last {
+        draft.statistics.append([String(place)])
+      }
+    }
     let replacesHAProxy = !draft.listeners.isEmpty
     VirtualServers(blocks: nodes.flatMap { $0 }, draft: draft).translate()
     VRRPTranslator(nodes: nodes, replacesHAProxy: replacesHAProxy, draft: draft).translate()

@@ -116,6 +116,37 @@ import Testing
     #expect(try translate(instance(lines)).yaml.contains(expected))
   }
 
+  @Test(
+    "a tracked script is kept unless it needs HAProxy",
+    arguments: [
+      ("/usr/bin/killall -0 haproxy", "changed"), ("test ! -f /etc/haproxy/maintenance", "kept"),
+      ("curl http://127.0.0.1:8080/stats", "kept"), ("curl http://127.0.0.1:8404/stats", "incomplete"),
+      ("echo show info | socat - /run/lb", "incomplete"), ("/unreadable/check_haproxy", "incomplete"),
+      ("/bin/sh -c 'pidof haproxy && test ! -f /etc/maint'", "incomplete"),
+    ])
+  func tracked(_ command: String, _ fate: String) throws {
+    let (yaml, notes) = try translate(
+      site("listen s\nbind :8404\nstats enable\nglobal\nstats socket /run/lb"),
+      instance("track_script { c }") + "vrrp_script c {\nscript \"\(command)\"\n}")
+    let found = notes.first { $0.directive == "vrrp_script c" }?.kind.rawValue ?? "kept"
+    #expect(found == fate)
+    #expect(yaml.contains("strict: yes") == (fate == "kept"))
+  }
+
+  @Test(
+    "a serious loss is incomplete, and names the nearest equal",
+    arguments: [
+      ("stick on dst", "backup"), ("bind :21,:30000-32767", "split"),
+      ("http-request set-header X-Real-IP %[src]", "X-Forwarded-For"),
+    ])
+  func losses(_ line: String, _ equal: String) throws {
+    #expect(try translate(site(line)).notes.contains { $0.kind == .incomplete && $0.advice.contains(equal) })
+  }
+
+  @Test("a prefixed cookie warns that sessions end") func prefixedCookie() throws {
+    #expect(try translate(site("cookie X prefix")).notes.contains { $0.advice.contains("sessions end") })
+  }
+
   @Test("a sync group is one VIP, and the peer's file gives the order") func pair() throws {
     let rest =
       "vrrp_sync_group g { group { web b } }\nvrrp_instance b {\ninterface eth0\nvirtual_ipaddress { 192.0.2.101 } }"

@@ -45,7 +45,10 @@ extension HAProxyTranslator {
         guard let address = SocketAddress(text), let ports = Bind.ports(address.port), tls == nil || ports.count <= 16,
           let host = ["*": "*", "localhost": "127.0.0.1"][address.host] ?? IPAddress(address.host)?.description
         else {
-          line.note(.missing, "\(text): a listener binds IP addresses by TCP, with up to \(Bind.maximumPorts) ports.")
+          line.note(
+            .incomplete,
+            "\(text) is not bound. Give an IP address with up to \(tls == nil ? Bind.maximumPorts : 16) TCP ports, "
+              + "split a longer range over several binds, and import again.")
           return []
         }
         // Linux gives IPv4 clients to a socket on `::` too, unless they have one of their own.

@@ -7,7 +7,14 @@ extension HAProxyTranslator {
   func addListeners(_ frontend: Section, _ rules: RuleBook) {
     let used = rules.backends(of: frontend)
     let showsStatistics = frontend.head.children.contains { $0[0] == "stats" || $0[2] == "prometheus-exporter" }
+    let addresses = [frontend.head[2]] + frontend.lines.all("bind").flatMap { $0[1].parts(",") }
+    let ownPorts = addresses.compactMap { SocketAddress($0)?.port }
+    for line in ([frontend] + used).flatMap({ $0.lines.all("stats", "uri") }) {
+      let path = line[2].parts("?")[0]
+      for port in ownPorts { draft.statistics.append(port.isOne(of: "80 443") && path != "/" ? [path] : [port, path]) }
+    }
     if showsStatistics, used.allSatisfy({ pools[$0.name] == nil }), frontend.lines.all("monitor-uri").isEmpty {
+      for port in ownPorts { draft.statistics.append([port]) }
       return frontend.head.noteBlock(.missing, Advice.statistics)
     }
     // HAProxy reads HTTP as soon as the backend does.

@@ -184,7 +184,11 @@ extension HAProxyTranslator {
   private func affinity(_ backend: Section) -> YAML? {
     func ofServer(_ name: String) -> YAML? { .of(["cookie": .of(["name": .text(name), "set_by": "server"])]) }
     if backend.isHTTP, let line = backend.last(of: "cookie appsession"), line[1].isToken {
-      line.note(.changed, "Afloat marks cookies with values of its own, so clients get a server anew at the change.")
+      line.note(
+        .changed,
+        line.words(from: 2).contains("prefix")
+          ? "Existing sessions end at the change, since Afloat does not remove HAProxy's prefix from their cookies."
+          : "Afloat marks cookies with values of its own, so clients get a server anew at the change.")
       guard line.words.contains("insert") else { return ofServer(line[1]) }
       for word in line.words where word.isOne(of: "domain maxidle postonly preserve") {
         line.note(.missing, "\(word): the cookie has only name, max_age, secure and same_site.")
@@ -210,6 +214,14 @@ extension HAProxyTranslator {
           "\(isCookie ? "A mark in the cookie" : "A hash of the source") replaces the table, for every request.")
       }
       return isCookie ? ofServer(sample.argument) : "source"
+    }
+    for rule in rules {
+      rule.note(
+        .incomplete,
+        Sample(rule[2]).name.isOne(of: "dst dst_port int str be_id be_name always_true")
+          ? "HAProxy kept all clients on one server; now all servers get some. Mark all but one as backup, and import again."
+          : "Clients no longer stay with a server. The nearest equals are affinity by source or cookie, and balance: {hash}."
+      )
     }
     return nil
   }

@@ -19,10 +19,7 @@ struct Tracking {
           use.note(.missing, "No \(kind) of this name says what to track. Add it to requires of the VIP.")
           continue
         }
-        if concernsHAProxy(subject) {
-          definition.noteBlock(.changed, "This watches HAProxy, so the VIP requires the balancer in its place.")
-          continue
-        }
+        if givesWayToBalancer(definition, subject) { continue }
         let requirement =
           subject[0] == "script" ? script(definition, subject) : Mapping(["process": .text(subject[1].fileName)])
         if let weighed = weighed(requirement, use, definition) { found.append(weighed) }
@@ -33,16 +30,40 @@ struct Tracking {
     return entries.isEmpty ? nil : .list((draft.listeners.isEmpty ? [] : ["balancer"]) + entries)
   }
 
+  /// True, with a note, for a check that may fail without HAProxy.
+  private func givesWayToBalancer(_ definition: Directive, _ line: Directive) -> Bool {
+    guard replacesHAProxy else { return false }
+    let body = scriptLines(line)
+    // The name of a script says nothing once its text is known.
+    let words = line.words(from: 1).flatMap(\.fields).dropFirst(body.isEmpty ? 0 : 1)
+    let command = (line[0] == "process" ? "pidof " : "") + words.joined(separator: " ")
+    let remedy = "The VIP requires the balancer instead. Put any other tests into a script under requires."
+    switch Reliance(code: [command] + body, statistics: draft.statistics) {
+    case .independent: return false
+    case .process:
+      definition.noteBlock(.changed, "This watches HAProxy, so the VIP requires the balancer in its place.")
+    case .statistics:
+      definition.noteBlock(
+        .incomplete, "This polls HAProxy's statistics, which end with it, so it is left out. \(remedy)")
+    case .unclear:
+      definition.noteBlock(.incomplete, "This may fail without HAProxy, so all of it is left out. \(remedy)")
+    }
+    return true
+  }
+
   private func concernsHAProxy(_ line: Directive) -> Bool { replacesHAProxy && mentions("haproxy", line) }
 
   /// Looks at a command, and into its shell scripts.
   private func mentions(_ name: String, _ line: Directive) -> Bool {
+    (line.words(from: 1) + scriptLines(line)).contains { $0.lowercased().contains(name) }
+  }
+
+  private func scriptLines(_ line: Directive) -> [String] {
     let words = line.words(from: 1).flatMap(\.fields)
     let scripts = words.prefix(2).filter { $0.hasPrefix("/") }.compactMap { draft.read($0, for: line) }.filter {
       $0.hasPrefix("#")
     }
-    let code = scripts.flatMap(\.lines).filter { !$0.trimmed.hasPrefix("#") }
-    return (words + code).contains { $0.lowercased().contains(name) }
+    return scripts.flatMap(\.lines).filter { !$0.trimmed.hasPrefix("#") }
   }
 
   /// Without a weight keepalived gives the address up, which is `strict`. With one, the last node keeps it.

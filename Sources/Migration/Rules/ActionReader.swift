@@ -132,7 +132,7 @@ struct ActionReader {
           .changed, "Afloat drops a stranger's X-Forwarded-*, and writes For, Proto, Host and Port from the connection."
         )
       } else {
-        line.note(.missing, "Routes may write this field only with forwarded: {style: none}.")
+        line.note(.incomplete, "Routes may write this field only with forwarded: {style: none}.")
       }
     } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
       line.note(.missing, "Routes cannot change this field; Afloat writes the fields of a connection itself.")
@@ -141,8 +141,9 @@ struct ActionReader {
       if format != nil, value == nil {
         if isOfResponse { return skip(.missing, "Routes write fixed values only. Let the servers send this field.") }
         line.note(
-          .missing,
-          "Routes write fixed values, so \(name) is removed against forgery. Servers get X-Forwarded-* and Client-Cert."
+          .incomplete,
+          "Routes write fixed values, so \(name) is removed against forgery. Let the servers read "
+            + (format == "%[src]" || format == "%ci" ? "X-Forwarded-For." : "X-Forwarded-* or Client-Cert.")
         )
       }
       return .edit(HeaderEdit(isOfResponse: isOfResponse, name: name, value: value, replaces: replaces || value == nil))
