@@ -78,7 +78,7 @@ def test_the_applications_cookie_keeps_its_client_and_reaches_it_unchanged(lone)
         assert answers == {(one.address, "SID=old") for one in site.servers}
 
 
-@pytest.mark.parametrize(("listener", "fields", "port"), [
+@pytest.mark.parametrize("listener, fields, port", [
     ("", "X-Forwarded-Port: 1\r\n", "80"), ("forwarded: {port: no}", "", ""),
     ("forwarded: {trust: [192.0.2.0/24]}", "X-Forwarded-Port: 443\r\n", "443"),
     ("forwarded: {trust: [192.0.2.0/24]}", "X-Forwarded-Proto: https\r\n", "")])
