@@ -188,12 +188,13 @@ def failures_in(report):
 
 
 def run_folders(command):
-    """Runs pytest once for each folder of tests. Returns (the worst exit status, the reports)."""
+    """Runs pytest once for each folder, and once for the tests marked `alone`. Returns (the worst exit status, the reports)."""
     folders = sorted({os.path.basename(os.path.dirname(path)) for path in glob.glob(f"{ROOT}/integration/*/test_*.py")})
-    reports = {folder: os.path.join(RESULTS, f"integration-{folder}.xml") for folder in folders}
+    reports = {folder: os.path.join(RESULTS, f"integration-{folder}.xml") for folder in [*folders, "alone"]}
 
     def one(folder):
-        words = [*command, f"integration/{folder}", f"--junitxml={reports[folder]}"]
+        choice = ["-m", "alone", "integration"] if folder == "alone" else ["-m", "not alone", f"integration/{folder}"]
+        words = [*command, *choice, f"--junitxml={reports[folder]}"]
         status, output = run(f"integration-{folder}", words, 1500, quiet=True)
         print(f"     {folder}:", *output.splitlines()[-1:], flush=True)
         # 5: the expression of -k takes no test of this folder. A run that breaks off gets no second chance.
@@ -203,7 +204,7 @@ def run_folders(command):
     shared = sorted(set(folders) - set(ALONE), key=lambda folder: (-len(glob.glob(f"{ROOT}/integration/{folder}/test_*.py")), folder))
     with ThreadPoolExecutor(LANES) as lanes:
         statuses = list(lanes.map(one, shared))
-    return max(statuses + [one(folder) for folder in ALONE]), list(reports.values())
+    return max(statuses + [one(folder) for folder in (*ALONE, "alone")]), list(reports.values())
 
 
 def integration(tally, options):

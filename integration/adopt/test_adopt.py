@@ -83,7 +83,8 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     adopt(n2)
     wait_until(lambda: n1.server_states() == n2.server_states() == {"b1": "up"}, every=0.2)
     cluster.give_time_to_settle()
-    with served(cluster.lan, {WEB: [cluster.wait_for_holder().host]}):
+    # The VIP goes to the node whose balancer serves first, and the undoing brings it back.
+    with served(cluster.lan, {WEB: [n1.host] if cluster.wait_for_holder() is n1 else [n2.host, n1.host]}):
         adopt(n2, "--undo")
     assert "vip_gained" not in Path(n2.log).read_text().split("to undo it")[1]
 

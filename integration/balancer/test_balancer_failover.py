@@ -257,7 +257,7 @@ def test_who_has_ended_its_direction_gets_a_slow_answer_from_a_second_server_who
     def pausing(connection, _):
         reader = Reader(connection)
         reader.head()
-        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nfirst")
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\nConnection: close\r\n\r\nfirst")
         time.sleep(2)
         connection.sendall(b"after")
 
