@@ -227,7 +227,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     try link.start()
     voters?.start()
     services.start()
-    zone.start { await self.answer($1, of: $0) }
+    zone.start { await self.answer($1, of: $0, needsMajority: $2) }
     let changes = controls.changes()
     await cancelWhenGracefulShutdown {
       await withTaskGroup(of: Void.self) { group in

@@ -58,8 +58,11 @@ extension ClusterRequests {
   /// Nil if the drain is admitted.
   func refusal(ofServer node: NodeName, from origin: NodeName) -> String? {
     if let isolation {
-      return
-        "cannot drain \(node): \(isolation) (ask a member of the majority, or override with \(DrainAdmission.override))"
+      let remedy =
+        origin == node
+        ? "this server reaches no member of a majority; a core member can override"
+        : "ask a member of the majority, or override"
+      return "cannot drain \(node): \(isolation) (\(remedy) with \(DrainAdmission.override))"
     }
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
       return "cannot drain \(node): \(older) runs a version without zones, and would go on sending it clients "

@@ -111,7 +111,8 @@ extension ClusterRequests {
   }
 
   /// `serial` is proved, and nothing else in the request names a node.
-  func answer(_ request: ServerRequest, of serial: Serial) async -> CoreAnswer {
+  func answer(_ request: ServerRequest, of serial: Serial, needsMajority: Bool) async -> CoreAnswer {
+    if needsMajority, isolation != nil { return .isolated }
     do {
       let register = zone.register
       guard register.counts(serial), let record = register.records[serial] else {
@@ -127,13 +128,22 @@ extension ClusterRequests {
         request.by = Self.user(request.by)
         return .drained(answer: try await drain(request, from: name))
       case .undrain(let by):
-        return .undrained(answer: try await undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name))
+        var answer = try await undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name)
+        if isolation != nil {
+          let unheard = unheardMembers.map(\.name.text).shortList
+          answer.unwritten.append("warning: \(plan.node) does not hear \(unheard), where \(name) may still be drained")
+        }
+        return .undrained(answer: answer)
       case .leave:
         _ = try await forget(APIZoneOrder(names: [name.text]))
         return .left
       case .show: return .shown(server: zoneView(only: name).rows([record])[0], drain: drains(only: name).first)
       }
-    } catch { return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)") }
+    } catch {
+      // A drain that waits for its turn may be the first to notice a partition.
+      if case .drain = request, needsMajority, isolation != nil { return .isolated }
+      return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)")
+    }
   }
 
   /// A server's word on its user cannot name another node.

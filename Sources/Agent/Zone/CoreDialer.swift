@@ -16,6 +16,7 @@ final class CoreDialer {
     var fault = "not connected yet"
     /// The core as this member's file has it.
     var told: [CoreAddress] = []
+    var hasDrain = false
     var requests: [UInt64: CoreLink.Reply] = [:]
 
     init(_ core: CoreAddress, atOnce: Bool) {
@@ -64,12 +65,14 @@ final class CoreDialer {
     let open = lines.filter(\.schedule.isOpen)
     switch call {
     case .tell(let message): for line in open { send(message, on: line) }
-    case .ask(let request, let reply):
+    case .ask(let request, let isolated, let reply):
+      let others = open.filter { !isolated.contains($0.core) }
+      let choice = others.isEmpty ? open : others
       // A member with unanswered requests may be stuck.
-      guard let line = open.min(by: { $0.requests.count < $1.requests.count }) else { return reply.finish() }
+      guard let line = choice.min(by: { $0.requests.count < $1.requests.count }) else { return reply.finish() }
       lastNumber += 1
       line.requests[lastNumber] = reply
-      send(.ask(id: lastNumber, request: request), on: line)
+      send(.ask(id: lastNumber, request: request, needsMajority: !others.isEmpty), on: line)
     }
   }
 
@@ -123,12 +126,15 @@ final class CoreDialer {
     case .standing(var standing):
       line.schedule.heard(now: now)
       line.told = standing.core
+      line.hasDrain = standing.hasDrain
       follow()
       standing.core = lines.map(\.core)
+      // A member that is cut off must not hide a drain that the others have.
+      standing.hasDrain = lines.contains { $0.schedule.isOpen && $0.hasDrain }
       link.take(standing)
       publish()
     case .key(let key): link.take(key)
-    case .answer(let id, let answer): line.requests.removeValue(forKey: id)?.yield(answer)
+    case .answer(let id, let answer): line.requests.removeValue(forKey: id)?.yield((line.core, answer))
     case .warning(let words): link.warn(words)
     case .reboot: link.reboot(for: line.core.name)
     case .dismissed(let words, let isFinal):

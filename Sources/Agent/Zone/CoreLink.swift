@@ -9,10 +9,11 @@ internal import Synchronization
 internal import Zone
 
 final class CoreLink: Sendable {
-  typealias Reply = AsyncStream<CoreAnswer>.Continuation
+  typealias Reply = AsyncStream<(CoreAddress, CoreAnswer)>.Continuation
   enum Call: Sendable {
     case tell(ServerMessage)
-    case ask(ServerRequest, Reply)
+    /// The `isolated` members are asked only if no other is connected.
+    case ask(ServerRequest, isolated: Set<CoreAddress>, Reply)
   }
 
   private struct Shared {
@@ -71,21 +72,36 @@ final class CoreLink: Sendable {
   }
 
   /// Every request may be repeated, so a second member gets it if the first does not answer within `patience`.
+  /// Members without a majority pass it on to the next, each of them once.
   func ask(_ request: ServerRequest, patience: Duration) async throws -> CoreAnswer {
-    for _ in 0..<2 where ending == nil {
-      let (answers, reply) = AsyncStream.makeStream(of: CoreAnswer.self)
-      post(.ask(request, reply))
-      let timer = Task {
-        try await Task.sleep(for: patience)
-        reply.finish()
+    var isolated: Set<CoreAddress> = []
+    var failures = 0
+    while failures < 2, ending == nil {
+      guard let (member, answer) = await askOnce(request, isolated: isolated, patience: patience) else {
+        failures += 1
+        continue
       }
-      defer { timer.cancel() }
-      for await answer in answers {
-        if case .refused(let status, let words) = answer { throw Refusal(status, words) }
-        return answer
+      switch answer {
+      case .isolated: if !isolated.insert(member).inserted { failures += 1 }
+      case .refused(let status, let words): throw Refusal(status, words)
+      case .drained, .undrained, .left, .shown: return answer
       }
     }
     throw Refusal(503, ending ?? "no core member answers (afloat status says why)")
+  }
+
+  private func askOnce(_ request: ServerRequest, isolated: Set<CoreAddress>, patience: Duration) async -> (
+    CoreAddress, CoreAnswer
+  )? {
+    let (answers, reply) = AsyncStream.makeStream(of: (CoreAddress, CoreAnswer).self)
+    post(.ask(request, isolated: isolated, reply))
+    let timer = Task {
+      try await Task.sleep(for: patience)
+      reply.finish()
+    }
+    defer { timer.cancel() }
+    for await answer in answers { return answer }
+    return nil
   }
 
   /// Discards the key and ends the thread.

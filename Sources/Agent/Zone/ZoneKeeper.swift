@@ -32,7 +32,7 @@ final class ZoneKeeper: Sendable {
     var spread: @Sendable (RegisterPart) -> Void
     var record: @Sendable (_ kind: String, _ subject: String, _ cause: String) -> Void
   }
-  typealias Answer = @Sendable (Serial, ServerRequest) async -> CoreAnswer
+  typealias Answer = @Sendable (Serial, ServerRequest, _ needsMajority: Bool) async -> CoreAnswer
 
   /// Work for the zone's thread.
   enum Call: Sendable {

@@ -30,7 +30,8 @@ extension ZoneLoop {
         }
         line.serial = serial
         inform(line)
-      case .ask(let id, let request): try ask(id, request, name, serial, on: line, now)
+      case .ask(let id, let request, let needsMajority):
+        try ask(id, request, needsMajority: needsMajority == true, name, serial, on: line, now)
       case .rebooting(let fault): line.reboot.take()?.yield(fault.map { ServerMessage.printable($0, limit: 200) })
       case nil: break
       }
@@ -58,7 +59,8 @@ extension ZoneLoop {
   }
 
   private func ask(
-    _ id: UInt64, _ request: ServerRequest, _ name: NodeName, _ serial: Serial, on line: ServerLine, _ now: Instant
+    _ id: UInt64, _ request: ServerRequest, needsMajority: Bool, _ name: NodeName, _ serial: Serial,
+    on line: ServerLine, _ now: Instant
   ) throws {
     guard keeper.withDesk({ $0.line(of: serial) }) == line.id, !plan.reserved.names.contains(name) else {
       throw Dismissal.unknown
@@ -74,7 +76,7 @@ extension ZoneLoop {
       return send(.answer(id: id, answer: .refused(status: 503, words: Dismissal.tooFast.description)), on: line)
     }
     Task { [keeper, answer, line = line.id] in
-      keeper.post(.send(line, .answer(id: id, answer: await answer(serial, request))))
+      keeper.post(.send(line, .answer(id: id, answer: await answer(serial, request, needsMajority))))
     }
   }
 
@@ -95,6 +97,11 @@ extension ZoneLoop {
     if let frame = try? ChannelFrame.frame(of: message) { send(frame: frame, on: line) }
     switch message {
     case .welcome, .dismissed: close(line)
+    case .answer(let id, .isolated) where id == line.leaveID:
+      // The server may have to ask here again. A dismissal was held back if the desk has let go of the line meanwhile.
+      (line.isEnding, line.leaveID) = (false, nil)
+      line.openRequests -= 1
+      if line.serial.flatMap({ serial in keeper.withDesk { $0.line(of: serial) } }) != line.id { close(line) }
     case .answer(let id, _): if id == line.leaveID { close(line) } else { line.openRequests -= 1 }
     case .standing, .key, .warning, .reboot: break
     }

@@ -25,7 +25,8 @@ struct JoinMessage: Codable, Sendable {
 enum ServerMessage: Codable, Sendable {
   /// Comes first, and again when the facts change.
   case hello(facts: ServerFacts)
-  case ask(id: UInt64, request: ServerRequest)
+  /// `needsMajority`: the server has other members left to ask, so a member without a majority answers `isolated`.
+  case ask(id: UInt64, request: ServerRequest, needsMajority: Bool?)
   /// The answer to `reboot`.
   case rebooting(fault: String?)
 
@@ -63,6 +64,8 @@ enum CoreAnswer: Codable, Sendable {
   case left
   case shown(server: APIZoneServer, drain: APIDrain?)
   case refused(status: Int, words: String)
+  /// The member hears no majority, and has changed nothing.
+  case isolated
 }
 
 struct ServerKey: Codable, Equatable, Sendable {
