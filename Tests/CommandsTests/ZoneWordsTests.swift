@@ -58,6 +58,12 @@ import Testing
     #expect(report.text == "joined zone-a as web-117 (app); n1, n2, n3 hear it; serving after 1.8 s\n")
   }
 
+  @Test func aJoinNamesTheOrderThatEndsMaintenance() {
+    var report = JoinReport(cluster: "zone-a", name: "web-117")
+    report.take(membership(.maint), elapsed: .seconds(1))
+    #expect(report.text.contains("afloat server app/NAME ready") && !report.text.contains("application"))
+  }
+
   @Test func addressesOfBothFamiliesGetTheUsualPort() throws {
     let word = CoreAddresses.word(["192.0.2.11", "192.0.2.12:9", "2001:db8::1", "[2001:db8::2]", "[2001:db8::3]:9"])
     #expect(word.hasPrefix("'"))

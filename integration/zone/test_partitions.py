@@ -42,5 +42,5 @@ def test_without_any_majority_a_server_is_told_who_does_not_know(zone):
         assert "takes work again" in words and "n1 does not hear n2, n3" in words
         assert "reaches no member of a majority" in refused(server.afloat("drain"))
         left = server.afloat("leave", "--now")
-        assert "has left" in succeeded(left)
+        assert "has left" in succeeded(left) and "n2 was not reached" in left.stderr
     zone.wait_for_state(server.name, None)

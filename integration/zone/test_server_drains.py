@@ -158,6 +158,7 @@ def test_a_drain_sees_the_connections_of_a_label_that_was_removed(zone, servers)
 
 
 def test_a_server_that_has_left_stays_out_of_pools_that_name_its_address(zone, servers):
-    succeeded(servers[0].afloat("leave"))
+    left = servers[0].afloat("leave")
+    assert "has left" in succeeded(left) and "afloat server static/one ready" in left.stderr
     wait_until(lambda: all(agent.server_states("static")["one"] == "maint" for agent in zone.agents), 5, "maintenance")
     zone.wait_for_answers(servers[1:2], port=82)

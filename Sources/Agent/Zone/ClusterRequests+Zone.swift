@@ -135,8 +135,8 @@ extension ClusterRequests {
         }
         return .undrained(answer: answer)
       case .leave:
-        _ = try await forget(APIZoneOrder(names: [name.text]))
-        return .left
+        let warnings = try await forget(APIZoneOrder(names: [name.text])).warnings
+        return .left(warnings: warnings.isEmpty ? nil : warnings)
       case .show: return .shown(server: zoneView(only: name).rows([record])[0], drain: drains(only: name).first)
       }
     } catch {

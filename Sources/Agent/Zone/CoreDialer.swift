@@ -138,7 +138,7 @@ final class CoreDialer {
     case .warning(let words): link.warn(words)
     case .reboot: link.reboot(for: line.core.name)
     case .dismissed(let words, let isFinal):
-      if isFinal { link.end(because: words) }
+      if isFinal { link.take(dismissal: words) }
       close(line, words)
     case .welcome: break
     }

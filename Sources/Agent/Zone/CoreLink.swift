@@ -25,6 +25,8 @@ final class CoreLink: Sendable {
     var warning: (words: String, until: Instant)?
     var diskFault: String?
     var ending: String?
+    var isLeaving = false
+    var isDismissed = false
   }
 
   private static let warningTime = TimeSpan.seconds(30)
@@ -104,6 +106,22 @@ final class CoreLink: Sendable {
     return nil
   }
 
+  /// Returns the core's warnings. The caller then ends this membership.
+  func leave(patience: Duration) async throws -> [String] {
+    shared.withLock { $0.isLeaving = true }
+    do {
+      guard case .left(let warnings) = try await ask(.leave, patience: patience) else { throw Refusal.misunderstood }
+      return warnings ?? []
+    } catch {
+      let isOver = shared.withLock {
+        $0.isLeaving = false
+        return $0.isDismissed || $0.ending != nil
+      }
+      guard isOver else { throw error }
+      return []
+    }
+  }
+
   /// Discards the key and ends the thread.
   func end(because words: String) {
     disk.sync {
@@ -149,6 +167,15 @@ final class CoreLink: Sendable {
       $0.credentials.labels = standing.labels
     }
     disk.async { self.save() }
+  }
+
+  /// The other members' dismissals overtake the answer to `leave`, so the connections stay until that has come.
+  func take(dismissal words: String) {
+    let isLeaving = shared.withLock {
+      $0.isDismissed = true
+      return $0.isLeaving
+    }
+    if !isLeaving { end(because: words) }
   }
 
   func take(_ key: ServerKey) {

@@ -97,17 +97,15 @@ actor ZoneMembership: MembershipRequests {
     }
     let link = try link()
     let name = link.credentials.name.text
-    // Another member's dismissal may overtake the answer.
-    do { if request.force != true { _ = try await link.ask(.leave, patience: Self.orderPatience) } } catch
-      where link.ending != nil
-    {}
+    let warnings =
+      request.force == true
+      ? ["the core was not told: it lists \(name) until afloat forget \(name)"]
+      : try await link.leave(patience: Self.orderPatience)
     link.end(because: "this server has left the zone (afloat join adds it again)")
-    return APIZoneAnswer(
-      names: [name],
-      warnings: request.force == true ? ["the core was not told: it lists \(name) until afloat forget \(name)"] : [])
+    return APIZoneAnswer(names: [name], warnings: warnings)
   }
 }
 
 extension Refusal {
-  fileprivate static var misunderstood: Refusal { Refusal(503, "the core's answer does not fit the request") }
+  static var misunderstood: Refusal { Refusal(503, "the core's answer does not fit the request") }
 }

@@ -61,7 +61,7 @@ enum CoreMessage: Codable, Sendable {
 enum CoreAnswer: Codable, Sendable {
   case drained(answer: APIDrainAnswer)
   case undrained(answer: APIUndrainAnswer)
-  case left
+  case left(warnings: [String]?)
   case shown(server: APIZoneServer, drain: APIDrain?)
   case refused(status: Int, words: String)
   /// The member hears no majority, and has changed nothing.

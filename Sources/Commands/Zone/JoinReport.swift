@@ -37,8 +37,12 @@ package struct JoinReport: Encodable {
     pools = membership.seen?.pools ?? pools
     guard let pools else { return missing.append("the core has not told its pools yet (afloat members shows them)") }
     let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
-    missing += idle.map {
-      "its state in pool \($0.key) is \($0.value.rawValue) (does the application run? afloat pools on a core member shows the check)"
+    missing += idle.map { pool, state in
+      let remedy =
+        state == .maint
+        ? "afloat server \(pool)/NAME ready on a core member ends that; afloat pools shows the name"
+        : "does the application run? afloat pools on a core member shows the check"
+      return "its state in pool \(pool) is \(state.rawValue) (\(remedy))"
     }
     servingMilliseconds = pools.isEmpty || !idle.isEmpty ? nil : servingMilliseconds ?? Double(elapsed.milliseconds)
   }
