@@ -130,7 +130,8 @@ def test_a_clone_is_refused_and_another_machine_discards_the_key(zone):
     wait_for_words(clone, "uses the same key")
     for agent in (original, zone["n1"]):
         wait_for_words(agent, f"a second machine, at {clone.host.address}")
-    succeeded(clone.afloat("leave", "--force"))
+    left = clone.afloat("leave", "--force")
+    assert "has left" in succeeded(left) and "unless this machine was a copy" in left.stderr
     if Path("/etc/machine-id").exists() and Path("/etc/machine-id").read_text().strip():
         wait_until(lambda: "machine-id" in Path(other.log).read_text(), 10, "words about the machine-id")
         assert not other.key_file.exists()

@@ -99,7 +99,9 @@ actor ZoneMembership: MembershipRequests {
     let name = link.credentials.name.text
     let warnings =
       request.force == true
-      ? ["the core was not told: it lists \(name) until afloat forget \(name)"]
+      ? [
+        "the core was not told: it lists \(name) until afloat forget \(name) (run that unless this machine was a copy: it would remove the original)"
+      ]
       : try await link.leave(patience: Self.orderPatience)
     link.end(because: "this server has left the zone (afloat join adds it again)")
     return APIZoneAnswer(names: [name], warnings: warnings)

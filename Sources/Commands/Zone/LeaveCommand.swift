@@ -62,7 +62,10 @@ struct LeaveCommand: ParsableCommand {
         "this machine has not joined a zone: there is no \(local.keyPath) (--state-dir names another folder)")
     }
     let answer = APIZoneAnswer(
-      names: [], warnings: ["the core was not told: it lists the name until afloat forget NAME"])
+      names: [],
+      warnings: [
+        "the core was not told: it lists the name until afloat forget NAME (run that unless this machine was a copy: it would remove the original)"
+      ])
     if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }
   }
 
