@@ -64,6 +64,9 @@ extension ClusterRequests {
     let intent = try makeIntent(request, node: node, existing: existing, origin: origin)
     if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
     var steps = existing == nil ? [] : ["\(node) is being drained already, since \(time(existing))"]
+    if intent == existing, isForeign(intent, to: origin) {
+      steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member changes it")
+    }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
     if intent != existing { steps += recorded(missing: try await record(drain: intent, of: node)) }
@@ -94,14 +97,16 @@ extension ClusterRequests {
       throw Refusal(
         400, "undrain --rebalance is not supported yet: undrain, then move each VIP with afloat move VIP \(node)")
     }
-    guard allDrains[node] != nil else {
+    guard let drain = allDrains[node] else {
       return APIUndrainAnswer(node: node.text, changed: false, down: serversDown(of: node).words)
     }
     undrainedBy[node] = request.by.map { "\($0)@\(origin)" }
     defer { undrainedBy[node] = nil }
     let missing = try await record(drain: nil, of: node)
     let down = await serversDownAfterDrain(of: node)
-    return APIUndrainAnswer(node: node.text, changed: true, down: down, unwritten: missing.compactMap(\.words))
+    return APIUndrainAnswer(
+      node: node.text, changed: true, down: down, unwritten: missing.compactMap(\.words),
+      lifted: isForeign(drain, to: origin) ? Self.author(of: drain) : nil)
   }
 
   package func forwardMove(_ request: APIMoveRequest, to holder: NodeName) async throws -> APIMoveAnswer {
@@ -127,6 +132,15 @@ extension ClusterRequests {
     return member.name
   }
 
+  /// True if `origin` is a server, and the drain was asked for elsewhere.
+  private func isForeign(_ drain: DrainIntent, to origin: NodeName) -> Bool {
+    isServer(origin) && !drain.by.hasSuffix("@\(origin)")
+  }
+
+  private static func author(of drain: DrainIntent) -> String {
+    drain.reason.isEmpty ? drain.by : "\(drain.by) (\(drain.reason))"
+  }
+
   /// A repeated request keeps when the drain began, and what it does not name.
   private func makeIntent(_ request: APIDrainRequest, node: NodeName, existing: DrainIntent?, origin: NodeName) throws
     -> DrainIntent
@@ -141,6 +155,8 @@ extension ClusterRequests {
     let takesOver =
       intent.by.hasPrefix(StoredRolling.authorPrefix) && request.by?.hasPrefix(StoredRolling.authorPrefix) == false
       && request.deadlineMilliseconds == nil && request.onDeadline != .force
+    // A server must not put its words or terms under an operator's name.
+    if let existing, !takesOver, isForeign(existing, to: origin) { return existing }
     if existing == nil || takesOver, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {

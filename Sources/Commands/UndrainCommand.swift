@@ -25,6 +25,7 @@ struct UndrainCommand: ParsableCommand {
     if connection.json { return Terminal.write(connection.line(bytes)) }
     let answer: APIUndrainAnswer = try client.decode(bytes, "/v1/undrain")
     Terminal.write(Words.printable("\(answer.node) \(answer.changed ? "takes work again" : "was not drained")") + "\n")
+    if let lifted = answer.lifted { Terminal.write("  " + Words.printable("this ends the drain by \(lifted)") + "\n") }
     for line in answer.unwritten { Terminal.write("  " + Words.printable(line) + "\n") }
     for server in answer.down { Terminal.write("  " + Words.printable("warning: \(server)") + "\n") }
   }

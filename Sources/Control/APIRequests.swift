@@ -156,12 +156,15 @@ package struct APIUndrainAnswer: Codable, Equatable, Sendable {
   @OrEmpty package var down: [String]
   /// Nodes whose disk has not taken the order, and why.
   @OrEmpty package var unwritten: [String]
+  /// Author and reason, if a server has ended a drain that was asked for on the core: `root@n1 (a new disk)`.
+  package var lifted: String?
 
-  package init(node: String, changed: Bool, down: [String] = [], unwritten: [String] = []) {
+  package init(node: String, changed: Bool, down: [String] = [], unwritten: [String] = [], lifted: String? = nil) {
     self.node = node
     self.changed = changed
     self.down = down
     self.unwritten = unwritten
+    self.lifted = lifted
   }
 }
 

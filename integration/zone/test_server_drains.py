@@ -45,6 +45,18 @@ def test_a_drained_server_gets_no_request_of_any_pool_and_no_client_notices(zone
         assert [load.stop()["failed"] for load in loads] == [0, 0, 0]
 
 
+def test_a_server_cannot_rewrite_an_operators_drain_and_is_told_whose_it_lifts(zone, servers):
+    succeeded(zone["n1"].afloat("drain", "s2", "--reason", "hw-broken", "--detach"))
+    assert "@n1 (hw-broken) stays" in succeeded(zone["s2"].afloat("drain", "--until-reboot", "--reason", "kernel", "--detach"))
+    (drain,) = ask(zone["n1"], "drains")
+    assert (drain["reason"], drain["until_reboot"]) == ("hw-broken", False)
+    assert "@n1 (hw-broken)" in succeeded(zone["s2"].afloat("undrain"))
+    for reason in ("first", "second"):
+        succeeded(zone["s2"].afloat("drain", "--reason", reason, "--detach"))
+    assert ask(zone["n1"], "drains")[0]["reason"] == "second"
+    assert "ends the drain" not in succeeded(zone["s2"].afloat("undrain"))
+
+
 def test_a_share_limits_drains_and_only_the_core_overrides_it(zone, servers):
     for name in ("s4", "s5"):
         succeeded(zone["n1"].afloat("drain", name, "--detach"))
