@@ -6,6 +6,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case invitationOver, invitationRevoked, full
   case nameTaken(NodeName)
   case nameOfCore(NodeName)
+  case promoted(NodeName)
   case addressTaken(IPAddress, NodeName)
   case addressOfCore(IPAddress)
   case twin(IPAddress)
@@ -19,6 +20,8 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
     case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
+    case .promoted(let name):
+      "\(name) now stands in cluster.members, so it is no server any more (run afloat forget \(name) on a core member)"
     case .addressTaken(let address, let name):
       "\(address) is the address of server \(name) (each server needs its own, without NAT; afloat forget \(name) frees it)"
     case .addressOfCore(let address):

@@ -148,6 +148,7 @@ package struct ZoneDesk: Sendable {
     _ name: NodeName, serial: Serial, on id: LineID, from address: IPAddress, _ facts: ServerFacts, now: Instant,
     unixNow: Int64
   ) throws(Dismissal) {
+    if reserved.names.contains(name), register.counts(serial) { throw .promoted(name) }
     try check(name, serial, address, facts)
     guard var record = register.records[serial], record.name == name else { throw .unknown }
     guard let presence = roster[serial] else { throw .nameTaken(name) }

@@ -56,6 +56,13 @@ import Zone
     #expect(throws: Dismissal.tooFast) { try self.greet(1, from: 1) }
   }
 
+  @Test func aServerThatBecomesACoreMemberIsToldSoUntilItIsForgotten() {
+    desk.reserved.names.insert(name(1))
+    #expect(throws: Dismissal.promoted(name(1))) { try self.greet(1, from: 1) }
+    desk.merge(desk.register.ending([name(1)], at: 1), now: now)
+    #expect(throws: Dismissal.forgotten) { try self.greet(1, from: 1) }
+  }
+
   @Test func oneAddressCannotFillTheRegister() throws {
     for server: UInt8 in 10..<30 {
       try join(server, from: 4)

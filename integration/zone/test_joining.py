@@ -152,3 +152,16 @@ def test_a_server_with_listeners_of_its_own_runs_a_balancer(zone):
     zone.wait_for_state(server.name, "alive")
     assert (server.elector, server.balancer) == (None, balancer)
     assert zone.lan.client.run(*command).stdout == f"{server.name}\n"
+
+
+def test_a_server_that_is_made_a_core_member_is_told_to_be_forgotten():
+    with Zone() as zone:
+        (server,) = zone.start().add(1)
+        for agent in zone.agents:
+            agent.write(zone.configuration().replace("  members:\n", f"  members:\n    {server.name}: {server.host.address}\n"))
+            succeeded(agent.afloat("reload"))
+        wait_for_words(server, "now stands in cluster.members")
+        wait_for_words(zone["n1"], "still listed as a server")
+        succeeded(zone["n1"].afloat("forget", server.name))
+        wait_until(lambda: not server.key_file.exists(), 10, "the end of the key")
+        assert not zone.rows() and "still listed" not in str(ask(zone["n1"], "status"))

@@ -126,6 +126,9 @@ final class ZoneKeeper: Sendable {
     store.warnings
       + shared.withLock { shared in
         var lines = shared.twins.sorted { $0.key < $1.key }.prefix(5).map { Self.twinWords($0, $1.address) }
+        for name in shared.desk.reserved.names.sorted() where shared.desk.register[name] != nil {
+          lines.append("\(name) is a core member, and is still listed as a server (run afloat forget \(name))")
+        }
         if let fault = shared.listenFault {
           lines.append("servers cannot reach this member: \(fault) (see cluster.zone_port)")
         }

@@ -62,9 +62,8 @@ extension ZoneLoop {
     _ id: UInt64, _ request: ServerRequest, needsMajority: Bool, _ name: NodeName, _ serial: Serial,
     on line: ServerLine, _ now: Instant
   ) throws {
-    guard keeper.withDesk({ $0.line(of: serial) }) == line.id, !plan.reserved.names.contains(name) else {
-      throw Dismissal.unknown
-    }
+    guard keeper.withDesk({ $0.line(of: serial) }) == line.id else { throw Dismissal.unknown }
+    guard !plan.reserved.names.contains(name) else { throw Dismissal.promoted(name) }
     line.openRequests += 1
     var isAllowed = line.openRequests <= Self.maximumOpenRequests
     switch request {
@@ -83,6 +82,7 @@ extension ZoneLoop {
   /// Tells a server its standing, and hands it a key from the cluster's first key if it has none.
   func inform(_ line: ServerLine) {
     guard let serial = line.serial, let record = keeper.withDesk({ $0.register.records[serial] }) else { return }
+    guard !plan.reserved.names.contains(record.name) else { return dismiss(line, .promoted(record.name)) }
     send(.standing(standing: plan.standing(of: record)), on: line)
     if !record.facts.value.keyIDs.contains(plan.keys.ids[0]) {
       send(.key(key: plan.keys.key(of: record.name, serial)), on: line)
