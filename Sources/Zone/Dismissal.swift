@@ -10,6 +10,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case addressTaken(IPAddress, NodeName)
   case addressOfCore(IPAddress)
   case twin(IPAddress)
+  case heardElsewhere(IPAddress)
   case unknown, forgotten, moved, tooFast, tooManyJoins, unsound
 
   package var description: String {
@@ -28,6 +29,9 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
       "\(address) is the address of a core member or a VIP (a server needs its own, without NAT)"
     case .twin(let address):
       "the machine at \(address) uses the same key (on the copy, run afloat leave --force and join under another name)"
+    case .heardElsewhere(let address):
+      "another core member has heard this server at \(address) (a server needs one source address towards the whole core; "
+        + "on a copy, run afloat leave --force and join under another name)"
     case .unknown:
       "this server is not in the member's register (if that lasts, run afloat leave --force and join again)"
     case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"

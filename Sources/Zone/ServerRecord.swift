@@ -98,6 +98,8 @@ package struct ServerRecord: Codable, Equatable, Sendable {
   package var labels: Stamped<[String]>
   /// Nil after another server has taken the address over.
   package var address: Stamped<IPAddress?>
+  /// Set if the last write of `address` has undone a move to this other address. It shares that write's stamp.
+  package private(set) var rival: IPAddress?
   package var facts: Stamped<ServerFacts>
   package var drain: Stamped<DrainIntent?>
 
@@ -115,9 +117,15 @@ package struct ServerRecord: Codable, Equatable, Sendable {
     drain = Stamped(value: nil, stamp: first)
   }
 
+  mutating func move(to new: IPAddress?, against rival: IPAddress? = nil, _ now: WriteStamp) {
+    address.set(new, now)
+    self.rival = rival
+  }
+
   mutating func merge(_ other: ServerRecord) {
     joined = min(joined, other.joined)
     labels.merge(other.labels)
+    if other.address.stamp > address.stamp { rival = other.rival }
     address.merge(other.address)
     facts.merge(other.facts)
     drain.merge(other.drain)

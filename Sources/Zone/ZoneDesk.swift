@@ -51,6 +51,8 @@ package struct ZoneDesk: Sendable {
   private var looks: [Serial: Allowance] = [:]
   private var joins: [IPAddress: Allowance] = [:]
   private var rivals: [Serial: KeyRivals] = [:]
+  /// Another member has undone a move with the write of this stamp. This member moves that server nowhere until then.
+  private var vetoes: [Serial: (stamp: WriteStamp, until: Instant)] = [:]
   private var effects: [Effect] = []
 
   package init(node: NodeName, register: ZoneRegister, out: Set<Serial> = [], reserved: Reserved, now: Instant) {
@@ -76,13 +78,39 @@ package struct ZoneDesk: Sendable {
       guard let record = register[name] else { continue }
       if roster[record.serial] == nil { effects.append(.event(.joined, name)) }
       roster.add(record.serial, now: now)
+      noteVeto(in: record, now: now)
       guard let line = lines[record.serial] else { continue }
       if line.address == record.address.value {
         effects.append(.inform(line.id))
       } else {
-        dismiss(record.serial, .moved)
+        contest(record, for: line, now: now)
       }
     }
+  }
+
+  private mutating func noteVeto(in record: ServerRecord, now: Instant) {
+    let stamp = record.address.stamp
+    if record.rival == nil || stamp.author == node {
+      vetoes[record.serial] = nil
+    } else if vetoes[record.serial]?.stamp != stamp {
+      vetoes[record.serial] = (stamp, now + ZoneTiming.copyWait)
+    }
+  }
+
+  /// Another member has moved the server away from this line. One member's silence must not do that, so a line that still reports
+  /// gets its address back. Such a write is never contested, or two members would write in turns.
+  private mutating func contest(_ record: ServerRecord, for line: Line, now: Instant) {
+    guard let other = record.address.value else { return dismiss(record.serial, .moved) }
+    guard record.rival == nil else { return dismiss(record.serial, .heardElsewhere(other)) }
+    guard let heard = roster[record.serial]?.lastHeard, now - heard < ZoneTiming.recentReport else {
+      return dismiss(record.serial, .moved)
+    }
+    var record = record
+    // The stamp is raised just above the move's, so it needs no time of day.
+    record.move(to: line.address, against: other, WriteStamp(time: now.nanoseconds, author: node))
+    rivals[record.serial, default: KeyRivals()].note(other, now: now)
+    effects.append(.twin(line.id, record.name, other))
+    write([record], now: now)
   }
 
   private mutating func drop(_ serial: Serial, _ why: Dismissal) {
@@ -92,6 +120,7 @@ package struct ZoneDesk: Sendable {
     writes[serial] = nil
     looks[serial] = nil
     rivals[serial] = nil
+    vetoes[serial] = nil
   }
 
   private mutating func dismiss(_ serial: Serial, _ why: Dismissal) {
@@ -160,6 +189,7 @@ package struct ZoneDesk: Sendable {
     let stamp = WriteStamp(time: unixNow, author: node)
     var displaced: [ServerRecord] = []
     if record.address.value != address {
+      if let own = record.address.value, let veto = vetoes[serial], now < veto.until { throw .heardElsewhere(own) }
       // A copy of the machine must not take the original's place just because it dials first.
       guard presence.isSilent || record.address.value == nil else { throw .moved }
       if let own = record.address.value, rivals[serial]?.bars(address, lastHeard: presence.lastHeard, now: now) == true
@@ -167,7 +197,7 @@ package struct ZoneDesk: Sendable {
         throw .twin(own)
       }
       displaced = try vacating(address, stamp)
-      record.address.set(address, stamp)
+      record.move(to: address, stamp)
     }
     if record.drain.value?.untilReboot == true, record.facts.value.boot != facts.boot { record.drain.set(nil, stamp) }
     if record.facts.value != facts { record.facts.set(facts, stamp) }
@@ -210,7 +240,7 @@ package struct ZoneDesk: Sendable {
     var owners = register.records.values.filter { $0.address.value == address }.sorted { $0.serial < $1.serial }
     for index in owners.indices {
       guard roster[owners[index].serial]?.isSilent ?? true else { throw .addressTaken(address, owners[index].name) }
-      owners[index].address.set(nil, stamp)
+      owners[index].move(to: nil, stamp)
     }
     return owners
   }

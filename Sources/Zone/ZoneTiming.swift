@@ -6,6 +6,8 @@ package enum ZoneTiming {
   package static let report = TimeSpan.seconds(1)
   /// A server counts as silent this long after its last report.
   package static let silence = TimeSpan.milliseconds(2_500)
+  /// A member undoes a peer's move of a server that it has heard within this time. A server that has moved was silent for longer.
+  package static let recentReport = report * 2
   /// The core looks for silent servers at this interval.
   package static let sweep = TimeSpan.milliseconds(250)
   /// The core answers a report at this interval, so that the server knows that it is heard.

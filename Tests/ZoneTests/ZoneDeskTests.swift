@@ -113,6 +113,51 @@ import Zone
     try greet(1, from: 11)
   }
 
+  /// A second member, which has the register and has never heard s1. It moves s1 to the address 11.
+  func peerThatMoves() throws -> ZoneDesk {
+    var peer = ZoneDesk(node: name(8), register: desk.register, reserved: desk.reserved, now: Instant(nanoseconds: 0))
+    for sweep: Int64 in 1...36 { peer.sweep(now: Instant(nanoseconds: 0) + ZoneTiming.sweep * sweep) }
+    try greet(at: &peer, from: 11)
+    return peer
+  }
+
+  func greet(at peer: inout ZoneDesk, from host: UInt8) throws {
+    try peer.greet(
+      name(1), serial: Serial(bytes: [1]), on: LineID(UInt64(host)), from: address(host),
+      ServerFacts(version: "1", boot: "b", keyIDs: []), now: now, unixNow: 2)
+  }
+
+  @Test func aMemberThatHearsTheServerUndoesAMoveAndThePeerDoesNotRepeatIt() throws {
+    pass(9, hearing: [1, 2, 3])
+    var peer = try peerThatMoves()
+    desk.merge(peer.register.whole, now: now)
+    peer.merge(desk.register.whole, now: now)
+    #expect(peer.register == desk.register && desk.register[name(1)]?.address.value == address(1))
+    #expect(desk.line(of: Serial(bytes: [1])) == LineID(1))
+    #expect(peer.takeEffects().contains(.dismiss(LineID(11), .heardElsewhere(address(1)))))
+    for _ in 0..<599 {
+      pass(1, hearing: [1, 2, 3])
+      peer.sweep(now: now)
+    }
+    #expect(throws: Dismissal.heardElsewhere(address(1))) { try self.greet(at: &peer, from: 11) }
+    pass(1, hearing: [1, 2, 3])
+    try greet(at: &peer, from: 11)
+  }
+
+  @Test(arguments: [0, 2])
+  func aServerThatHasReallyMovedIsFollowed(secondsSinceItsLastReport seconds: Int) throws {
+    pass(9, hearing: [1, 2, 3])
+    pass(seconds, hearing: [2, 3])
+    var peer = try peerThatMoves()
+    desk.merge(peer.register.whole, now: now)
+    #expect(desk.register[name(1)]?.address.value == address(seconds == 0 ? 1 : 11))
+    peer.merge(desk.register.whole, now: now)
+    pass(3, hearing: [2, 3])
+    try greet(1, from: 11)
+    peer.merge(desk.register.whole, now: now)
+    try greet(at: &peer, from: 11)
+  }
+
   @Test func manyEventsBecomeOneSummary() {
     var summary = EventSummary<Int>()
     let told = (1...16).filter { summary.tells(0, of: "s\($0)", now: now) }

@@ -1,9 +1,11 @@
 """Servers whose core members disagree: a member in the minority, and a member that hears a server at another address."""
 
 import contextlib
+import shutil
+import time
 
 from lab import wait_until
-from lab.zone import refused, succeeded
+from lab.zone import refused, succeeded, wait_for_words
 
 
 @contextlib.contextmanager
@@ -44,3 +46,38 @@ def test_without_any_majority_a_server_is_told_who_does_not_know(zone):
         left = server.afloat("leave", "--now")
         assert "has left" in succeeded(left) and "n2 was not reached" in left.stderr
     zone.wait_for_state(server.name, None)
+
+
+def assert_stays(zone, server):
+    """For longer than a silence and a new dial take, the address stays and no member moves it."""
+    def moves():
+        return [event for agent in zone.agents for event in agent.query("events") if event["kind"] == "zone_moved"]
+
+    before = moves()
+    time.sleep(6)
+    assert moves() == before
+    assert [zone.rows(agent)[server.name]["address"] for agent in zone.agents] == [server.host.address] * 3
+    assert [zone.rows(agent)[server.name]["heard"] for agent in zone.agents] == [False, True, True]
+
+
+def test_one_members_silence_does_not_give_a_servers_place_to_a_copy(zone):
+    (original,), copy = zone.add(1), zone.server()
+    way = ["blackhole", zone["n1"].host.address]
+    original.host.run("ip", "route", "add", *way)
+    wait_until(lambda: not zone.rows(zone["n1"])[original.name]["heard"], 10, "silence at n1")
+    shutil.copy(original.key_file, copy.key_file)
+    copy.start()
+    wait_for_words(copy, f"has heard this server at {original.host.address}")
+    assert_stays(zone, original)
+    original.host.run("ip", "route", "del", *way)
+    wait_until(lambda: zone.rows(zone["n1"])[original.name]["heard"], 30, "the original at n1", every=0.1)
+
+
+def test_a_second_source_address_is_named_and_does_not_flap(zone):
+    (server,), second = zone.add(1), "203.0.113.251"
+    server.kill()
+    server.host.run("ip", "addr", "add", f"{second}/24", "dev", "eth0")
+    server.host.run("ip", "route", "add", zone["n1"].host.address, "via", "203.0.113.254", "src", second)
+    server.start()
+    wait_for_words(server, f"has heard this server at {server.host.address} (a server needs one source address")
+    assert_stays(zone, server)

@@ -227,7 +227,7 @@ final class ZoneKeeper: Sendable {
 
   private static func twinWords(_ name: NodeName, _ address: IPAddress) -> String {
     "a second machine, at \(address), shows the key of \(name) and is refused (run afloat leave --force there; "
-      + "if the key was stolen, afloat forget \(name))"
+      + "if the key was stolen, afloat forget \(name); if both are one machine, give it one source address towards the whole core)"
   }
 
   // MARK: The thread
