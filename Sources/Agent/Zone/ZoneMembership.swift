@@ -100,7 +100,8 @@ actor ZoneMembership: MembershipRequests {
     let warnings =
       request.force == true
       ? [
-        "the core was not told: it lists \(name) until afloat forget \(name) (run that unless this machine was a copy: it would remove the original)"
+        "the core was not told: it lists \(name) until afloat forget \(name) "
+          + "(run that unless this machine was a copy: it would remove the original)"
       ]
       : try await link.leave(patience: Self.orderPatience)
     link.end(because: "this server has left the zone (afloat join adds it again)")

@@ -64,7 +64,8 @@ struct LeaveCommand: ParsableCommand {
     let answer = APIZoneAnswer(
       names: [],
       warnings: [
-        "the core was not told: it lists the name until afloat forget NAME (run that unless this machine was a copy: it would remove the original)"
+        "the core was not told: it lists the name until afloat forget NAME "
+          + "(run that unless this machine was a copy: it would remove the original)"
       ])
     if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }
   }
