@@ -62,6 +62,7 @@ let package = Package(
     .plugin(name: "EmbedStatic", capability: .buildTool()),
     .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
     .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
+    .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
     .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
     .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
     .target(name: "CEmptyICU"),
@@ -104,6 +105,7 @@ let package = Package(
     room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
     room("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
     room("Control", ["Primitives", "Quorum"]),
+    room("HTTP2", ["CNGHTTP2", "HTTP1"]),
     room("TLS", ["COpenSSL", "Primitives", "Control"]),
     room(
       "Elector",
@@ -112,7 +114,7 @@ let package = Package(
       "Balancer",
       [
         "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
-        "TLS",
+        "TLS", "HTTP2",
       ]),
     room(
       "API",
@@ -172,6 +174,7 @@ let package = Package(
     tests("HealthTests", ["Health", "Primitives"]),
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
     tests("HTTP1Tests", ["HTTP1", "Primitives"]),
+    tests("HTTP2Tests", ["HTTP2"]),
     tests("PatternsTests", ["Patterns"]),
     tests("TLSTests", ["TLS", "Control"]),
     tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),

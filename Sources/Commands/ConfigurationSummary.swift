@@ -72,7 +72,8 @@ package enum ConfigurationSummary {
   private static func servers(of pool: PoolConfiguration) -> String {
     let all = pool.discovery.map { [$0.tls] } ?? pool.labelled.map { [$0.tls] } ?? pool.servers.map(\.tls)
     let secured = all.compactMap { $0 }
-    let servers = pool.serverSource ?? Words.count(pool.servers.count, "server")
+    let count = pool.serverSource ?? Words.count(pool.servers.count, "server")
+    let servers = pool.protocol == .h2 ? "\(count) with HTTP/2" : count
     guard !secured.isEmpty else { return servers }
     return servers + (secured.count == all.count ? " over TLS" : ", \(secured.count) over TLS")
       + (secured.allSatisfy(\.verifies)
@@ -153,6 +154,7 @@ package enum ConfigurationSummary {
     case .none: "not checked"
     case .tcp: "checked by tcp every \(Quantities.text(check.every))"
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
+    case .grpc: "checked by gRPC every \(Quantities.text(check.every))"
     case .script(let path): "checked by the script \(path) every \(Quantities.text(check.every))"
     }
   }

@@ -24,8 +24,13 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
     /// Nil: no limit.
     package var bodyByteCount: Int64?
     package var connectionsPerSource: Int?
+    /// Of one connection of HTTP/2; nil: `usualStreams`.
+    package var streams: Int?
+    package static let usualStreams = 100
     package init() {}
   }
+  /// `yes` allows HTTP/2 with prior knowledge on plain ports too.
+  package enum HTTP2: String, Codable, Sendable { case yes, no }
   package var name: String
   package var mode: ProxyMode
   /// In the order of the file. Worker w's socket for bind b is the b × threads + w th descriptor of `listen`.
@@ -49,6 +54,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   /// TCP keepalive towards clients; nil: the system's.
   package var keepalive: TimeSpan? = .seconds(60)
   package var tls: ListenerTLS?
+  /// Nil: ports with TLS offer HTTP/2.
+  package var http2: HTTP2?
 
   package init(
     name: String, mode: ProxyMode, bind: [Endpoint], pool: String, servedByHeader: String? = nil,

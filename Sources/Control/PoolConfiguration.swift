@@ -77,6 +77,8 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
     /// `send` is written first when it is not empty; with `expect` not empty the answer must contain it.
     case tcp(send: [UInt8], expect: [UInt8])
     case http(path: String, method: String, host: String?, expect: Expectation)
+    /// `grpc.health.v1`; an empty name asks about the whole server.
+    case grpc(service: String)
     /// A program, by its absolute path, that ends with status 0 while the server works.
     case script(path: String)
   }
@@ -121,6 +123,7 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package static let maximumServerCount = 1024
 
   package enum Reuse: String, Codable, Sendable { case never }
+  package enum Wire: String, Codable, Sendable { case h2 }
   package enum OnDown: String, Codable, Sendable { case reset }
   package struct Timeouts: Codable, Equatable, Sendable {
     package var connect = TimeSpan.seconds(3)
@@ -218,6 +221,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var cookieSetByServer: Bool?
   /// Nil: connections to servers are reused where that is safe.
   package var reuse: Reuse?
+  /// Nil: the servers speak HTTP/1.1.
+  package var `protocol`: Wire?
   /// Nil: tunnels outlast their server's checks.
   package var onDown: OnDown?
   /// Servers get the port that the client connected to, plus this. Nil: they get their own.

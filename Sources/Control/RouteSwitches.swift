@@ -56,6 +56,12 @@ extension PoolConfiguration {
           fault: "pool \"\(name)\" keeps clients by cookie, which a tcp listener cannot",
           remedy: "use affinity: source, or mode: http"))
     }
+    if `protocol` == .h2 {
+      found.append(
+        PoolMisfit(
+          fault: "pool \"\(name)\" has protocol: h2, but a tcp listener passes bytes on as they are",
+          remedy: "remove protocol, or use mode: http"))
+    }
     switch whenAllDown {
     case .respond, .files:
       found.append(

@@ -73,6 +73,7 @@ struct SizeLine {
 
 /// *( field-line CR LF ) CR LF.
 struct Trailers {
+  let isOfStream: Bool
   /// After the empty line.
   var end = 0
   /// None has to be left out.
@@ -89,7 +90,9 @@ struct Trailers {
 
   @inline(never)
   private mutating func readFields(_ bytes: Bytes, _ start: Int, _ count: Int) -> LineResult {
-    let limit = min(count, start + ChunkedBody.maximumTrailerByteCount)
+    let factor = isOfStream ? ChunkedBody.streamTrailerFactor : 1
+    let furthest = start + factor * ChunkedBody.maximumTrailerByteCount
+    let limit = min(count, furthest)
     var position = start
     var fieldCount = 0
     var field = FieldLine()
@@ -100,12 +103,12 @@ struct Trailers {
         end = position + 2
         return .complete
       case .incomplete:
-        return limit < start + ChunkedBody.maximumTrailerByteCount ? .incomplete : .fault(.trailersTooLarge)
+        return limit < furthest ? .incomplete : .fault(.trailersTooLarge)
       case .fault: return .fault(.invalidTrailer)
       }
       fieldCount += 1
-      if fieldCount > ChunkedBody.maximumTrailerCount { return .fault(.trailersTooLarge) }
-      if !Self.mayPass(bytes, field) { allPass = false }
+      if fieldCount > factor * ChunkedBody.maximumTrailerCount { return .fault(.trailersTooLarge) }
+      if !mayPass(bytes, field) { allPass = false }
       position = field.end
     }
   }
@@ -115,15 +118,15 @@ struct Trailers {
     var position = start
     var field = FieldLine()
     while position < end - 2, case .field = field.read(bytes, position, count) {
-      if Self.mayPass(bytes, field) { output.append(bytes, field.nameStart, field.end) }
+      if mayPass(bytes, field) { output.append(bytes, field.nameStart, field.end) }
       position = field.end
     }
   }
 
   /// RFC 9110, section 6.5.1: nothing that frames, routes, authenticates or is of one hop. Names with "_" neither, nor an id
   /// of the request, which is given in its head.
-  private static func mayPass(_ bytes: Bytes, _ field: FieldLine) -> Bool {
-    if field.hasUnderscore { return false }
+  private func mayPass(_ bytes: Bytes, _ field: FieldLine) -> Bool {
+    if field.hasUnderscore && !isOfStream { return false }
     let name = ByteRange(field.nameStart, field.nameStart + field.nameCount)
     if name.count > 12 && matches(bytes + name.offset, "x-forwarded-") { return false }
     if name.count > 6 && matches(bytes + name.offset, "proxy-") { return false }

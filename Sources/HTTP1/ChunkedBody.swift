@@ -56,7 +56,9 @@ package struct ChunkedBody: Sendable {
   static let maximumExtensionByteCount = 256
   static let maximumTrailerByteCount = 4096
   static let maximumTrailerCount = 32
-  package static let maximumHeldByteCount = maximumTrailerByteCount + maximumExtensionByteCount + 32
+  static let streamTrailerFactor = 4
+  package static let maximumHeldByteCount =
+    streamTrailerFactor * maximumTrailerByteCount + maximumExtensionByteCount + 32
   /// 2⁵⁶: far from overflow.
   static let maximumChunkDigits = 14
 
@@ -67,6 +69,8 @@ package struct ChunkedBody: Sendable {
   var phase = Phase.sizeLine
   /// Fields that were taken out of its head, or written anew there, must not come behind it.
   package var dropsTrailers = false
+  /// A server of HTTP/2 sends it. Its trailers may be larger and have "_" in their names, as those of gRPC do.
+  package var isOfStream = false
 
   package init() {}
 
@@ -151,7 +155,7 @@ package struct ChunkedBody: Sendable {
     _ bytes: Bytes, _ position: Int, _ line: SizeLine, _ count: Int, _ output: ChunkedOutput, _ from: Int, _ to: Int,
     _ step: inout BodyStep, _ before: ChunkedBody, _ scratch: UnsafeMutablePointer<UInt8>
   ) -> BodyStep {
-    var trailers = Trailers()
+    var trailers = Trailers(isOfStream: isOfStream)
     switch trailers.read(bytes, line.end, count) {
     case .incomplete: return finish(&step, position, from, to)
     case .fault(let fault): return fail(fault)
@@ -187,7 +191,7 @@ package struct ChunkedBody: Sendable {
         case .complete: break
         }
         if line.size == 0 {
-          var trailers = Trailers()
+          var trailers = Trailers(isOfStream: isOfStream)
           switch trailers.read(bytes, line.end, count) {
           case .incomplete: break loop
           case .fault(let fault): return fail(fault)

@@ -8,6 +8,7 @@ internal import Glibc
 package enum StreamSocket {
   /// Result of a call that would block.
   @inlinable package static var wouldBlock: Int { -11 }  // EAGAIN; a constant, because it is compared on the hot path
+  package static var wasReset: Int { -Int(ECONNRESET) }
   /// Of a failed send's result: the connection broke off (a reset, a time-out, no way to the host) before the other side had
   /// ended its direction. That is told once: a receive after it says 0, as at the end of a stream. EPIPE comes after such an
   /// end, which is one.
@@ -116,6 +117,12 @@ package enum StreamSocket {
   package static func sendWithoutDelay(_ raw: Int32) {
     var on: Int32 = 1
     setsockopt(raw, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
+  }
+
+  /// The socket takes no more while `byteCount` bytes wait unsent, so later bytes can still overtake in our own queues.
+  package static func limitUnsent(_ raw: Int32, to byteCount: Int32) {
+    var value = byteCount
+    setsockopt(raw, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &value, socklen_t(MemoryLayout<Int32>.size))
   }
 
   /// TCP keepalive: after `seconds` without a packet the other side is asked whether it is there, four times within as long again.

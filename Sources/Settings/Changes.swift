@@ -122,10 +122,12 @@ enum Changes {
       let spoken = ["true": "yes", "false": "no"]
       return ["check.tls \(spoken[left] ?? "as the server") → \(spoken[right] ?? "as the server")"]
     }
-    if let usual = ["reuse": "safe", "on_down": "finish"][path] {
-      return [
-        Mirror(reflecting: before).children.isEmpty ? "\(path) \(usual) → \(right)" : "\(path) \(left) → \(usual)"
-      ]
+    let defaults = [
+      "reuse": "safe", "on_down": "finish", "protocol": "http1", "http2": "tls",
+      "limits.streams": "\(ListenerConfiguration.Limits.usualStreams)",
+    ]
+    if let usual = defaults[path] {
+      return ["\(path) \(left == "none" ? usual : left) → \(right == "none" ? usual : right)"]
     }
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }

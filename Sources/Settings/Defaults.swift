@@ -7,12 +7,12 @@ struct Defaults {
     "timeouts", "limits", "forwarded", "error_pages", "tls", "retry", "passive", "queue", "check",
   ]
   /// A tcp listener does not inherit these keys.
-  private static let httpOnly = ["served_by_header", "forwarded", "error_pages"]
+  private static let httpOnly = ["served_by_header", "forwarded", "error_pages", "http2"]
   private static let httpOnlyWithin = [
-    "timeouts": ["request_head", "idle", "client_body"], "limits": ["head_size", "headers", "body_size"],
+    "timeouts": ["request_head", "idle", "client_body"], "limits": ["head_size", "headers", "body_size", "streams"],
     "tls": ["redirect", "hsts"],
   ]
-  private static let checkKinds = ["http", "tcp", "script"]
+  private static let checkKinds = ["http", "tcp", "script", "grpc"]
   private static let checkTimes = ["every", "timeout", "rise", "fall", "fast", "down"]
 
   var listeners: [YAMLPair] = []
@@ -76,10 +76,10 @@ struct Defaults {
 
   // MARK: Checks
 
-  /// Turns the words `tcp` and `tls` into maps, which can merge.
+  /// Turns the words `tcp`, `tls` and `grpc` into maps, which can merge.
   private static func spellOut(_ check: inout YAMLValue) {
-    guard let word = check.text, word == "tcp" || word == "tls" else { return }
-    check.content = .mapping(Set(["tcp", word]).sorted().map { yes($0, at: check.position) })
+    guard let word = check.text, ["tcp", "tls", "grpc"].contains(word) else { return }
+    check.content = .mapping(Set([word == "tls" ? "tcp" : word, word]).sorted().map { yes($0, at: check.position) })
   }
 
   /// Keeps the part of the default check that suits the kind of the pool's own.
@@ -106,6 +106,7 @@ struct Defaults {
       switch pair.key {
       case "affinity": pair.value.names("cookie")
       case "balance": pair.value.pairs["hash"]?.names("source") == false
+      case "protocol": pair.value.text == "h2"
       case "when_all_down": pair.value.names("static") || pair.value.names("respond")
       default: false
       }

@@ -9,7 +9,7 @@ extension Reader {
   private static let shortest = TimeSpan.milliseconds(10)
   /// Between two runs of a script.
   private static let shortestOfScripts = TimeSpan.milliseconds(100)
-  private static let kinds = ["http", "tcp", "script"]
+  private static let kinds = ["http", "tcp", "script", "grpc"]
   private static let ofHTTP = ["method", "host", "expect"]
   private static let checkShape = "{http: /healthz}, {script: PATH}, tcp or none"
   private static let scriptExample = "/usr/local/bin/app-works"
@@ -24,6 +24,7 @@ extension Reader {
         add(field.position, "\(field.path): \(text) needs a path", "for instance {\(text): \(example)}")
         return nil
       }
+      if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
       if field.text == "tls" {
         var check = HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
         check.usesTLS = true
@@ -64,6 +65,7 @@ extension Reader {
     let kind =
       switch name {
       case "http": httpCheck(fields)
+      case "grpc": fields["grpc"].flatMap { grpcCheck($0) }
       case "script": fields["script"].flatMap { scriptCheck($0) }
       default: tcpCheck(fields["tcp"], &laterSteps)
       }
@@ -77,6 +79,16 @@ extension Reader {
 
   private func scriptCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
     absolutePath(field, example: Self.scriptExample).map { .script(path: $0) }
+  }
+
+  private func grpcCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
+    // As with `tcp: yes`, the word only turns the check on.
+    if field.isEmpty || ["yes", "true", "on"].contains(field.word?.lowercased()) { return .grpc(service: "") }
+    guard let name = field.text, name.isEmpty || HTTPWords.isVisible(name), name.utf8.count <= 255 else {
+      wrongType(field, "the name of a service, or \"\" for the whole server", example: "shop.Orders")
+      return nil
+    }
+    return .grpc(service: name)
   }
 
   private func readTiming(_ fields: Fields, _ shortest: TimeSpan, into check: inout HealthCheckConfiguration) {

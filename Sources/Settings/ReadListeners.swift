@@ -10,7 +10,7 @@ extension Reader {
   private static let listenerKeys = Keys(
     [
       "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
-      "error_pages",
+      "error_pages", "http2",
     ])
 
   func listeners(
@@ -35,7 +35,8 @@ extension Reader {
       if let pool, let field = fields["pool"] { checkPool(pool, field, mode, pools, hasPools, &references) }
       var listener = ListenerConfiguration(name: name, mode: mode, bind: bind ?? [], pool: pool ?? "")
       listener.proxyBinds = proxyBinds
-      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages"]) }
+      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages", "http2"]) }
+      listener.http2 = fields["http2"].flatMap(http2)
       listener.errorPages = fields["error_pages"].map(errorPages)
       listener.servedByHeader = servedBy(fields["served_by_header"])
       if let forwarded = fields["forwarded"] { readForwarded(forwarded, into: &listener) }
@@ -140,6 +141,17 @@ extension Reader {
     return (first.port...last).map { Endpoint(address: first.address, port: $0) }
   }
 
+  private func http2(_ field: Field) -> ListenerConfiguration.HTTP2? {
+    switch field.text?.lowercased() {
+    case "yes", "true", "on": return .yes
+    case "no", "false", "off": return .no
+    case "tls": return nil
+    default:
+      add(field.position, "\(field.path) cannot be \(field.value.kind)", "choose from tls, yes, no")
+      return nil
+    }
+  }
+
   private func servedBy(_ field: Field?) -> String? {
     guard let field else { return nil }
     if let word = field.word?.lowercased(), ["no", "none", "false", "off"].contains(word) { return nil }
@@ -204,9 +216,12 @@ extension Reader {
 
   private func listenerLimits(_ field: Field, _ mode: ProxyMode) -> ListenerConfiguration.Limits {
     var limits = ListenerConfiguration.Limits()
-    let keys = Keys(["connections", "head_size", "headers", "body_size", "connections_per_source"])
+    let keys = Keys(["connections", "head_size", "headers", "body_size", "connections_per_source", "streams"])
     guard let fields = self.fields(field, keys, shape: "{connections: 20000, head_size: 16KiB}") else { return limits }
-    if mode == .tcp { refuseHTTPOnly(fields, ["head_size", "headers", "body_size"]) }
+    if mode == .tcp { refuseHTTPOnly(fields, ["head_size", "headers", "body_size", "streams"]) }
+    if let count = integer(fields["streams"], 1...1000), count != ListenerConfiguration.Limits.usualStreams {
+      limits.streams = count
+    }
     if let count = integer(fields["connections"], 1...1_000_000) { limits.connections = count }
     if let size = self.size(fields["head_size"], 1024...(64 * 1024), example: "16KiB") {
       limits.headByteCount = Int(size)

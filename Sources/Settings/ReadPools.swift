@@ -9,7 +9,7 @@ extension Reader {
   private static let poolKeys = Keys(
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
-      "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port",
+      "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port", "protocol",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -45,6 +45,8 @@ extension Reader {
     pool.cookieSetByServer = isSetByServer
     if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
     if choice(fields["on_down"], ["finish": false, "reset": true]) == true { pool.onDown = .reset }
+    let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
+    if choice(fields["protocol"], ["http1": false, "h2": true], meant: protocols) == true { pool.protocol = .h2 }
     pool.portOffset = fields["port"].flatMap(portOffset)
     pool.discovery = discovery
     pool.discovery?.tls = Self.naming(tls, after: discovery?.name)

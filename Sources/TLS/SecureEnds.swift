@@ -9,6 +9,7 @@ package final class SecureListener: Sendable {
   /// Listeners with equal terms share a context.
   struct Terms: Hashable {
     let isHTTP: Bool
+    let offersHTTP2: Bool
     let minimumVersion: TLSVersion
     let clients: ListenerTLS.Clients?
   }
@@ -20,7 +21,9 @@ package final class SecureListener: Sendable {
   package init?(_ listener: ListenerConfiguration) {
     guard let tls = listener.tls else { return nil }
     name = listener.name
-    terms = Terms(isHTTP: listener.mode == .http, minimumVersion: tls.minimumVersion, clients: tls.clients)
+    terms = Terms(
+      isHTTP: listener.mode == .http, offersHTTP2: listener.http2 != .no, minimumVersion: tls.minimumVersion,
+      clients: tls.clients)
     orderedNames = Set(tls.acme?.names ?? [])
   }
 }
@@ -29,11 +32,13 @@ package final class SecureServer: Sendable {
   /// Without the name: servers with equal terms share a context.
   let terms: ServerTLS
   private let name: String
+  private let speaksHTTP2: Bool
   /// The server's latest ticket, with the context that verified it.
   private let latest = Mutex<(context: TLSContext?, ticket: Parsed?)>((nil, nil))
 
   /// `tls` comes from `PoolConfiguration.named`.
-  package init(_ tls: ServerTLS) {
+  package init(_ tls: ServerTLS, speaksHTTP2: Bool = false) {
+    self.speaksHTTP2 = speaksHTTP2
     var terms = tls
     terms.name = nil
     self.terms = terms
@@ -43,6 +48,7 @@ package final class SecureServer: Sendable {
   /// Has the session ask for the name, and expect it in the certificate.
   func address(_ session: TLSSession) -> Bool {
     session.state.pointee.name = name
+    if speaksHTTP2 && SSL_set_alpn_protos(session.ssl, "\u{2}h2", 3) != 0 { return false }
     let checks = SSL_get0_param(session.ssl)
     if IPAddress(name) != nil { return X509_VERIFY_PARAM_set1_ip_asc(checks, name) == 1 }
     X509_VERIFY_PARAM_set_hostflags(checks, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))

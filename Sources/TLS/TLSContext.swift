@@ -3,6 +3,7 @@
 
 internal import COpenSSL
 internal import Control
+internal import Glibc
 
 /// Unchecked: a context is never changed after its `init`, and OpenSSL lets threads share such a one.
 final class TLSContext: @unchecked Sendable {
@@ -36,7 +37,7 @@ final class TLSContext: @unchecked Sendable {
     if !setGroups("X25519MLKEM768:X25519:P-256:P-384") { _ = setGroups("X25519:P-256:P-384") }
     set(SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_OFF)
     Tickets.install(in: raw)
-    if terms.isHTTP { offerHTTP() }
+    if terms.isHTTP { offer(terms.offersHTTP2 ? "\u{2}h2\u{8}http/1.1\u{8}http/1.0" : "\u{8}http/1.1\u{8}http/1.0") }
     guard let clients = terms.clients else { return }
     guard let authorities = trust(files[clients.authorities]) else { return nil }
     // The names help a client to choose. A long list would not fit its message.
@@ -103,17 +104,17 @@ final class TLSContext: @unchecked Sendable {
   }
 
   /// A client that offers other protocols only is refused, as RFC 7301 asks.
-  private func offerHTTP() {
+  private func offer(_ protocols: StaticString) {
     SSL_CTX_set_alpn_select_cb(
       raw,
-      { _, chosen, chosenCount, offered, offeredCount, _ in
-        let ours: StaticString = "\u{8}http/1.1\u{8}http/1.0"
+      { _, chosen, chosenCount, offered, offeredCount, list in
+        let ours = list!.assumingMemoryBound(to: UInt8.self)
+        let count = UInt32(strlen(list!.assumingMemoryBound(to: CChar.self)))
         var found: UnsafeMutablePointer<UInt8>?
-        let result = SSL_select_next_proto(
-          &found, chosenCount, ours.utf8Start, UInt32(ours.utf8CodeUnitCount), offered, offeredCount)
+        let result = SSL_select_next_proto(&found, chosenCount, ours, count, offered, offeredCount)
         guard result == OPENSSL_NPN_NEGOTIATED else { return SSL_TLSEXT_ERR_ALERT_FATAL }
         chosen?.pointee = UnsafePointer(found)
         return SSL_TLSEXT_ERR_OK
-      }, nil)
+      }, UnsafeMutableRawPointer(mutating: protocols.utf8Start))
   }
 }

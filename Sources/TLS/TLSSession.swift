@@ -86,6 +86,19 @@ package struct TLSSession {
   /// `TLSVault.clientPolicy` at the time of the handshake.
   package var clientPolicy: Int { state.pointee.clientPolicy }
 
+  /// ALPN has chosen h2, the only name of two letters that we offer.
+  package var speaksHTTP2: Bool {
+    var (name, count): (UnsafePointer<UInt8>?, UInt32) = (nil, 0)
+    SSL_get0_alpn_selected(ssl, &name, &count)
+    return count == 2
+  }
+
+  /// Whether our certificate on this connection is valid for the host.
+  package func covers(_ host: String) -> Bool {
+    guard let certificate = SSL_get_certificate(ssl), !host.hasPrefix(".") else { return false }
+    return X509_check_host(certificate, host, 0, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS), nil) == 1
+  }
+
   // MARK: Bytes
 
   /// Takes ciphertext, also that of the handshake, and returns the count of plaintext bytes. `destination` has room for

@@ -69,6 +69,7 @@ enum Repository {
     "HTTP1": ["Primitives"],
     "ProxyProtocol": ["Primitives"],
     "Patterns": ["CPCRE2"],
+    "HTTP2": ["CNGHTTP2", "HTTP1"],
     "Routing": ["Primitives", "HTTP1", "Patterns"],
     "Settings": ["Primitives", "Control", "Quorum", "Patterns", "Alerts"],
     "Simulator": [
@@ -87,6 +88,7 @@ enum Repository {
     ],
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
+      "HTTP2",
     ],
     "API": [
       "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
@@ -110,6 +112,7 @@ enum Repository {
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
     "Patterns", "Kernel", "Cryptography", "Control", "TLS", "Elector", "Balancer", "afloat-elector", "afloat-balancer",
+    "HTTP2",
   ]
   static let modulesOfTheSystem: Set<String> = ["Glibc", "Synchronization"]
   /// Packages that a room may use beyond that.
@@ -168,7 +171,7 @@ enum Repository {
       let rooms = Set(
         names.dropFirst().filter {
           Self.plan[$0] != nil
-            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl"].contains($0)
+            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl", "CNGHTTP2"].contains($0)
         })
       #expect(rooms.isSubset(of: allowed), "\(room) declares \(rooms.subtracting(allowed)) beyond the plan")
     }

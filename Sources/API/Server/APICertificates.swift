@@ -20,6 +20,8 @@ package final class APICertificates: Sendable {
 
   /// Nil without a usable certificate.
   func accept(on listener: ListenerConfiguration, name: String, _ wire: TLSWire) -> TLSSession? {
+    var listener = listener
+    listener.http2 = .no
     guard let secure = SecureListener(listener) else { return nil }
     let vault = state.withLock { state in
       if let vault = state.vault { return vault }

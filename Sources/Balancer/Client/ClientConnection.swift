@@ -1,6 +1,7 @@
-// A client's connection, as a worker's slab holds it.
+// A client's connection, or one of its streams of HTTP/2, as a worker's slab holds it.
 
 internal import HTTP1
+internal import HTTP2
 internal import Primitives
 
 enum ClientPhase: UInt8 {
@@ -18,6 +19,8 @@ enum ClientPhase: UInt8 {
   case waiting
   /// Bytes are passed on both ways: TCP mode, or after a 101.
   case tunnel
+  /// The connection speaks HTTP/2. Each of its streams has a place of its own.
+  case carrier
   /// A file is being sent.
   case file
   /// The last answer is on its way out, then the connection is closed.
@@ -47,6 +50,10 @@ struct ClientConnection: SlabItem {
   var upstream = UpstreamIndex.nobody
   /// The same, of the connection that the client has signed in on, while no request is on it; `nobody`: there is none.
   var pinned = UpstreamIndex.nobody
+  /// Of a stream: its connection, which outlives it.
+  var carrier = ClientIndex.nobody
+  /// The first of the connections of HTTP/2 to servers that carry this client's requests now.
+  var upstreamCarriers = UpstreamIndex.nobody
   var listener: Int32 = -1
   var phase = ClientPhase.head
   var isOpen = false
@@ -105,6 +112,8 @@ struct ClientConnection: SlabItem {
   var progress: Int32 = 0
   /// Between two exchanges this is `Worker.noExchange`.
   var current: UnsafeMutablePointer<Exchange>
+  /// In the phase `carrier`.
+  var session: HTTP2Session?
 
   var exchange: Exchange {
     unsafeAddress { UnsafePointer(current) }

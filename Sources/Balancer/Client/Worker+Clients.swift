@@ -50,7 +50,7 @@ extension Worker {
     } else if limit > 0 && !shared.sources.admit(address, listener: listener, limit: limit) {
       refusal = "your address has reached its limit of connections"
     }
-    let index = refusal == nil ? clients.take() : .nobody
+    let index = refusal == nil ? takeConnectionPlace() : .nobody
     if !index.exists {
       if refusal == nil && limit > 0 { shared.sources.release(address, listener: listener) }
       refuse(
@@ -86,6 +86,10 @@ extension Worker {
     } else {
       watch(index, client)
     }
+  }
+
+  mutating func takeConnectionPlace() -> ClientIndex {
+    clients.usedCount &- streamCount < connectionCapacity ? clients.take() : .nobody
   }
 
   /// False: the connection begins with a ClientHello or as a tunnel, and that has been seen to.
@@ -265,6 +269,7 @@ extension Worker {
     }
     switch client.pointee.phase {
     case .head, .proxyHeader: readClient(index, client)
+    case .carrier: readCarrier(index, client)
     case .hello: readHello(index, client)
     case .handshake: awaitTurn(index, client)
     case .body:
@@ -283,7 +288,7 @@ extension Worker {
       }
     case .file: break
     // It may write all that it has before it reads.
-    case .closing, .lingering: linger(index, client)
+    case .closing, .lingering: if !client.pointee.carrier.exists { linger(index, client) }
     }
   }
 
@@ -303,7 +308,7 @@ extension Worker {
     }
     let taken = before - client.pointee.stream.output.count
     if taken > 0 && client.pointee.phase != .tunnel && client.pointee.phase != .handshake
-      && client.pointee.phase != .lingering
+      && client.pointee.phase != .lingering && client.pointee.phase != .carrier
     {
       noteProgress(
         index, client, taken, isLast: client.pointee.stream.output.isEmpty,
@@ -314,6 +319,7 @@ extension Worker {
     case .tunnel: relay(index, client)
     case .closing: finishClosing(index, client)
     case .file: sendFile(index, client)
+    case .carrier: flushCarrier(index, client)
     case .lingering, .proxyHeader, .hello, .handshake: break
     case .head:
       client.pointee.idleSince = tick

@@ -5,6 +5,7 @@
 
 internal import Balancing
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -60,6 +61,7 @@ extension Worker {
 
   /// After the last answer: once it is sent, and at once where the client has said that it sends no more.
   mutating func finishClosing(_ index: ClientIndex, _ client: Client) {
+    if client.pointee.carrier.exists { return finishStream(index, client) }
     client.pointee.stream.announceEnd(&buffers)
     if !client.pointee.stream.output.isEmpty {
       client.pointee.phase = .closing
@@ -82,6 +84,7 @@ extension Worker {
   }
 
   mutating func beginLinger(_ index: ClientIndex, _ client: Client) {
+    if client.pointee.carrier.exists { return finishStream(index, client) }
     buffers.give(&client.pointee.stream.input)
     if client.pointee.pinned.exists { dropPinned(client) }
     client.pointee.isHurried = stopDeadline != nil || client.pointee.isLeaving
@@ -173,7 +176,7 @@ extension Worker {
   /// linger already.
   mutating func lingerRefused(_ raw: Int32, _ listener: Int32) -> Bool {
     if refusedCount >= Self.largestRefusedCount { return false }
-    let index = clients.take()
+    let index = takeConnectionPlace()
     if !index.exists { return false }
     refusedCount += 1
     let client = clients[index]
@@ -190,6 +193,7 @@ extension Worker {
 
   /// Gives back all that a client's connection holds; its server connection, if any, is closed.
   mutating func closeClient(_ index: ClientIndex, _ client: Client, abortively: Bool) {
+    if client.pointee.session != nil { endSession(client) }
     if client.pointee.exchange.notes.isUnderWay || client.pointee.headHasBegun { noteClosing(client) }
     leaveQueue(client)
     if client.pointee.pinned.exists { dropPinned(client) }
@@ -202,6 +206,8 @@ extension Worker {
     let listener = client.pointee.listener
     if client.pointee.isRefused {
       refusedCount -= 1
+    } else if client.pointee.carrier.exists {
+      leaveCarrier(client)
     } else {
       shared.listenerConnections[Int(listener)].wrappingSubtract(1, ordering: .relaxed)
     }
@@ -217,7 +223,8 @@ extension Worker {
     var left = 32
     for index in clients.indices where left > 0 {
       let client = clients[index]
-      guard client.pointee.isOpen, client.pointee.phase == .head, client.pointee.hasServed,
+      guard client.pointee.isOpen, client.pointee.phase == .head || client.pointee.session?.ownedCount == 0,
+        client.pointee.hasServed,
         client.pointee.stream.input.isEmpty, client.pointee.stream.output.isEmpty, tick &- client.pointee.idleSince > 16
       else { continue }
       closeClient(index, client, abortively: false)

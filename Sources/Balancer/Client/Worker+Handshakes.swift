@@ -1,6 +1,7 @@
 // The start of clients' connections that speak TLS. The ClientHello is collected first: its name chooses the certificate or, where
 // TLS is passed through, the pool. Then the client waits for its turn, so that a storm of handshakes does not hold up requests.
 
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 internal import TLS
@@ -105,6 +106,7 @@ extension Worker {
       }
       client.pointee.isSecure = true
       guard snapshot.listeners[listener].isHTTP else { return openTunnel(index, client, name: session.name) }
+      if session.speaksHTTP2 { return becomeCarrier(index, client) }
       client.pointee.phase = .head
       client.pointee.idleSince = tick
       timers.set(index, tick &+ snapshot.listeners[listener].requestHead)
@@ -144,18 +146,20 @@ extension Worker {
       let listener = Int(client.pointee.listener)
       // Where certificates are required, a plain port passes nothing to a server.
       let isOutdated =
-        client.pointee.stream.tls.map { $0.clientPolicy != policies[listener] }
+        secureSession(of: client).map { $0.clientPolicy != policies[listener] }
         ?? (client.pointee.exchange.pool.exists
           && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true)
       guard isOutdated else { continue }
       closeAfterAnswer(client)
       switch client.pointee.phase {
+      case .carrier: client.pointee.session?.finishFarewell()
       case .head where !client.pointee.headHasBegun: finishClosing(index, client)
       case .head, .handshake: closeClient(index, client, abortively: false)
       case .body, .waiting, .tunnel:
-        // A tunnel has no last answer.
+        // A tunnel has no last answer, and a call of gRPC need not have one.
         guard
-          client.pointee.phase == .tunnel || client.pointee.exchange.wantsUpgrade && !client.pointee.exchange.headIsSent
+          client.pointee.phase == .tunnel || client.pointee.exchange.isCall
+            || client.pointee.exchange.wantsUpgrade && !client.pointee.exchange.headIsSent
         else { break }
         client.pointee.exchange.notes.ending = .termsChanged
         closeClient(index, client, abortively: true)

@@ -40,6 +40,7 @@ struct PoolTerms {
   var isWatched = false
   var cookieIsSetByServer = false
   var portOffset: Int?
+  var speaksHTTP2 = false
   var queueFull = Text.empty
   var queueLate = Text.empty
 
@@ -55,6 +56,7 @@ struct PoolTerms {
     isWatched = pool.passive != nil && pool.portOffset == nil
     cookieIsSetByServer = pool.cookieSetByServer == true
     portOffset = pool.portOffset
+    speaksHTTP2 = pool.protocol == .h2
     if case .hash(let subject) = pool.balance {
       switch subject {
       case .source: hash = .source

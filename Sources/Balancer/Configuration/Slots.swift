@@ -86,10 +86,12 @@ struct ServerIdentity: Hashable {
   let endpoint: Endpoint
   let proxyHeader: ProxyHeaderVersion?
   let tls: ServerTLS?
+  let speaksHTTP2: Bool
 
   init(_ server: ServerConfiguration, of pool: PoolConfiguration) {
     self.pool = pool.name
     tls = pool.tls(of: server)
+    speaksHTTP2 = pool.protocol == .h2
     name = server.name
     endpoint = server.endpoint
     proxyHeader = server.proxyHeader

@@ -4,6 +4,7 @@
 
 internal import Balancing
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Patterns
 internal import Primitives
@@ -49,6 +50,9 @@ struct ListenerRecord {
   /// Nil: only where Host agrees.
   var tellsPort: Bool?
   var errorPages = UnsafeBufferPointer<LocalPage>(start: nil, count: 0)
+  /// Nil: the listener speaks no HTTP/2.
+  var http2: HTTP2Session.Terms?
+  var takesPlainHTTP2 = false
 }
 
 struct PoolRecord {
@@ -101,6 +105,7 @@ struct ServerRecord {
   var isReused = true
   /// It stands in front of the value of a cookie that the server sets.
   var cookieTag: UInt64?
+  var speaksHTTP2 = false
 }
 
 /// Its memory belongs to a `SnapshotOwner`. Slots that nobody has are filled with records that nothing leads to.
@@ -116,6 +121,8 @@ struct Snapshot: @unchecked Sendable {
   let largestFieldCount: Int
   /// Some server has a Host of its own.
   let hasOwnHosts: Bool
+  /// The line for requests that came by HTTP/2.
+  var viaOfStreams = Text.empty
   /// What is captured of requests for the access log.
   var logDetail = LogDetail.nothing
   /// Cookies of applications that carry a tag. Clients send them to other pools too, so every request loses the tag.

@@ -167,6 +167,7 @@ struct SnapshotMaker {
       largestHeadByteCount: used.map(\.headByteCount).max() ?? 16 * 1024,
       largestFieldCount: used.map(\.fieldCount).max() ?? 100,
       hasOwnHosts: servers.contains { ($0?.record.ownHost.count ?? 0) > 0 })
+    snapshot.viaOfStreams = memory.text("Via: 2 \(node)\r\n")
     var tagged: Set<String> = []
     for pool in configuration.pools where pool.cookieSetByServer == true {
       if case .cookie(let name, _, _, _) = pool.affinity { tagged.insert(name) }

@@ -5,6 +5,7 @@
 internal import Balancing
 internal import Control
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 internal import TLS
@@ -72,6 +73,7 @@ final class PoolPart {
 
   private static func server(_ place: Int, _ source: PoolSource, tag: UInt64?, _ memory: RecordMemory) -> ServerRecord {
     let server = source.pool.servers[place]
+    let speaksHTTP2 = source.pool.protocol == .h2
     var setCookie = Text.empty
     let isSetByServer = source.pool.cookieSetByServer == true
     if let tag, !isSetByServer, case .cookie(let name, let maxAge, let secure, let sameSite) = source.pool.affinity {
@@ -86,9 +88,10 @@ final class PoolPart {
       limit: Int32(clamping: max(0, server.maximumConnections ?? 0)), proxyHeader: server.proxyHeader,
       servedBy: memory.keep(
         source.servedByHeaders.map { memory.text("\($0): \(source.node)/\(server.name)\r\n") }),
-      name: memory.text(server.name), tls: source.pool.tls(of: server).map { memory.object(SecureServer($0)) },
+      name: memory.text(server.name),
+      tls: source.pool.tls(of: server).map { memory.object(SecureServer($0, speaksHTTP2: speaksHTTP2)) },
       isReused: server.proxyHeader == nil && source.pool.reuse == nil && source.pool.portOffset == nil,
-      cookieTag: isSetByServer ? tag : nil)
+      cookieTag: isSetByServer ? tag : nil, speaksHTTP2: speaksHTTP2)
   }
 }
 
@@ -153,13 +156,14 @@ final class ListenerPart {
     }
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
+    let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)
+    let streams = HTTP2Session.Terms(
+      streamCount: limits.streams ?? ListenerConfiguration.Limits.usualStreams, headByteCount: headByteCount)
     record = ListenerRecord(
       isHTTP: listener.mode == .http, pool: pool,
       routes: try RouteBuilder(memory: memory, pools: source.pools).records(listener, slots: source.routeSlots),
       requestOptions: options,
-      headLimits: HeadLimits(
-        headByteCount: min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead),
-        fieldCount: min(max(limits.headerCount, 1), 10_000)),
+      headLimits: HeadLimits(headByteCount: headByteCount, fieldCount: min(max(limits.headerCount, 1), 10_000)),
       requestHead: Snapshot.ticks(listener.timeouts.requestHead), idle: Snapshot.ticks(listener.timeouts.idle),
       clientBody: Snapshot.ticks(listener.timeouts.clientBody), tunnel: Snapshot.ticks(listener.timeouts.tunnel),
       keepalive: Snapshot.seconds(listener.keepalive),
@@ -169,7 +173,8 @@ final class ListenerPart {
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,
       routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil },
-      tellsPort: listener.forwardedPort, errorPages: memory.keep(pages))
+      tellsPort: listener.forwardedPort, errorPages: memory.keep(pages),
+      http2: listener.http2 == .no ? nil : streams, takesPlainHTTP2: listener.http2 == .yes)
   }
 }
 

@@ -51,6 +51,11 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case termsChanged
   case serverHandshakeFailed
   case stopped
+  case brokeProtocol
+  case passedLimit
+  case sentBack
+  case serverReset
+  case serverWithoutStreams
 
   var words: StaticString {
     switch self {
@@ -101,6 +106,11 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .termsChanged: "terms for client certificates changed"
     case .serverHandshakeFailed: "TLS handshake with server failed"
     case .stopped: "cut off by the end of the balancer"
+    case .brokeProtocol: "client broke a rule of HTTP/2"
+    case .passedLimit: "client passed a limit of HTTP/2"
+    case .sentBack: "client has to sign in over HTTP/1.1"
+    case .serverReset: "server reset or refused the stream"
+    case .serverWithoutStreams: "server does not speak HTTP/2"
     }
   }
 
@@ -111,7 +121,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .answeredHere: "LR"
     case .malformed, .tooLarge, .refused, .denied, .connectionLimit, .handshakeFailed, .certificateRefused,
       .noRevocationList, .certificateRevoked, .certificateOutOfDate, .certificateMissing,
-      .noCertificate:
+      .noCertificate, .brokeProtocol, .passedLimit:
       "PR"
     case .headLate, .handshakeLate: "cR"
     case .headCutOff: "CR"
@@ -120,13 +130,13 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .queueFull: "PQ"
     case .queueLate: "sQ"
     case .leftQueue: "CQ"
-    case .noServer, .sorrySite, .connectFailed, .serverHandshakeFailed: "SC"
+    case .noServer, .sorrySite, .connectFailed, .serverHandshakeFailed, .serverWithoutStreams: "SC"
     case .connectLate: "sC"
     case .exhausted: "RC"
     case .leftConnecting: "CC"
-    case .serverClosed: "SH"
+    case .serverClosed, .serverReset: "SH"
     case .serverLate: "sH"
-    case .serverMalformed: "PH"
+    case .serverMalformed, .sentBack: "PH"
     case .serverCutOff, .tunnelServerReset: "SD"
     case .serverStalled: "sD"
     case .serverBadBody: "PD"

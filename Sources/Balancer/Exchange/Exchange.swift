@@ -22,6 +22,8 @@ struct Exchange: SlabItem {
   var wantsUpgrade = false
   /// It signs in the connection that it goes over, not itself alone.
   var signsIn = false
+  /// A call of gRPC to servers of HTTP/2. Either side may be quiet for as long as in a tunnel.
+  var isCall = false
   var setsCookie = false
   /// The first byte of an answer, perhaps an interim one, has come.
   var answerHasBegun = false
@@ -60,7 +62,7 @@ struct Exchange: SlabItem {
 }
 
 extension Worker {
-  /// The slab has a place for each client, and HTTP/1.1 has one exchange at a time.
+  /// The slab has a place for each connection and each stream, and those have one exchange at a time.
   @inline(__always)  // once per request
   mutating func beginExchange(_ client: Client) {
     endExchange(client)

@@ -8,6 +8,7 @@
 //   an answer of 502, 503 or 504                → the same, else the answer is passed on
 //   its host has gone without a word            → safe methods (where time-outs are repeated: as those): another server, else
 //                                                 it goes on waiting
+//   a stream of HTTP/2 is refused               → any method, free: another connection, then another server if there is one
 //   any byte of the final answer sent           → the client's connection ends: `cutOff`
 //
 // As often as the pool's retry allows, within its budget, and only while the whole request is still held. A connection that
@@ -36,6 +37,8 @@ package struct RetryState {
     case badStatus
     /// Checks of the server meet silence.
     case hostGone
+    /// A server of HTTP/2 says that it has not begun to work on the request.
+    case streamRefused
   }
 
   package enum Action: Equatable, Sendable {
@@ -44,6 +47,8 @@ package struct RetryState {
     /// A new connection to the same server.
     case sameServer
     case otherServerOrSame
+    /// A free try on the same server, or first on another one.
+    case otherConnection(triesOthers: Bool)
     /// Leave the present server, but only for a healthy one. `noteMove` follows if there is one.
     case move
   }
@@ -57,12 +62,17 @@ package struct RetryState {
     package var isRepeatable = false
     /// The whole request is still in memory.
     package var isHeld = false
+    /// All that the client has sent of it is; more may come.
+    package var isHeldSoFar = false
     /// Bytes of an answer have come that another try would have to take back.
     package var answerHasBegun = false
 
     package init() {}
   }
 
+  private static let largestRefusalCount = 4
+
+  private var refusalCount: UInt8 = 0
   private var connectFailureCount: UInt8 = 0
   private var replayCount: UInt8 = 0
   /// The request went to the same server again, after a kept connection had been closed.
@@ -94,6 +104,11 @@ package struct RetryState {
       guard mayRepeat(.timeout, facts) else { return .giveUp }
       replayCount &+= 1
       return .otherServer(isFree: false)
+    case .streamRefused:
+      guard facts.isHeldSoFar, !facts.answerHasBegun, refusalCount < Self.largestRefusalCount else { return .giveUp }
+      refusalCount += 1
+      // Servers also end connections for their age, so one refusal moves no client.
+      return .otherConnection(triesOthers: refusalCount > 1)
     case .badStatus: return mayRepeat(.status, facts) ? .move : .giveUp
     case .hostGone:
       // The server may still be alive, so only safe methods are repeated unless the pool repeats time-outs.

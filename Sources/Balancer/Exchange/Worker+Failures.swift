@@ -2,6 +2,7 @@
 
 internal import Balancing
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -14,6 +15,8 @@ enum ServerFailure: UInt8 {
   case refused
   /// The same: the TLS handshake has failed.
   case handshake
+  /// The same: the server has not begun with the settings of HTTP/2.
+  case preface
   /// Closed or reset, perhaps in the middle of an answer.
   case closed
   case malformed
@@ -27,6 +30,7 @@ enum ServerFailure: UInt8 {
     case .connect: "no connection"
     case .refused: "connection refused"
     case .handshake: "a failed TLS handshake"
+    case .preface: "no HTTP/2"
     case .closed: "connection lost"
     case .malformed: "a malformed answer"
     case .timedOut: "no answer in time"
@@ -58,6 +62,8 @@ extension Worker {
   /// The exchange on `upstream` cannot go on there.
   @inline(never)
   mutating func serverFailed(_ index: UpstreamIndex, _ upstream: Upstream, _ failure: ServerFailure) {
+    if upstream.pointee.session != nil { return carrierFailed(index, upstream, failure) }
+    if let stream = upstream.pointee.stream.http2, tookStreamFailure(index, upstream, stream, failure) { return }
     let place = upstream.pointee.client
     let client = clients[place]
     let server = upstream.pointee.server
@@ -78,7 +84,7 @@ extension Worker {
     let staleConnection = failure == .closed && wasReused && !client.pointee.exchange.answerHasBegun
     if !staleConnection { noteFailure(of: server, failure, isClients: isClients) }
     switch failure {
-    case .connect, .refused, .handshake: connectFailed(place, client, server, failure)
+    case .connect, .refused, .handshake, .preface: connectFailed(place, client, server, failure)
     case .closed where client.pointee.exchange.answerHasBegun:
       client.pointee.exchange.notes.ending = .serverClosed
       answer(place, client, status: 502, "the server closed its connection within the head of its answer")
@@ -108,7 +114,11 @@ extension Worker {
       answer(
         place, client, status: 503, "this node can open no more connections to servers", retryAfterSeconds: 1)
     } else if failure == .handshake {
+      client.pointee.exchange.notes.ending = .serverHandshakeFailed
       answer(place, client, status: 502, "the TLS handshake with the server failed")
+    } else if failure == .preface {
+      client.pointee.exchange.notes.ending = .serverWithoutStreams
+      answer(place, client, status: 502, "the server does not speak HTTP/2")
     } else {
       if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .connectFailed }
       answer(place, client, status: 502, "the connection to the server failed")
@@ -129,13 +139,14 @@ extension Worker {
     facts.attempts = snapshot.pools[pool].retryAttempts
     facts.method = exchange.method
     facts.isRepeatable = snapshot.pools[pool].terms.mayRepeat(exchange.method)
-    facts.isHeld = !exchange.isPastHolding && !exchange.request.isEmpty && client.pointee.phase != .body
+    facts.isHeldSoFar = !exchange.isPastHolding && !exchange.request.isEmpty
+    facts.isHeld = facts.isHeldSoFar && client.pointee.phase != .body
     facts.answerHasBegun = if case .badStatus = event { exchange.interimCount > 0 } else { exchange.answerHasBegun }
     return client.pointee.exchange.retries.handle(event, facts)
   }
 
   /// False, with nothing sent, if the request gets no other try.
-  private mutating func retried(
+  mutating func retried(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, after event: RetryState.Event
   ) -> Bool {
     let pool = snapshot.servers[server].pool
@@ -144,6 +155,12 @@ extension Worker {
     case .otherServer(let isFree): return tryElsewhere(place, client, server, pool, isFree: isFree)
     case .otherServerOrSame: if tryElsewhere(place, client, server, pool) { return true }
     case .sameServer: break
+    case .otherConnection(let triesOthers):
+      if triesOthers && tryElsewhere(place, client, server, pool, isFree: true) { return true }
+      noteRetry(client, pool: pool)
+      client.pointee.exchange.bodyIsDropped = false
+      sendAndReadOn(place, client, to: server)
+      return true
     }
     guard payForRetry(pool) else { return false }
     noteRetry(client, pool: pool)

@@ -19,11 +19,12 @@ extension Worker {
       }
       return true
     }
-    if let session = client.pointee.stream.tls {
-      guard tls.pointee.requiresCertificates, !session.name.isEmpty, session.name != hostName(head) else {
-        return false
-      }
-      refuse(index, client, head, count, status: 421, "the request's Host is not the name of this TLS connection")
+    if let session = secureSession(of: client) {
+      let isStrict = tls.pointee.requiresCertificates
+      guard isStrict || client.pointee.carrier.exists, namesAnotherHost(head, than: session),
+        isStrict || !session.covers(hostName(head))
+      else { return false }
+      refuseMisdirected(index, client, head, count)
       return true
     }
     guard let target = tls.pointee.redirect else {
@@ -46,6 +47,19 @@ extension Worker {
       : "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\nLocation: "
     redirect(index, client, head, count, Text(start), target, path, TargetHost(head, of: receiveStart))
     return true
+  }
+
+  /// False also where the client has named no host in its handshake.
+  func namesAnotherHost(_ head: RequestHead, than session: TLSSession) -> Bool {
+    let host = TargetHost(head, of: receiveStart).name
+    let letters = Text(start: receiveStart + host.offset, count: host.count)
+    var name = session.name
+    return name.withUTF8 { !$0.isEmpty && !$0.elementsEqual(letters) { $0 == ($1 &- 65 < 26 ? $1 | 0x20 : $1) } }
+  }
+
+  /// The client then tries a connection of that host's own.
+  mutating func refuseMisdirected(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) {
+    refuse(index, client, head, count, status: 421, "the request's Host is not the name of this TLS connection")
   }
 
   /// The answer to an http-01 challenge (RFC 8555, section 8.3). Every node can give it without knowing of the order.

@@ -37,7 +37,7 @@ extension Worker {
   /// 0: none. Behind NAT the client has used another port than ours, which shows in Host, and ours would break redirects.
   @inline(__always)  // once per request
   func forwardedPort(_ index: ClientIndex, _ client: Client, _ head: RequestHead, isTold: Bool?) -> UInt16 {
-    let port = (proxiedTo.isEmpty ? nil : proxiedTo[index]?.port) ?? client.pointee.localPort
+    let port = (proxiedTo.isEmpty ? nil : proxiedTo[connection(of: index)]?.port) ?? client.pointee.localPort
     if let isTold { return isTold ? port : 0 }
     var (place, named, scale) = (head.host.endOffset &- 1, 0, 1)
     while place > head.host.offset && receiveStart[place] &- 48 < 10 {

@@ -9,6 +9,8 @@ internal import TLS
 extension Worker {
   /// A request up to this length, head and body, is kept until its answer begins, so that it can be sent again.
   private static let heldByteCount = 16 * 1024
+  /// The same for servers of HTTP/2, which may refuse any stream when they stop. It exceeds their first window.
+  private static let heldByteCountOfStreams = 128 * 1024
   static let requestHeadReadByteCount = 16 * 1024
 
   var receiveStart: UnsafeMutablePointer<UInt8> { receiveArea + Self.headroom }
@@ -111,6 +113,7 @@ extension Worker {
       client.pointee.stream.hold(receiveStart, count, &buffers)
       return client.pointee.stream.mayRead
     case .fault(let fault):
+      if listener.pointee.takesPlainHTTP2 && beganHTTP2(index, client, count) { return false }
       client.pointee.keepsAlive = false
       client.pointee.headHasBegun = false
       beginExchange(client)
@@ -140,7 +143,7 @@ extension Worker {
     client.pointee.exchange.bodyFraming = head.framing
     client.pointee.exchange.bodyByteCount = head.framing.isCounted ? head.contentLength : 0
     client.pointee.exchange.awaitsContinue = head.flags.contains(.expectsContinue)
-    client.pointee.keepsAlive = head.keepsAlive
+    client.pointee.keepsAlive = head.keepsAlive && !client.pointee.carrier.exists
     client.pointee.phase = head.framing.isNone ? .waiting : .body
 
     if head.framing.isCounted && head.contentLength > listener.pointee.maximumBodyByteCount {
@@ -171,9 +174,10 @@ extension Worker {
     var additions = RequestAdditions(forwarding: client.pointee.forwardingText, via: snapshot.via)
     additions.port = forwardedPort(index, client, head, isTold: listener.pointee.tellsPort)
     var head = head
+    if client.pointee.carrier.exists { prepareStream(client, &head, options, &additions) }
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }
-    if let session = client.pointee.stream.tls, listener.pointee.tls?.pointee.asksForCertificates == true {
+    if listener.pointee.tls?.pointee.asksForCertificates == true, let session = secureSession(of: client) {
       additions.certificate = session.certificateField
     }
     if head.host.isEmpty {
@@ -229,7 +233,7 @@ extension Worker {
   }
 
   @inline(__always)
-  private mutating func prepareForwarding(_ index: ClientIndex, _ client: Client) {
+  mutating func prepareForwarding(_ index: ClientIndex, _ client: Client) {
     if client.pointee.hasForwardingText { return }
     client.pointee.hasForwardingText = true
     client.pointee.forwardingText = ForwardingText(
@@ -274,8 +278,7 @@ extension Worker {
       client.pointee.exchange.bodyByteCount &-= Int64(here)
       client.pointee.exchange.notes.bytesIn &+= Int64(here)
       if client.pointee.exchange.bodyByteCount == 0 { client.pointee.phase = .waiting }
-      noteProgress(
-        index, client, here, isLast: client.pointee.phase == .waiting, span: listener.pointee.clientBody)
+      noteBodyProgress(index, client, here)
       client.pointee.stream.holdNext(bytes + here, count &- here, &buffers)
       return passBody(index, client, bytes, here)
     }
@@ -291,7 +294,7 @@ extension Worker {
       return false
     }
     if step.status.isEnd { client.pointee.phase = .waiting }
-    noteProgress(index, client, step.consumed, isLast: step.status.isEnd, span: listener.pointee.clientBody)
+    noteBodyProgress(index, client, step.consumed)
     let rest = count &- step.consumed
     if step.status.isEnd {
       client.pointee.stream.holdNext(bytes + step.consumed, rest, &buffers)
@@ -323,7 +326,9 @@ extension Worker {
     }
     let server = client.pointee.upstream
     let isHolding = !client.pointee.exchange.isPastHolding && !client.pointee.exchange.answerHasBegun
-    if isHolding && client.pointee.exchange.request.count &+ count <= Self.heldByteCount {
+    let limit =
+      snapshot.pools[client.pointee.exchange.pool].terms.speaksHTTP2 ? Self.heldByteCountOfStreams : Self.heldByteCount
+    if isHolding && client.pointee.exchange.request.count &+ count <= limit {
       buffers.append(bytes, count, to: &client.pointee.exchange.request)
       return !server.exists ? true : sendRequest(index, client, upstreams[server])
     }

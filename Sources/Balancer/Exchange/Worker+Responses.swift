@@ -6,9 +6,6 @@ internal import Kernel
 internal import Primitives
 
 extension Worker {
-  /// Interim answers to one request; more is a server gone wrong.
-  private static let maximumInterimCount: UInt8 = 32
-
   /// Reads and passes on as far as it goes, and as the client takes it.
   mutating func readServer(_ index: UpstreamIndex, _ upstream: Upstream) {
     if upstream.pointee.phase == .answered {
@@ -71,7 +68,7 @@ extension Worker {
     }
   }
 
-  private mutating func goOnLater(_ index: UpstreamIndex, _ upstream: Upstream) {
+  mutating func goOnLater(_ index: UpstreamIndex, _ upstream: Upstream) {
     if upstream.pointee.stream.isDeferred { return }
     upstream.pointee.stream.isDeferred = true
     deferUntilAfterBatch(EventToken(index, upstream))
@@ -105,6 +102,7 @@ extension Worker {
     if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
       return
     }
+    if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)
     client.pointee.exchange.notes.isServerStatus = true
     client.pointee.exchange.notes.firstByteAt = now.nanoseconds
@@ -149,69 +147,13 @@ extension Worker {
     upstream.pointee.phase = .body
     upstream.pointee.bodyRemaining = max(0, head.contentLength)
     upstream.pointee.chunkedBody = ChunkedBody()
-    if client.pointee.exchange.route >= 0, let route = route(of: client) {
+    upstream.pointee.chunkedBody.isOfStream = upstream.pointee.stream.http2 != nil
+    // The status of a call stands in its trailers.
+    if client.pointee.exchange.route >= 0, !client.pointee.exchange.isCall, let route = route(of: client) {
       upstream.pointee.chunkedBody.dropsTrailers = !route.pointee.response.cut.isEmpty
     }
     let size = Int(head.byteCount)
     passAnswerBody(index, upstream, place, client, receiveStart + size, count &- size, headByteCount: written)
-  }
-
-  /// 1xx: passed on to clients of HTTP/1.1; 101 makes a tunnel if the client asked for one.
-  @inline(never)
-  private mutating func takeInterim(
-    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: ResponseHead,
-    _ count: Int
-  ) {
-    let size = Int(head.byteCount)
-    var head = head
-    var additions = ResponseAdditions()
-    if head.status == 101 {
-      guard head.flags.contains(.upgrade), client.pointee.exchange.wantsUpgrade, client.pointee.phase == .waiting else {
-        serverFailed(index, upstream, .malformed)
-        return
-      }
-      additions.connection = .upgrade
-      additions.via = snapshot.via
-      let server = upstream.pointee.server
-      if client.pointee.exchange.setsCookie { additions.cookie = snapshot.servers[server].setCookie }
-      if snapshot.listeners[Int(client.pointee.listener)].servedBy >= 0 {
-        nameServer(server, client, &head, &additions)
-      }
-    } else {
-      client.pointee.exchange.interimCount &+= 1
-      if client.pointee.exchange.interimCount > Self.maximumInterimCount {
-        serverFailed(index, upstream, .malformed)
-        return
-      }
-      hideName(client, &head)
-    }
-    upstream.pointee.stream.holdNext(receiveStart + size, count - size, &buffers)
-    if head.status == 101 || !client.pointee.exchange.isOldVersion {
-      let written = write(head, additions, of: upstream.pointee.server)
-      client.pointee.exchange.notes.bytesOut &+= Int64(written)
-      client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
-      if !client.pointee.stream.write(scratch, written, &buffers) {
-        clientIsGone(place, client)
-        return
-      }
-    }
-    if head.status == 101 {
-      client.pointee.exchange.notes.status = 101
-      client.pointee.exchange.notes.isServerStatus = true
-      client.pointee.exchange.notes.firstByteAt = now.nanoseconds
-      dropRequest(client)
-      stopWaitingForLeaving(client)
-      client.pointee.phase = .tunnel
-      upstream.pointee.phase = .tunnel
-      StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)
-      client.pointee.stream.mayRead = true
-      watch(place, client)
-    } else if client.pointee.phase == .waiting {
-      awaitAnswer(place, client)
-    } else if head.status == 100 && client.pointee.exchange.awaitsContinue {
-      client.pointee.exchange.awaitsContinue = false
-      awaitBody(place, client)
-    }
   }
 
   // MARK: Bodies

@@ -16,8 +16,8 @@ final class CheckSession {
   private var message: [UInt8]
 
   /// `records` gets the ClientHello.
-  init?(_ tls: ServerTLS, saying message: [UInt8], _ sockets: CheckSockets, records: inout [UInt8]) {
-    guard let session = sockets.vault.connect(to: SecureServer(tls), resumes: false, sockets.wire) else { return nil }
+  init?(_ server: SecureServer, saying message: [UInt8], _ sockets: CheckSockets, records: inout [UInt8]) {
+    guard let session = sockets.vault.connect(to: server, resumes: false, sockets.wire) else { return nil }
     self.session = session
     self.sockets = sockets
     self.message = message

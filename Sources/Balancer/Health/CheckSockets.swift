@@ -1,6 +1,7 @@
 // The sockets of checks. One whose check has ended with a reset is not closed but dissolved, and serves the next check of any
 // server: to make, watch and close one costs more than a quarter of a whole check.
 
+internal import HTTP2
 internal import Kernel
 internal import TLS
 
@@ -25,12 +26,14 @@ final class CheckSockets {
 
   let vault: TLSVault
   let wire = TLSWire()
+  let hub = HTTP2Hub()
 
   init(vault: TLSVault = TLSVault()) { self.vault = vault }
 
   deinit {
     for place in places where place.raw >= 0 { StreamSocket.close(place.raw) }
     wire.deallocate()
+    hub.deallocate()
   }
 
   /// Starts a connection. A place, or a negative error number. `speaks`: this side says something first, and once.

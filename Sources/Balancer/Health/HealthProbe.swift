@@ -3,6 +3,7 @@
 
 internal import Control
 internal import HTTP1
+internal import HTTP2
 internal import Health
 internal import Kernel
 internal import Patterns
@@ -51,6 +52,7 @@ struct HealthProbe {
   private var stepIndex = 0
   private let proxyHeader: ProxyHeaderVersion?
   let tls: ServerTLS?
+  private let speaksHTTP2: Bool
   let timeout: TimeSpan
   let address: SocketAddress
   private let pattern: BodyPattern?
@@ -63,6 +65,7 @@ struct HealthProbe {
   private var place: Int32 = -1
   private var run: ScriptRun?
   private var session: CheckSession?
+  private var stream: CheckStream?
   /// One that was killed and may not have ended yet, and when that was.
   var killed: (run: ScriptRun, at: Instant)?
   private(set) var deadline = Instant.distantFuture
@@ -87,6 +90,7 @@ struct HealthProbe {
     kind = check.kind
     steps = check.laterSteps ?? []
     tls = pool.tlsOfCheck(server)
+    speaksHTTP2 = if case .grpc = check.kind { true } else { pool.protocol == .h2 && endpoint == server.endpoint }
     timeout = check.timeout
     address = SocketAddress(endpoint)
     // A port of its own is taken for one that only the checks use.
@@ -102,6 +106,9 @@ struct HealthProbe {
     switch check.kind {
     case .none, .script: message = []
     case .tcp(let send, _): message = send
+    case .grpc(let service):
+      message = GRPCHealth.request(
+        service: service, host: server.host ?? pool.authority(of: server, port: endpoint.port))
     case .http(let path, let method, let host, _):
       let head = """
         \(method) \(path) HTTP/1.1\r
@@ -118,6 +125,7 @@ struct HealthProbe {
   /// Whether both say the same, of the same server.
   func asks(as other: HealthProbe) -> Bool {
     message == other.message && steps == other.steps && proxyHeader == other.proxyHeader && tls == other.tls
+      && speaksHTTP2 == other.speaksHTTP2
   }
 
   var isRunning: Bool { place >= 0 || run != nil }
@@ -127,9 +135,14 @@ struct HealthProbe {
   /// Starts a check; an outcome if it failed at once.
   mutating func start(now: Instant) -> CheckOutcome? {
     if case .script(let path) = kind { return start(path, now) }
+    switch kind {
+    case .http, .grpc: stream = speaksHTTP2 ? CheckStream(asking: message, isSecure: tls != nil, sockets) : nil
+    case .none, .tcp, .script: break
+    }
+    let message = stream?.frames() ?? message
     request = tls == nil ? message : []
     if let tls {
-      session = CheckSession(tls, saying: message, sockets, records: &request)
+      session = CheckSession(SecureServer(tls, speaksHTTP2: speaksHTTP2), saying: message, sockets, records: &request)
       if session == nil { return .failure("TLS: the file of tls.ca or tls.certificate is unusable") }
     }
     let result = sockets.connect(to: address, speaks: tls == nil && (!message.isEmpty || proxyHeader != nil))
@@ -197,6 +210,7 @@ struct HealthProbe {
       sockets.end(place, abortively: saysNothing || hasEnded)
     }
     session = nil
+    stream = nil
     place = -1
     deadline = .distantFuture
     received = []
@@ -246,8 +260,11 @@ struct HealthProbe {
     switch kind {
     case .none, .script: return .success("not checked")
     case .tcp: return receive(readiness, memory) { probe, ended in probe.judge(ended, now) }
-    case .http(_, let method, _, let expect):
-      return receive(readiness, memory) { probe, ended in probe.judgeHTTP(method, expect, ended, now, memory) }
+    case .http, .grpc:
+      let judge = AnswerJudge(kind: kind, pattern: pattern, memory: memory)
+      return receive(readiness, memory) { probe, ended in
+        judge.outcome(of: probe.received, ended: ended, took: Self.words(now - probe.started))
+      }
     }
   }
 
@@ -293,7 +310,8 @@ struct HealthProbe {
       }
       if count < 0 { return .failure(StreamSocket.words(for: Int32(-count))) }
       let bytes = Text(start: memory.area, count: count)
-      received += session?.open(bytes, records: &request) ?? bytes
+      let content = session?.open(bytes, records: &request) ?? bytes
+      if let stream { received += stream.answer(in: content) } else { received += content }
       hasEnded = count == 0 || session?.hasEnded == true
       if let session {
         let failure = send()
@@ -301,7 +319,10 @@ struct HealthProbe {
         if let failure { return failure }
         if !session.isEstablished { continue }
       }
-      if let failure = takeSteps() { return failure }
+      if let frames = stream?.frames(), !frames.isEmpty { request += session?.seal(frames) ?? frames }
+      if let fault = stream?.fault(hasEnded: hasEnded) { return .failure(fault) }
+      // A server may close right behind a whole answer, and then takes no acknowledgement.
+      if let failure = takeSteps(), stream == nil { return failure }
       if let outcome = judge(self, hasEnded) {
         // The end comes with the answer, as a rule. Where it was there before, a short read was all before it.
         if !hasEnded {
@@ -338,76 +359,6 @@ struct HealthProbe {
   private func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
     if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
     return ended ? .failure("the answer does not hold what is expected\(stepWords)") : nil
-  }
-
-  private func judgeHTTP(
-    _ method: String, _ expected: HealthCheckConfiguration.Expectation, _ ended: Bool, _ now: Instant,
-    _ memory: ProbeMemory
-  ) -> CheckOutcome? {
-    var head = ResponseHead()
-    var start = 0
-    let padded = received + [UInt8](repeating: 0, count: scanSlack)
-    // Interim answers come before the one that counts.
-    repeat {
-      let result = padded.withUnsafeBufferPointer {
-        head.parse(
-          $0.baseAddress! + start, count: received.count - start, isHeadRequest: method == "HEAD",
-          limits: Worker.serverHeadLimits, scratch: memory.scratch)
-      }
-      switch result {
-      case .incomplete: return ended ? .failure("the connection was closed before an answer") : nil
-      case .fault(let fault): return .failure("the answer is malformed: \(fault.words)")
-      case .complete: start += Int(head.byteCount)
-      }
-    } while head.isInterim
-    let status = Int(head.status)
-    guard expected.status.contains(where: { $0.contains(status) }) else { return .failure("status \(status)") }
-    guard let (body, isComplete) = Self.content(padded, start, received.count, head) else {
-      return .failure("status \(status), but its body is malformed")
-    }
-    let isWhole = ended || isComplete
-    if let text = expected.bodyContains, !Self.contains(body, Array(text.utf8)) {
-      return isWhole ? .failure("status \(status), but the body does not hold \"\(text)\"") : nil
-    }
-    if let pattern, let text = expected.bodyPattern {
-      // A part of the body may match where the whole does not. Of a longer one the beginning has to do.
-      if !isWhole && received.count < Self.largestAnswerByteCount { return nil }
-      switch body.withUnsafeBufferPointer({ memory.matcher.search(pattern.pattern, in: $0) }) {
-      case .found: break
-      case .absent: return .failure("status \(status), but the body does not match \"\(text)\"")
-      case .tooHard: return .failure("status \(status), but the body takes too long to match \"\(text)\"")
-      }
-    }
-    return .success("\(status) in \(Self.words(now - started))")
-  }
-
-  /// What has come of an answer's body, which starts at `start` of `bytes` and ends at `end` so far, without its chunks; and
-  /// whether that is all of it. Nil: it is malformed.
-  private static func content(
-    _ bytes: [UInt8], _ start: Int, _ end: Int, _ head: ResponseHead
-  ) -> (body: ArraySlice<UInt8>, isComplete: Bool)? {
-    switch head.framing {
-    case .none: return ([], true)
-    case .counted:
-      let count = min(Int64(end - start), head.contentLength)
-      return (bytes[start..<(start + Int(count))], count == head.contentLength)
-    case .untilClose: return (bytes[start..<end], false)
-    case .chunked: break
-    }
-    var chunks = ChunkedBody()
-    let scratch = UnsafeMutableBufferPointer<UInt8>.allocate(
-      capacity: ChunkedBody.scratchByteCount(for: end - start))
-    defer { scratch.deallocate() }
-    let step = bytes.withUnsafeBufferPointer {
-      chunks.read($0.baseAddress! + start, count: end - start, output: .content, scratch: scratch.baseAddress!)
-    }
-    if case .fault = step.status { return nil }
-    // Content in one piece is where it came, else it has been put together.
-    let body =
-      step.writtenCount > 0
-      ? Array(scratch[..<step.writtenCount])[...]
-      : bytes[(start + step.forward.offset)..<(start + step.forward.endOffset)]
-    return (body, step.status.isEnd)
   }
 
   static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool { end(of: part, in: bytes) != nil }

@@ -145,6 +145,9 @@ extension Worker {
     text.end &+= Int32(CapturedCounts.byteCount)
     Self.add(id, id.count, to: &text)
     Self.add(line, lineCount, to: &text)
+    if client.pointee.carrier.exists && line.prefix(lineCount).suffix(8).elementsEqual(Text("HTTP/1.1")) {
+      (text.tail - 3).update(from: Text("2.0").baseAddress!, count: 3)
+    }
     Self.add(host, hostCount, to: &text)
     Self.add(referer, refererCount, to: &text)
     Self.add(agent, agentCount, to: &text)
@@ -310,7 +313,7 @@ extension Worker {
       let server = client.pointee.upstream
       if server.exists && upstreams[server].pointee.phase == .connecting { return .leftConnecting }
       return hasAnswer ? .leftAnswer : .leftWaiting
-    case .proxyHeader, .hello, .handshake, .head, .file, .closing, .lingering: return .leftAnswer
+    case .proxyHeader, .hello, .handshake, .head, .file, .closing, .lingering, .carrier: return .leftAnswer
     }
   }
 

@@ -1,6 +1,7 @@
-// The lowest layer of a connection: a socket, with or without TLS, and the bytes that wait on either side of it. Every byte of a
-// connection passes here, so the layers above need not know which of the two it is.
+// The lowest layer of a connection: a socket with or without TLS, or a stream of HTTP/2, and the bytes that wait on either side of
+// it. Every byte of a connection passes here, so the layers above need not know which of the three it is.
 
+internal import HTTP2
 internal import Kernel
 internal import TLS
 
@@ -22,6 +23,8 @@ struct Transport {
   static let splicedWindow: Int32 = 64 * 1024
 
   var tls: TLSSession?
+  /// It stands in for the socket: there is no descriptor then, and no TLS.
+  var http2: HTTP2Stream?
   var descriptor: Int32 = -1
   /// How much is read at a time when bytes are passed on.
   var window = Transport.smallestWindow
@@ -61,6 +64,7 @@ struct Transport {
   mutating func read(into destination: UnsafeMutablePointer<UInt8>, room: Int, _ pool: inout BufferPool) -> ReadOutcome
   {
     if let tls { return read(tls, into: destination, room: room, &pool) }
+    if let http2 { return read(http2, into: destination, room: room) }
     return receive(destination, room)
   }
 
@@ -85,7 +89,7 @@ struct Transport {
   }
 
   /// Whether bytes, or the end, wait to be read. Nothing is taken.
-  var hasInput: Bool { inputIsUntried || holdsPartOfRecord || StreamSocket.hasInput(descriptor) }
+  var hasInput: Bool { inputIsUntried || holdsPartOfRecord || http2?.hasInput ?? StreamSocket.hasInput(descriptor) }
   var isDelivered: Bool { StreamSocket.undelivered(descriptor) == 0 }
 
   /// Takes bytes and drops them, which costs no copy.
@@ -118,7 +122,7 @@ struct Transport {
   @inline(__always)  // one per request
   mutating func offer(_ bytes: UnsafePointer<UInt8>, _ count: Int, _ pool: inout BufferPool) -> Int? {
     if let tls { return write(tls, bytes, count, &pool) ? count : nil }
-    let sent = StreamSocket.send(descriptor, bytes, count)
+    let sent = put(bytes, count)
     return isBroken(sent) ? nil : max(0, sent)
   }
 
@@ -128,11 +132,20 @@ struct Transport {
   ) -> ReadOutcome {
     if !output.isEmpty { return .blocked }
     let moved =
-      tls == nil
+      isPlainSocket
       ? ServedFile.send(file, at: offset, count, to: descriptor) : ServedFile.read(file, area, count, at: offset)
     if moved <= 0 { return moved == 0 ? .ended : moved == StreamSocket.wouldBlock ? .blocked : .failed }
-    return tls == nil || write(area, moved, &pool) ? .bytes(moved) : .failed
+    return isPlainSocket || write(area, moved, &pool) ? .bytes(moved) : .failed
   }
+
+  /// The result is that of send(2).
+  @inline(__always)  // one per message on the hot path
+  private func put(_ bytes: UnsafePointer<UInt8>, _ count: Int) -> Int {
+    if let http2 { return put(http2, bytes, count) }
+    return StreamSocket.send(descriptor, bytes, count)
+  }
+
+  private var isPlainSocket: Bool { tls == nil && http2 == nil }
 
   /// As `write`, of the socket's own bytes.
   @inline(__always)
@@ -141,7 +154,7 @@ struct Transport {
       pool.append(bytes, count, to: &output)
       return true
     }
-    let sent = StreamSocket.send(descriptor, bytes, count)
+    let sent = put(bytes, count)
     if sent == count { return true }
     return keepRest(sent, bytes, count, &pool)
   }
@@ -160,19 +173,21 @@ struct Transport {
   /// Sends what waits; the buffer goes back when all is gone. False when the connection is broken.
   mutating func flush(_ pool: inout BufferPool) -> Bool {
     if output.isEmpty { return true }
-    let sent = StreamSocket.send(descriptor, output.bytes, output.count)
+    let sent = put(output.bytes, output.count)
     if sent < 0 { return !isBroken(sent) }
     output.start &+= Int32(truncatingIfNeeded: sent)
     if output.isEmpty {
       pool.give(&output)
-      if hasShutDown { StreamSocket.shutdownWriting(descriptor) }
+      if hasShutDown { endOutput() }
     }
     noteUndelivered()
     return true
   }
 
   /// To be said when the kernel takes no more, or has all there is: from then on it shows whether the peer takes anything.
-  mutating func noteUndelivered() { undelivered = StreamSocket.undelivered(descriptor) }
+  mutating func noteUndelivered() {
+    undelivered = http2.map { Int32(clamping: $0.unsentByteCount) } ?? StreamSocket.undelivered(descriptor)
+  }
 
   /// What the peer has taken since the last look, in bytes: the socket need not have become writable for that, which takes a
   /// good part of a large buffer.
@@ -227,7 +242,7 @@ struct Transport {
   /// Whether bytes that go to another stream as they are are worth a splice.
   @inline(__always)
   func isSpliced(to receiver: borrowing Transport) -> Bool {
-    receiver.tls == nil && window >= Self.splicedWindow && input.isEmpty && tls == nil
+    window < Self.splicedWindow ? false : receiver.isPlainSocket && input.isEmpty && isPlainSocket
   }
 
   /// A stream of small messages goes back to being copied.
@@ -240,13 +255,18 @@ struct Transport {
     if hasShutDown { return }
     if isWhole { announceEnd(&pool) }
     hasShutDown = true
-    if output.isEmpty { StreamSocket.shutdownWriting(descriptor) }
+    if output.isEmpty { endOutput() }
+  }
+
+  private func endOutput() {
+    if let http2 { http2.endOutput() } else { StreamSocket.shutdownWriting(descriptor) }
   }
 
   mutating func close(_ pool: inout BufferPool, abortively: Bool) {
     if !abortively && !isCut && !hasLeft { announceEnd(&pool) }
     tls?.deallocate()
     tls = nil
+    http2.take()?.release(abortively: abortively)
     pool.give(&input)
     pool.give(&output)
     if descriptor >= 0 {

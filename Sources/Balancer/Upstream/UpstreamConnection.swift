@@ -1,6 +1,7 @@
-// A connection to a server, as a worker's slab holds it.
+// A connection to a server, or one of its streams of HTTP/2, as a worker's slab holds it.
 
 internal import HTTP1
+internal import HTTP2
 
 enum UpstreamPhase: UInt8 {
   case connecting
@@ -15,6 +16,8 @@ enum UpstreamPhase: UInt8 {
   /// The answer is whole, its request is not yet.
   case answered
   case tunnel
+  /// It speaks HTTP/2, and carries streams of one client. Each of those has a place of its own.
+  case carrier
 }
 
 struct UpstreamConnection: SlabItem {
@@ -40,10 +43,13 @@ struct UpstreamConnection: SlabItem {
   var outgoing = OutgoingFraming.asReceived
   var idleSince: Tick = 0
   var previousIdle = UpstreamIndex.nobody
+  /// Of a carrier in use: the next in its client's `upstreamCarriers`.
   var nextIdle = UpstreamIndex.nobody
   var bodyRemaining: Int64 = 0
   var chunkedBody = ChunkedBody()
   var stream = Transport()
+  /// Of a connection that speaks HTTP/2, in any phase.
+  var session: HTTP2Session?
 
   init() {}
 }

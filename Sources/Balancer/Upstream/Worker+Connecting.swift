@@ -1,4 +1,5 @@
-// A new connection to a server, until it can carry a request: TCP, the PROXY header, then TLS. All share the time to connect.
+// A new connection to a server, until it can carry a request: TCP, the PROXY header, then TLS. All share the time to connect,
+// and so do the settings of HTTP/2.
 
 internal import Kernel
 internal import Primitives
@@ -35,12 +36,17 @@ extension Worker {
     case .goesOn: break
     case .complete: upstreamIsOpen(index, upstream)
     case .failed:
-      clients[upstream.pointee.client].pointee.exchange.notes.ending = .serverHandshakeFailed
+      let client = clients[upstream.pointee.client]
+      if client.pointee.phase == .tunnel { client.pointee.exchange.notes.ending = .serverHandshakeFailed }
       serverFailed(index, upstream, .handshake)
     }
   }
 
-  private mutating func upstreamIsOpen(_ index: UpstreamIndex, _ upstream: Upstream) {
+  mutating func upstreamIsOpen(_ index: UpstreamIndex, _ upstream: Upstream) {
+    if upstream.pointee.session != nil {
+      upstream.pointee.phase = .carrier
+      return carrierIsReady(index, upstream, .write)
+    }
     let client = upstream.pointee.client
     noteConnected(clients[client])
     if clients[client].pointee.phase == .tunnel {

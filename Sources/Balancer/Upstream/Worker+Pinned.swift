@@ -13,7 +13,9 @@ extension Worker {
     _ index: UpstreamIndex, _ upstream: Upstream, _ client: Client, isReusable: Bool, abortively: Bool
   ) {
     let server = upstream.pointee.server
-    guard isReusable, client.pointee.keepsAlive, !snapshot.servers[server].isRetired else {
+    guard isReusable, client.pointee.keepsAlive, !snapshot.servers[server].isRetired,
+      !snapshot.servers[server].speaksHTTP2
+    else {
       releaseServer(index, upstream, reuse: false, abortively: abortively)
       return
     }

@@ -2,6 +2,7 @@
 
 internal import Balancing
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -44,6 +45,9 @@ extension Worker {
       giveBack(server)
       return .full
     }
+    if snapshot.servers[server].speaksHTTP2 {
+      return connectStream(index, client, to: server, mayReuse: reuse != .none)
+    }
     if !found.exists && reuse != .none && snapshot.servers[server].isReused {
       let next = idleHeads[server]
       if reuse == .any && next.exists && !upstreams[next].pointee.stream.holdsPartOfRecord || hasFreshIdle(server) {
@@ -54,11 +58,7 @@ extension Worker {
     }
     if !found.exists {
       if limit > 0 { makeRoom(server, limit) }
-      var opened = openServer(server, for: client)
-      if opened == .exhausted {
-        closeAllIdleServers()
-        opened = openServer(server, for: client)
-      }
+      let opened = openServer(server, for: client)
       guard case .upstream(let new) = opened else {
         giveBack(server)
         return opened
@@ -120,7 +120,14 @@ extension Worker {
     shared.idle.put(raw, session, to: server, now: now, until: now + span)
   }
 
-  private mutating func openServer(_ server: ServerSlot, for client: Client) -> Connected {
+  mutating func openServer(_ server: ServerSlot, for client: Client) -> Connected {
+    let opened = dial(server, for: client)
+    if opened != .exhausted { return opened }
+    closeAllIdleServers()
+    return dial(server, for: client)
+  }
+
+  private mutating func dial(_ server: ServerSlot, for client: Client) -> Connected {
     var address = snapshot.servers[server].address
     if let offset = snapshot.pools[snapshot.servers[server].pool].terms.portOffset {
       guard let port = UInt16(exactly: Int(client.pointee.localPort) + offset) else { return .refused }
@@ -169,7 +176,11 @@ extension Worker {
     if isOver || readiness.hasPeerClosed { upstream.pointee.stream.peerClosed = true }
     if readiness.isUrgent { upstream.pointee.stream.hasUrgentData = true }
     switch upstream.pointee.phase {
+    case .carrier:
+      carrierIsReady(index, upstream, readiness)
+      return
     case .idle:
+      if upstream.pointee.session != nil { return carrierIsReady(index, upstream, readiness) }
       // Nothing is due on it: bytes or an end, it is of no use any more.
       if isSpoiled(upstream, readiness) { dropIdle(index, upstream) }
       return
@@ -245,13 +256,16 @@ extension Worker {
     if upstream.pointee.stream.descriptor >= 0 {
       shared.serverLoads[upstream.pointee.server].open.wrappingSubtract(1, ordering: .relaxed)
     }
+    if upstream.pointee.session != nil { endSession(index, upstream, abortively: abortively) }
+    let session = upstream.pointee.stream.http2?.session
     upstream.pointee.stream.close(&buffers, abortively: abortively)
     timers.cancel(serverTimer(index))
     upstreams.give(index)
+    if let session, session.ownedCount == 0 { releaseCarrier(session) }
   }
 
   @inline(__always)
-  private mutating func pushIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
+  mutating func pushIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
     let server = upstream.pointee.server
     let head = idleHeads[server]
     counters.servers[server].idle.increase()
@@ -266,7 +280,7 @@ extension Worker {
   }
 
   @inline(__always)
-  private mutating func unlinkIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
+  mutating func unlinkIdle(_ index: UpstreamIndex, _ upstream: Upstream) {
     let previous = upstream.pointee.previousIdle
     let next = upstream.pointee.nextIdle
     if previous.exists {

@@ -1,6 +1,7 @@
 // What happens when time is up. A client's connection has one deadline at a time; which one it is follows from what the
 // connection is waiting for.
 
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 
@@ -26,12 +27,21 @@ extension Worker {
     timers.set(index, tick &+ span)
   }
 
+  /// The same for bytes of a request's body. Any message keeps a call of gRPC alive.
+  @inline(__always)  // once per read of a body
+  mutating func noteBodyProgress(_ index: ClientIndex, _ client: Client, _ count: Int) {
+    let isEnough = client.pointee.phase == .waiting || client.pointee.exchange.isCall
+    noteProgress(index, client, count, isLast: isEnough, span: bodySpan(client))
+  }
+
   /// The whole request has been read, or its answer flows already: from here the server's time runs, unless we still have
   /// to send.
   @inline(__always)
   mutating func awaitAnswer(_ index: ClientIndex, _ client: Client) {
     if client.pointee.phase != .waiting && !client.pointee.exchange.headIsSent { return }
-    let time = snapshot.pools[client.pointee.exchange.pool].response
+    let time =
+      client.pointee.exchange.isCall && client.pointee.exchange.headIsSent
+      ? snapshot.listeners[Int(client.pointee.listener)].tunnel : snapshot.pools[client.pointee.exchange.pool].response
     // Who has ended its direction may have gone: another server gets no more time for it than the one before.
     let hasEnded =
       client.pointee.stream.peerClosed && client.pointee.phase == .waiting
@@ -55,7 +65,8 @@ extension Worker {
   }
 
   private func bodySpan(_ client: Client) -> Tick {
-    client.pointee.exchange.awaitsContinue
+    if client.pointee.exchange.isCall { return snapshot.listeners[Int(client.pointee.listener)].tunnel }
+    return client.pointee.exchange.awaitsContinue
       ? snapshot.pools[client.pointee.exchange.pool].response
       : snapshot.listeners[Int(client.pointee.listener)].clientBody
   }
@@ -71,7 +82,7 @@ extension Worker {
         switch upstreams[index].pointee.phase {
         case .idle: dropIdle(index, upstreams[index])
         case .pinned: pinnedIsOver(upstreams[index])
-        case .connecting, .head, .body, .answered, .tunnel: break
+        case .connecting, .head, .body, .answered, .tunnel, .carrier: break
         }
       }
     }
@@ -85,6 +96,10 @@ extension Worker {
       return
     }
     switch client.pointee.phase {
+    case .carrier: carrierIsLate(index, client)
+    case .head where client.pointee.stream.http2?.hasHead == false:
+      // No other frame can come before the end of a header block.
+      dropCarrier(client.pointee.carrier, .headLate)
     case .head:
       if !client.pointee.stream.output.isEmpty {
         // The end of the last answer still waits for the client: without it, only a reset says the truth.
@@ -170,7 +185,10 @@ extension Worker {
 
   /// Whether a client that is late takes what it gets all the same, and has more time.
   mutating func clientTakes(_ index: ClientIndex, _ client: Client) -> Bool {
-    if client.pointee.stream.takeDelivered() < Self.leastProgress { return false }
+    if client.pointee.stream.takeDelivered() < Self.leastProgress && !waitsItsTurn(client) {
+      carrier(of: client)?.pointee.session?.finishFarewell()
+      return false
+    }
     timers.set(index, tick &+ snapshot.listeners[Int(client.pointee.listener)].idle)
     return true
   }
@@ -194,6 +212,7 @@ extension Worker {
     nextIdleLook = now + Self.idleLookInterval
     for index in clients.indices {
       let client = clients[index]
+      if client.pointee.phase == .carrier { letGo(index, client, patience: stopPatience) }
       guard client.pointee.isOpen, isBetweenRequests(client), isLeftAlone(client, for: stopPatience) else { continue }
       closeClient(index, client, abortively: false)
     }
@@ -202,7 +221,7 @@ extension Worker {
   /// Or before the first.
   func isBetweenRequests(_ client: Client) -> Bool {
     (client.pointee.phase == .head || client.pointee.phase == .hello) && !client.pointee.headHasBegun
-      && client.pointee.stream.output.isEmpty && client.pointee.stream.input.isEmpty
+      && client.pointee.stream.output.isEmpty && client.pointee.stream.input.isEmpty && !client.pointee.carrier.exists
   }
 
   /// Whether there is nothing left to wait for.
@@ -220,6 +239,7 @@ extension Worker {
       let isWhole =
         client.pointee.phase == .lingering
         || isBetweenRequests(client) && !client.pointee.stream.hasInput
+      if client.pointee.session != nil { endSession(client, .stopped) }
       if client.pointee.exchange.notes.isUnderWay && client.pointee.exchange.notes.ending == .none {
         client.pointee.exchange.notes.ending = .stopped
       }

@@ -66,9 +66,9 @@ extension Worker {
   }
 
   /// Marks a client that is connected to a leaving address. Tunnels cannot be ended gently and hold nothing up; nor do clients that
-  /// have had their last answer.
+  /// have had their last answer. A stream of HTTP/2 goes with its connection.
   mutating func noteLeaving(_ client: Client) {
-    if client.pointee.phase == .tunnel || client.pointee.phase == .lingering
+    if client.pointee.phase == .tunnel || client.pointee.phase == .lingering || client.pointee.carrier.exists
       || !snapshot.listeners[Int(client.pointee.listener)].isHTTP
     {
       return
@@ -117,6 +117,9 @@ extension Worker {
   private mutating func closeIdleLeaving() {
     for index in clients.indices {
       let client = clients[index]
+      if client.pointee.isLeaving && client.pointee.phase == .carrier {
+        letGo(index, client, patience: handover.patience)
+      }
       guard client.pointee.isOpen, client.pointee.isLeaving, client.pointee.phase == .head || isBetweenRequests(client),
         client.pointee.stream.output.isEmpty, !client.pointee.headHasBegun, isLeftAlone(client, for: handover.patience)
       else { continue }

@@ -52,6 +52,7 @@ extension Worker {
     }
     dropRetiredPinned()
     endOutdatedSessions()
+    endOutdatedCarriers()
     // Connections of removed listeners are not closed where they wait: a request may be on its way. Their next answer is
     // their last (`mustClose`), or their idle time ends them.
     defer { reports.post(.tookOver(generation: swap.generation), from: index) }
@@ -226,7 +227,7 @@ extension Worker {
       if snapshot.listeners[listener].isRetired { use.listeners.insert(listener) }
       switch client.pointee.phase {
       case .body, .waiting, .tunnel: use.pools.insert(client.pointee.exchange.pool.offset)
-      case .head, .file, .closing, .lingering, .proxyHeader, .hello, .handshake: break
+      case .head, .file, .closing, .lingering, .proxyHeader, .hello, .handshake, .carrier: break
       }
     }
     for index in upstreams.indices where upstreams[index].pointee.isOpen {

@@ -2,10 +2,11 @@
 // leaves its worker, so nothing here is locked. All state is in this one struct, a local variable of the thread, and is
 // changed by mutating methods: the compiled code neither counts references nor checks exclusivity.
 //
-// The methods stand in the folder of the layer that they work on: Transport, Client, Exchange, Upstream, Log.
+// The methods stand in the folder of the layer that they work on: Transport, Client, Streams, Exchange, Upstream, Log.
 
 internal import Balancing
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Patterns
 internal import Primitives
@@ -83,6 +84,12 @@ struct Worker: ~Copyable {
   var timers: TimerWheel
   var buffers = BufferPool()
   let wire = TLSWire()
+  let hub = HTTP2Hub()
+  /// Connections and streams of HTTP/2 share `clients`, and neither kind takes the other's places.
+  let connectionCapacity: Int
+  var streamCount = 0
+  /// `hub.heldByteCount` as of the last batch.
+  var streamByteCount = 0
   /// Clients whose ClientHello is whole, in the order of their coming.
   var waitingHellos: ArraySlice<(token: EventToken, name: String)> = []
   /// Clients that have sent more of their handshake.
@@ -163,13 +170,15 @@ struct Worker: ~Copyable {
     now = start
     random = SeededRandom(seed: UInt64(bitPattern: Clock.unixNanoseconds) ^ UInt64(seed.index) << 56)
 
-    exchanges = Slab(capacity: seed.clientCapacity + 1, blank: Exchange())
+    connectionCapacity = seed.clientCapacity
+    let placeCount = seed.clientCapacity + max(seed.clientCapacity, Self.smallestStreamCapacity)
+    exchanges = Slab(capacity: placeCount + 1, blank: Exchange())
     let blank = exchanges.take()
     noExchange = exchanges[blank]
-    clients = Slab(capacity: seed.clientCapacity, blank: ClientConnection(current: noExchange))
-    upstreams = Slab(capacity: seed.clientCapacity * 2, blank: UpstreamConnection())
-    timers = TimerWheel(capacity: seed.clientCapacity * 3)
-    forwardingTexts = .allocate(capacity: seed.clientCapacity * ForwardingText.byteCapacity)
+    clients = Slab(capacity: placeCount, blank: ClientConnection(current: noExchange))
+    upstreams = Slab(capacity: placeCount * 2, blank: UpstreamConnection())
+    timers = TimerWheel(capacity: placeCount * 3)
+    forwardingTexts = .allocate(capacity: placeCount * ForwardingText.byteCapacity)
     pathArea = .allocate(capacity: Self.pathByteCount)
     targetArea = .allocate(capacity: Self.targetByteCount)
     // All of these get their size with the first snapshot.
@@ -237,6 +246,7 @@ struct Worker: ~Copyable {
       if waitingCount > 0 && tick >= nextQueueLook { lookAtQueues() }
       if !dueQueues.isEmpty { serveDueQueues() }
       if !handover.jobs.isEmpty { advanceHandover() }
+      if streamByteCount > 0 || hub.hasWork { serveSessions() }
       if isStopped() { return }
     }
   }
@@ -249,7 +259,7 @@ struct Worker: ~Copyable {
   private var hasUnwatched: Bool { !unwatched.isEmpty || !unwatchedBefore.isEmpty }
 
   private func waitingTime() -> TimeSpan? {
-    if !deferred.isEmpty || !dueQueues.isEmpty || handshakesWait { return .zero }
+    if !deferred.isEmpty || !dueQueues.isEmpty || handshakesWait || hub.hasWork { return .zero }
     // A handover is a matter of milliseconds.
     if !handover.jobs.isEmpty { return .milliseconds(1) }
     var limit: Tick = stopDeadline == nil ? 256 : 4
@@ -352,7 +362,7 @@ struct Worker: ~Copyable {
   /// `most`, or less while much waits for slow readers: what is read may have to wait as well.
   @inline(__always)  // once per read
   func room(upTo most: Int) -> Int {
-    let lent = buffers.lentByteCount
+    let lent = buffers.lentByteCount &+ streamByteCount
     if lent <= Self.tightBufferByteCount { return most }
     return Int(Transport.smallestWindow) / (lent <= Self.tightestBufferByteCount ? 1 : 2)
   }

@@ -1,0 +1,208 @@
+// Connections of HTTP/2 to servers. A carrier serves the streams of one client's connection at a time, so a slow or hostile client
+// harms nobody else. Without streams it joins the idle connections, where any client may take it.
+
+internal import HTTP1
+internal import HTTP2
+internal import Kernel
+internal import Primitives
+
+extension Worker {
+  /// RFC 9113 recommends that servers take at least this many streams.
+  private static let assumedStreamCount = 100
+
+  // MARK: Opening
+
+  /// The part of `connect` for a server of HTTP/2. The request has been counted.
+  @inline(never)
+  mutating func connectStream(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool)
+    -> Connected
+  {
+    let place = upstreams.take()
+    let found = place.exists ? carrier(to: server, for: connection(of: index), mayReuse: mayReuse) : .exhausted
+    guard case .upstream(let carrier) = found, let session = upstreams[carrier].pointee.session else {
+      if place.exists { upstreams.give(place) }
+      giveBack(server)
+      return found
+    }
+    let upstream = upstreams[place]
+    upstream.pointee.isOpen = true
+    upstream.pointee.server = server
+    upstream.pointee.client = index
+    upstream.pointee.phase = session.hasSettings ? .head : .connecting
+    upstream.pointee.isReused = session.hasSettings
+    // A stream carries one exchange.
+    upstream.pointee.isOutdated = true
+    upstream.pointee.stream = Transport(session.openStream(), owner: EventToken(place, upstream))
+    client.pointee.upstream = place
+    client.pointee.lastServer = server
+    noteConnecting(client, to: server, isReused: session.hasSettings)
+    return .upstream(place)
+  }
+
+  /// One of the client's own with room for a stream, an idle one, or a new one.
+  private mutating func carrier(to server: ServerSlot, for owner: ClientIndex, mayReuse: Bool) -> Connected {
+    var streamCount = Self.assumedStreamCount
+    var index = clients[owner].pointee.upstreamCarriers
+    while index.exists {
+      if upstreams[index].pointee.server == server, let session = upstreams[index].pointee.session {
+        if session.hasRoom && !upstreams[index].pointee.isOutdated { return .upstream(index) }
+        if session.streamLimit > 0 { streamCount = min(streamCount, session.streamLimit) }
+      }
+      index = upstreams[index].pointee.nextIdle
+    }
+    if mayReuse && idleHeads[server].exists {
+      index = idleHeads[server]
+      unlinkIdle(index, upstreams[index])
+      upstreams[index].pointee.phase = .carrier
+    } else {
+      let opened = openServer(server, for: clients[owner])
+      guard case .upstream(let new) = opened else { return opened }
+      index = new
+      let terms = HTTP2Session.Terms(
+        streamCount: streamCount, headByteCount: Self.serverHeadLimits.headByteCount,
+        isSecure: snapshot.servers[server].tls != nil)
+      upstreams[index].pointee.session = HTTP2Session(
+        .client, terms, owner: EventToken(index, upstreams[index]).rawValue, hub)
+    }
+    upstreams[index].pointee.client = owner
+    upstreams[index].pointee.nextIdle = clients[owner].pointee.upstreamCarriers
+    clients[owner].pointee.upstreamCarriers = index
+    return .upstream(index)
+  }
+
+  /// The server's settings have come. Streams beyond its limit go to another connection.
+  private mutating func openStreams(_ session: HTTP2Session) {
+    let limit = session.streamLimit
+    for (rank, token) in session.owners.map(EventToken.init).enumerated() {
+      guard let upstream = upstream(for: token) else { continue }
+      if rank < limit { upstreamIsOpen(token.upstream, upstream) } else { streamWasRefused(token.upstream, upstream) }
+    }
+  }
+
+  // MARK: Events
+
+  @inline(never)
+  mutating func carrierIsReady(_ index: UpstreamIndex, _ carrier: Upstream, _ readiness: Readiness) {
+    guard let session = carrier.pointee.session else { return }
+    let token = EventToken(index, carrier)
+    if readiness.isReadable || readiness.isOver { carrier.pointee.stream.mayRead = true }
+    // A broken socket shows when it is read, behind the answers that it still holds.
+    if readiness.isWritable && carrier.pointee.stream.flush(&buffers) { session.becomeDue() }
+    for _ in 0..<Self.largestTurn / Self.bodyShare {
+      let hadSettings = session.hasSettings
+      let outcome = feed(session, from: &carrier.pointee.stream)
+      if outcome == .ended || outcome == .failed { return carrierFailed(index, carrier, .closed) }
+      if carrier.pointee.phase == .idle {
+        if !session.hasRoom { return dropIdle(index, carrier) }
+      } else {
+        if session.hasSettings && !hadSettings { openStreams(session) }
+        deliverStreamEvents()
+      }
+      if outcome == .drained || upstream(for: token) == nil { return }
+    }
+    goOnLater(index, carrier)
+  }
+
+  mutating func flushCarrier(_ index: UpstreamIndex, _ carrier: Upstream) {
+    guard let session = carrier.pointee.session else { return }
+    if carrier.pointee.phase == .connecting { return session.postpone() }
+    if !sendFrames(session, over: &carrier.pointee.stream) {
+      // Answers, or a GOAWAY that allows retries, may wait before the break.
+      carrier.pointee.isOutdated = true
+      goOnLater(index, carrier)
+    } else if session.isOver {
+      carrierFailed(index, carrier, .closed)
+    }
+  }
+
+  // MARK: Ending
+
+  /// The last stream has been released.
+  @inline(never)
+  mutating func releaseCarrier(_ session: HTTP2Session) {
+    guard let index = session.owner.map({ EventToken(rawValue: $0).upstream }) else { return }
+    let carrier = upstreams[index]
+    guard session.hasSettings, session.hasRoom, !carrier.pointee.isOutdated, stopDeadline == nil, isPooled(carrier)
+    else { return closeServer(index, carrier, abortively: false) }
+    unlinkCarrier(index, carrier)
+    pushIdle(index, carrier)
+  }
+
+  private mutating func unlinkCarrier(_ index: UpstreamIndex, _ carrier: Upstream) {
+    guard carrier.pointee.client.exists else { return }
+    let (owner, next) = (clients[carrier.pointee.client], carrier.pointee.nextIdle)
+    carrier.pointee.client = .nobody
+    var previous = owner.pointee.upstreamCarriers
+    if previous == index { return owner.pointee.upstreamCarriers = next }
+    while upstreams[previous].pointee.nextIdle != index { previous = upstreams[previous].pointee.nextIdle }
+    upstreams[previous].pointee.nextIdle = next
+  }
+
+  /// The carrier is being closed. Its streams learn of that by events.
+  @inline(never)
+  mutating func endSession(_ index: UpstreamIndex, _ carrier: Upstream, abortively: Bool) {
+    guard let session = carrier.pointee.session.take() else { return }
+    unlinkCarrier(index, carrier)
+    if !abortively && session.hasSettings && session.ownedCount == 0 {
+      session.finishFarewell()
+      _ = sendFrames(session, over: &carrier.pointee.stream)
+    }
+    session.deallocate()
+  }
+
+  mutating func carrierFailed(_ index: UpstreamIndex, _ carrier: Upstream, _ failure: ServerFailure) {
+    guard let session = carrier.pointee.session else { return }
+    if carrier.pointee.phase == .idle { return dropIdle(index, carrier) }
+    let waiting = session.owners.map(EventToken.init).filter { upstreams[$0.upstream].pointee.phase == .connecting }
+    closeServer(index, carrier, abortively: false)
+    for token in waiting {
+      guard let upstream = upstream(for: token) else { continue }
+      serverFailed(token.upstream, upstream, failure == .closed ? .preface : failure)
+    }
+  }
+
+  // MARK: Failed streams
+
+  /// False leaves the failure to the rules for connections.
+  @inline(never)
+  mutating func tookStreamFailure(
+    _ index: UpstreamIndex, _ upstream: Upstream, _ stream: HTTP2Stream, _ failure: ServerFailure
+  ) -> Bool {
+    // The whole connection may hang.
+    if failure == .timedOut || failure == .connect { retireCarrier(of: stream) }
+    guard failure == .closed else { return false }
+    switch stream.cause {
+    case .connectionLost: return false
+    case .malformed, nil: serverFailed(index, upstream, .malformed)
+    case .refused:
+      retireCarrier(of: stream)
+      streamWasRefused(index, upstream)
+    case .reset(let code):
+      let (place, client) = (upstream.pointee.client, clients[upstream.pointee.client])
+      // Servers reset streams at their clients' deadlines and mistakes, so this ejects no server.
+      noteFailure(of: upstream.pointee.server, .closed, isClients: true)
+      client.pointee.exchange.notes.ending = .serverReset
+      if code == .cancel || client.pointee.exchange.isCall { client.pointee.stream.http2?.resetLater(code) }
+      if client.pointee.exchange.headIsSent || client.pointee.exchange.isCall {
+        cutOff(place, client)
+      } else {
+        answer(place, client, status: 502, "the server reset the request's stream")
+      }
+    }
+    return true
+  }
+
+  private func retireCarrier(of stream: HTTP2Stream) {
+    if let owner = stream.session?.owner { upstreams[EventToken(rawValue: owner).upstream].pointee.isOutdated = true }
+  }
+
+  private mutating func streamWasRefused(_ index: UpstreamIndex, _ upstream: Upstream) {
+    let (place, client, server) = (upstream.pointee.client, clients[upstream.pointee.client], upstream.pointee.server)
+    client.pointee.exchange.notes.ending = .serverReset
+    if client.pointee.exchange.headIsSent { return cutOff(place, client) }
+    releaseServer(index, upstream, reuse: false, abortively: true)
+    if retried(place, client, server, after: .streamRefused) { return }
+    noteFailure(of: server, .unavailable, isClients: client.pointee.exchange.isPastHolding)
+    answer(place, client, status: 502, "the server refused the request's stream")
+  }
+}

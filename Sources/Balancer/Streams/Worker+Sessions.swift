@@ -1,0 +1,82 @@
+// The work that connections of HTTP/2 have in common, to clients and to servers. Such a connection is called a carrier. Its streams
+// have places of their own in the slabs, where they run as connections of HTTP/1.1 with one exchange. Frames are sent once per
+// batch of events, so many answers share one record and one system call.
+
+internal import HTTP2
+internal import Kernel
+internal import Primitives
+
+extension Worker {
+  /// Even a listener with few connections needs room for their streams.
+  static let smallestStreamCapacity = 8_192
+  /// Sent frames let streams go on, which makes new frames. The rest waits for the next pass of the loop.
+  private static let largestRoundCount = 3
+  private static let carrierReadByteCount = 64 * 1024
+
+  enum CarrierRead { case more, drained, ended, failed }
+
+  @inline(never)
+  mutating func serveSessions() {
+    for _ in 0..<Self.largestRoundCount where hub.hasWork {
+      deliverStreamEvents()
+      for _ in 0..<hub.dueCount {
+        guard let token = hub.takeDue().map(EventToken.init) else { break }
+        if let client = client(for: token) { flushCarrier(token.client, client) }
+        if let upstream = upstream(for: token) { flushCarrier(token.upstream, upstream) }
+      }
+    }
+    streamByteCount = hub.heldByteCount
+  }
+
+  mutating func deliverStreamEvents() {
+    for _ in 0..<hub.eventCount {
+      guard let (owner, events) = hub.takeEvent() else { return }
+      let token = EventToken(rawValue: owner)
+      if let client = client(for: token) {
+        if client.pointee.phase == .closing && client.pointee.stream.output.isEmpty {
+          finishStream(token.client, client)
+        } else {
+          clientIsReady(token.client, client, Readiness(events))
+        }
+      } else if let upstream = upstream(for: token) {
+        serverIsReady(token.upstream, upstream, Readiness(events))
+      }
+    }
+  }
+
+  /// Nil if the token is of another kind, or of an earlier holder of the place.
+  func client(for token: EventToken) -> Client? {
+    token.kind == .client && token.isFor(clients[token.client].pointee.generation) ? clients[token.client] : nil
+  }
+
+  func upstream(for token: EventToken) -> Upstream? {
+    token.kind == .server && token.isFor(upstreams[token.upstream].pointee.generation) ? upstreams[token.upstream] : nil
+  }
+
+  /// Gives the session the bytes that are held, or those of one read. A carrier is read even while its output waits, because
+  /// window updates and resets come that way.
+  mutating func feed(_ session: HTTP2Session, from socket: inout Transport) -> CarrierRead {
+    var count = socket.takeInput(receiveStart, &buffers)
+    if count == 0 {
+      guard socket.mayRead else { return socket.hasEnded ? .ended : .drained }
+      switch socket.read(into: receiveStart, room: Self.carrierReadByteCount, &buffers) {
+      case .bytes(let received): count = received
+      case .blocked: return .drained
+      case .ended: return .ended
+      case .failed: return .failed
+      }
+    }
+    session.receive(receiveStart, count, second: Int(tick / Self.second))
+    return socket.mayRead || socket.hasEnded ? .more : .drained
+  }
+
+  /// Sends one portion of frames unless earlier ones still wait. False when the connection is broken.
+  mutating func sendFrames(_ session: HTTP2Session, over socket: inout Transport) -> Bool {
+    guard socket.output.isEmpty else {
+      session.postpone()
+      return true
+    }
+    let frames = session.produce()
+    return frames.isEmpty || socket.write(frames.baseAddress!, frames.count, &buffers)
+  }
+}

@@ -1,0 +1,35 @@
+// The limits for a peer that makes work without wanting a result, as a pure value.
+
+package struct AbuseLimits {
+  /// Streams that may be reset before their answers end, at once and per second after that.
+  package static let resetBurst = 1_000
+  package static let resetRate = 33
+  /// A peer may send this many times the bytes of heads and bodies, with `freeByteCount` added to those.
+  package static let wasteFactor = 8
+  package static let freeByteCount = 1 << 20
+
+  private var resetCredit = resetBurst
+  private var creditSecond = 0
+  private var receivedByteCount = 0
+  private var payloadByteCount = 0
+
+  package init() {}
+
+  /// False once the peer has used up its resets.
+  package mutating func allowsReset(second: Int) -> Bool {
+    resetCredit = min(Self.resetBurst, resetCredit + max(0, second - creditSecond) * Self.resetRate)
+    creditSecond = second
+    if resetCredit == 0 { return false }
+    resetCredit -= 1
+    return true
+  }
+
+  /// Both directions count, because a download needs window updates.
+  package mutating func notePayload(_ count: Int) { payloadByteCount += count }
+
+  /// False once too few of the received bytes have been of use.
+  package mutating func allowsReceived(_ count: Int) -> Bool {
+    receivedByteCount += count
+    return receivedByteCount <= Self.wasteFactor * (payloadByteCount + Self.freeByteCount)
+  }
+}

@@ -1,0 +1,101 @@
+// Bytes that wait in a stream, and small helpers for texts. The hub counts every block, so a worker can see when memory gets tight.
+
+internal import Glibc
+
+typealias Text = UnsafeBufferPointer<UInt8>
+
+struct ByteQueue {
+  private static let smallestCapacity = 512
+
+  private var base: UnsafeMutablePointer<UInt8>?
+  private var start = 0
+  private var end = 0
+  /// It outlasts the block, so a fast stream need not grow each new block again.
+  private var capacity = 0
+
+  var count: Int { end &- start }
+  var isEmpty: Bool { start == end }
+  var text: Text { Text(start: base.map { $0 + start }, count: count) }
+
+  mutating func append(_ words: StaticString, _ hub: HTTP2Hub) { append(Text(words), hub) }
+
+  mutating func append(_ bytes: Text, _ hub: HTTP2Hub) {
+    guard let source = bytes.baseAddress, bytes.count > 0 else { return }
+    if base == nil || end &+ bytes.count > capacity { makeRoom(bytes.count, hub) }
+    (base! + end).update(from: source, count: bytes.count)
+    end &+= bytes.count
+  }
+
+  mutating func append(decimal number: Int64, _ hub: HTTP2Hub) {
+    var digits = String(number)
+    digits.withUTF8 { append($0, hub) }
+  }
+
+  private mutating func makeRoom(_ more: Int, _ hub: HTTP2Hub) {
+    let (kept, wanted) = (count, count + more)
+    // Moving the bytes down pays only if it wins as much room as it copies.
+    if let base, start >= kept, wanted <= capacity {
+      base.update(from: base + start, count: kept)
+    } else {
+      var next = base == nil ? max(Self.smallestCapacity, min(capacity, 4 * more)) : 2 * capacity
+      while next < wanted { next *= 2 }
+      let block = UnsafeMutablePointer<UInt8>.allocate(capacity: next)
+      if let base { block.update(from: base + start, count: kept) }
+      free(hub)
+      (base, capacity) = (block, next)
+      hub.state.pointee.heldByteCount += next
+    }
+    (start, end) = (0, kept)
+  }
+
+  /// Moves at most `room` bytes out, and returns their count. An empty queue holds no block.
+  mutating func take(into destination: UnsafeMutablePointer<UInt8>, room: Int, _ hub: HTTP2Hub) -> Int {
+    let taken = min(room, count)
+    if taken <= 0 { return 0 }
+    destination.update(from: base! + start, count: taken)
+    start &+= taken
+    if isEmpty { free(hub) }
+    return taken
+  }
+
+  /// Keeps a small block for the next use.
+  mutating func clear(_ hub: HTTP2Hub) {
+    if capacity > 4 * Self.smallestCapacity { free(hub) }
+    (start, end) = (0, 0)
+  }
+
+  mutating func free(_ hub: HTTP2Hub) {
+    guard let block = base.take() else { return }
+    block.deallocate()
+    hub.state.pointee.heldByteCount -= capacity
+    (start, end) = (0, 0)
+  }
+}
+
+extension UnsafeBufferPointer<UInt8> {
+  init(_ words: StaticString) { self.init(start: words.utf8Start, count: words.utf8CodeUnitCount) }
+
+  func part(_ range: Range<Int>) -> Text { Text(rebasing: self[range]) }
+  func rest(from start: Int) -> Text { part(start..<count) }
+
+  func place(of byte: UInt8) -> Int? {
+    guard let baseAddress, let found = memchr(baseAddress, Int32(byte), count) else { return nil }
+    return UnsafeRawPointer(found) - UnsafeRawPointer(baseAddress)
+  }
+
+  /// Ignores case; `words` are in lower case.
+  func begins(_ words: StaticString) -> Bool {
+    if count < words.utf8CodeUnitCount { return false }
+    for place in 0..<words.utf8CodeUnitCount where self[place].lowercased != words.utf8Start[place] { return false }
+    return true
+  }
+
+  func spells(_ words: StaticString) -> Bool { count == words.utf8CodeUnitCount && begins(words) }
+
+  /// Of digits that libnghttp2 or our own parser has checked.
+  var decimal: Int64 { reduce(0) { $0 &* 10 &+ Int64($1 & 15) } }
+}
+
+extension UInt8 {
+  var lowercased: UInt8 { self &- 65 < 26 ? self | 0x20 : self }
+}
