@@ -98,7 +98,9 @@ struct Advice {
 
   private static let options = [
     Advice(.changed, "ciphers ciphersuites curves ecdhe no-ssl* no-tls* force-* ssl-m* allow-0rtt", ciphers),
-    Advice(.changed, "alpn npn proto check-alpn", "Afloat speaks HTTP/1.1. Pass gRPC through a listener in mode tcp."),
+    Advice(
+      .changed, "alpn npn proto check-alpn",
+      "TLS ports offer h2 and http/1.1. Servers get HTTP/1.1, unless their pool has protocol: h2."),
     Advice(.needless, "resolvers resolve-* init-addr", resolver),
     Advice(
       .needless, "name id process thread tfo defer-accept backlog transparent pool-*", "Afloat manages its sockets."),

@@ -77,16 +77,16 @@ def test_min_version_refuses_older_clients(site):
 
 
 @pytest.mark.parametrize("port, offered, chosen", [
-    (443, ["h2", "http/1.1"], "http/1.1"), (443, None, None), (445, ["h2", "http/1.1"], None), (445, ["imap"], None),
+    (443, ["h3", "http/1.1"], "http/1.1"), (443, None, None), (445, ["h2", "http/1.1"], None), (445, ["imap"], None),
 ])
 def test_alpn_is_http_1_1_and_none_in_mode_tcp(site, version, port, offered, chosen):
     wire = site.prepare(port, client_context(version, alpn=offered))
     assert is_served(wire) and wire.tls.selected_alpn_protocol() == chosen
 
 
-def test_a_client_that_offers_only_h2_gets_an_alert(site, version):
+def test_a_client_that_offers_only_other_protocols_gets_an_alert(site, version):
     with pytest.raises(ssl.SSLError, match=r"(?i)no.application.protocol"):
-        site.secure(context=client_context(version, alpn=["h2"]))
+        site.secure(context=client_context(version, alpn=["h3", "imap"]))
 
 
 @pytest.mark.parametrize("port", [443, 445])

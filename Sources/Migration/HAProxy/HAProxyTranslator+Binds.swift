@@ -10,6 +10,8 @@ struct Bind {
   var ports: ClosedRange<Int>
   var acceptsProxy = false
   var tls: Mapping?
+  /// `proto h2` without TLS.
+  var takesPlainHTTP2 = false
 
   var yaml: YAML {
     let range = ports.count == 1 ? "\(ports.lowerBound)" : "\(ports.lowerBound)-\(ports.upperBound)"
@@ -55,7 +57,11 @@ extension HAProxyTranslator {
         _ = options.has("v4v6")
         let isDual = !options.has("v6only") && host == "::" && !bindsEveryIPv4(port: address.port)
         return (isDual ? ["*", host] : [host]).filter { draft.claim($0, ports, for: line) }
-          .map { Bind(host: $0, ports: ports, acceptsProxy: options.has("accept-proxy"), tls: tls) }
+          .map {
+            Bind(
+              host: $0, ports: ports, acceptsProxy: options.has("accept-proxy"), tls: tls,
+              takesPlainHTTP2: tls == nil && options["proto"] == "h2")
+          }
       }
     }
   }

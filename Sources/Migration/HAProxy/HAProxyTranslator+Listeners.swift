@@ -33,6 +33,7 @@ extension HAProxyTranslator {
         "connections": connectionLimit(frontend), "connections_per_source": compiler.connectionsPerSource,
       ])
       if isHTTP {
+        body["http2"] = bind.takesPlainHTTP2 ? "yes" : nil
         body["forwarded"] = forwarded([frontend] + used, trustsAll: compiler.readsForwarded)
         body["error_pages"] = errorPages(frontend, used)
       }

@@ -148,6 +148,8 @@ extension HAProxyTranslator {
     pool["on_down"] = servers.shared("on-marked-down") { $0.has("on-marked-down") ? "reset" : nil }
     if servers.shared("observe", { $0.has("observe") ? "yes" : nil }) == nil { pool["passive"] = "none" }
     guard backend.isHTTP else { return pool }
+    // With both names in `alpn` a server may speak either, so HTTP/1.1 stays and the option is reported.
+    pool["protocol"] = servers.shared("proto") { $0.takes("proto", "h2") || $0.takes("alpn", "h2") ? "h2" : nil }
     let closing = backend.option(among: "httpclose forceclose http-server-close http-keep-alive")
     if backend.lines.take("http-reuse")?[1] == "never" || closing?[1].hasSuffix("close") == true {
       pool["reuse"] = "never"

@@ -40,6 +40,8 @@ final class Options {
 
   subscript(name: String) -> String? { all(name).last?.value }
   func has(_ name: String) -> Bool { self[name] != nil }
+  /// Takes the option only if it has this value.
+  func takes(_ name: String, _ value: String) -> Bool { options.last { $0.name == name }?.value == value && has(name) }
   func duration(_ name: String) -> YAML? { all(name).last.flatMap { $0.line.duration($0.value) } }
   func number(_ name: String, _ range: ClosedRange<Int>) -> YAML? {
     all(name).last.flatMap { $0.line.number($0.value, range) }
