@@ -371,7 +371,8 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.zoneDigest = zone.register.digest
     report.vipsHeld = view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
     report.rivals = rivals(view)
-    report.network = NetworkSights(view.elector, usesMulticast: plan.cluster.transport == .multicast)
+    report.network = NetworkSights(
+      view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs

@@ -83,7 +83,7 @@ extension Hands {
 
   /// Why peers wait longer for this node than the configuration says.
   private func detectionWarning(_ snapshot: StatusSnapshot) -> [String] {
-    guard snapshot.detectionTime > snapshot.configuredDetectionTime else { return [] }
+    guard snapshot.detectionTime.milliseconds > snapshot.configuredDetectionTime.milliseconds else { return [] }
     func milliseconds(_ span: TimeSpan) -> String { "\(span.nanoseconds / 1_000_000) ms" }
     return [
       "detection time \(milliseconds(snapshot.detectionTime)) instead of "

@@ -173,6 +173,17 @@ def test_a_one_way_link_is_named(site, page):
     site.lan.heal()
 
 
+def test_a_holder_that_reaches_no_server_is_named_on_every_node(site, page):
+    holder = wait_until(lambda: site["n1"].query("vips")[0]["holder"], 10, "a holder")
+    site.lan.cut([site.lan[holder]], site.lan.backends)
+    try:
+        for name in {"n1", "n2", "n3"} - {holder}:
+            wait_until(lambda name=name: f"{holder} holds a VIP and reaches no server" in site[name].afloat("status").stdout, 40, name)
+        assert_on_first_screen(page, "fault-holder-cut-off", "no server")
+    finally:
+        site.lan.heal()
+
+
 def test_a_duplicate_address_is_named_although_its_machine_is_silent(site, page):
     stranger = site.lan["b1"]
     stranger.run("ip", "address", "add", f"{site.vip}/24", "dev", "eth0")

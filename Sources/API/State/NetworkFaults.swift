@@ -4,6 +4,18 @@ package import Control
 package import Primitives
 
 package struct NetworkFaults: Equatable, Sendable {
+  /// Another member holds a VIP, and finds every server of this pool down.
+  package struct DeadPool: Hashable, Sendable {
+    package let name: String
+    package let holder: NodeName
+
+    package init(name: String, holder: NodeName) {
+      self.name = name
+      self.holder = holder
+    }
+  }
+
+  package var deadPools: Set<DeadPool> = []
   /// Links between living members that work in one direction or in none, in words. They make the verdict DEGRADED.
   package var links: [String] = []
   /// A warning about multicasts that do not arrive.

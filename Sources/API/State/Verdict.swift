@@ -105,7 +105,12 @@ package enum Verdict {
     let used = sources.poolsInUse
     for pool in sources.pools where used.contains(pool.name) {
       switch shortage(of: pool, sources) {
-      case .none: break
+      case .none:
+        // Clients meet the holder's view of the servers, not this node's.
+        for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
+          critical.append(
+            "\(holder) holds a VIP and reaches no server of pool \(pool.name): drain it, and look at its network")
+        }
       case .passing(let words)?: degraded.append(words)
       case .lasting(let words)?: critical.append(words)
       }

@@ -10,13 +10,19 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   package var unicastOnly: [NodeName]
   /// By VIP: the hardware address of a stranger that claims it. At most `NodeReport.maximumVIPCount` are told.
   package var claims: [String: String]
+  /// The holder of a VIP names the pools in which it finds every server down.
+  package var deadPools: [String]?
 
   package init(unicastOnly: [NodeName] = [], claims: [String: String] = [:]) {
     self.unicastOnly = unicastOnly
     self.claims = claims
   }
 
-  init(_ elector: ElectorStatus?, usesMulticast: Bool) {
+  init(_ elector: ElectorStatus?, pools: [PoolStatus], usesMulticast: Bool) {
+    let dead = pools.filter { !$0.servers.isEmpty && $0.servers.allSatisfy { $0.state == .down } }
+    if !dead.isEmpty, elector?.vips.contains(where: { $0.role == .holder }) == true {
+      deadPools = dead.prefix(NetworkBook.maximumPoolCount).map(\.name)
+    }
     let members = usesMulticast ? elector?.members ?? [] : []
     unicastOnly = members.filter { $0.state != .dead && $0.paths.contains { $0.isMulticast == false } }.map(\.name)
     claims = [:]
@@ -31,6 +37,8 @@ package struct NetworkBook: Sendable {
   package static let patience = TimeSpan.seconds(6)
   /// Further broken links are only counted.
   static let maximumNamedCount = 3
+  /// A report leaves further dead pools out.
+  static let maximumPoolCount = 16
 
   private struct Way: Hashable {
     var from: NodeName
@@ -40,6 +48,7 @@ package struct NetworkBook: Sendable {
   package private(set) var faults = NetworkFaults()
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
+  private var deadSince: [NetworkFaults.DeadPool: Instant] = [:]
 
   package init() {}
 
@@ -53,12 +62,16 @@ package struct NetworkBook: Sendable {
     faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now), among: links)
     faults.multicast = Self.words(unicast: Self.lasting(unicast, &unicastSince, now))
     faults.claims = sights.values.reduce(into: [:]) { $0.merge($1.claims) { min($0, $1) } }
+    let dead = sights.flatMap { node, seen in
+      (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
+    }
+    faults.deadPools = Self.lasting(dead, &deadSince, now)
     return Self.change("links", before.links.first, faults.links.first)
       + Self.change("multicast", before.multicast, faults.multicast)
   }
 
-  private static func lasting(_ ways: [Way], _ since: inout [Way: Instant], _ now: Instant) -> Set<Way> {
-    since = Dictionary(ways.map { ($0, since[$0] ?? now) }, uniquingKeysWith: { $1 })
+  private static func lasting<Fault>(_ faults: [Fault], _ since: inout [Fault: Instant], _ now: Instant) -> Set<Fault> {
+    since = Dictionary(faults.map { ($0, since[$0] ?? now) }, uniquingKeysWith: { $1 })
     return Set(since.filter { now - $0.value >= patience }.keys)
   }
 

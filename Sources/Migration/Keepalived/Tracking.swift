@@ -119,7 +119,10 @@ struct Tracking {
             continue
           }
           line.note(
-            .changed, "on_change runs this when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT).")
+            .changed,
+            "on_change runs this when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT)."
+              + (line[0] == "notify" ? " keepalived calls it with STOP at its end, so the adoption needs --force." : "")
+          )
           let priority = block.children.all("priority").last?[1] ?? "0"
           let arguments = [block[0] == "vrrp_instance" ? "INSTANCE" : "GROUP", block[1], state, priority]
           let words = [line[1]] + (line[0] == "notify" ? arguments.map(\.quotedForShell) : [])
