@@ -26,6 +26,15 @@ import Testing
     #expect(actions([failure, failure]) { $0.isRepeatable = false } == [.otherServer(isFree: isRefused), .giveUp])
   }
 
+  @Test func aRefusedStreamIsSentAgainWhateverItsMethodButNotForEver() {
+    let refusals = [RetryState.Event](repeating: .streamRefused, count: 5)
+    let tries = [false, true, true, true].map { RetryState.Action.otherConnection(triesOthers: $0) }
+    #expect(
+      actions(refusals) { ($0.isRepeatable, $0.attempts, $0.isHeldSoFar) = (false, 0, true) } == tries + [.giveUp])
+    #expect(actions([.streamRefused]) == [.giveUp])
+    #expect(actions([.streamRefused]) { ($0.isHeldSoFar, $0.answerHasBegun) = (true, true) } == [.giveUp])
+  }
+
   @Test func aSentRequestIsRepeatedOnlyIfEveryConditionHolds() {
     for event in Self.afterSending {
       #expect(actions([event]) != [.giveUp])

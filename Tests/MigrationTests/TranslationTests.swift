@@ -38,6 +38,8 @@ import Testing
       ("bind :443 ssl crt /s.pem novel verify required ca-file /c.pem", "client_ca: /c.pem, client_auth: required"),
       ("server b 192.0.2.22:443 ssl verify none", "tls: {verify: no}"),
       ("backend x\nserver-template s 5 app.example:80", "{dns: app.example, port: 80}"),
+      ("bind :81 proto h2", "http2: yes"),
+      ("backend x\nmode http\nserver s 192.0.2.22:81 proto h2", "protocol: h2"),
       ("errorfile 503 /e.http", "{503: /e.http}"),
       ("log 192.0.2.9 local0", "syslog://192.0.2.9:514"),
     ])

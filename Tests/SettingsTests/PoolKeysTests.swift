@@ -39,6 +39,17 @@ import Testing
     #expect(listeners.map(\.keepalive) == [.seconds(10)])
   }
 
+  @Test(
+    "servers of HTTP/2, and their check by gRPC",
+    arguments: [
+      ("grpc", ""), ("{grpc: \"\"}", ""), ("{grpc: yes}", ""), ("{grpc: shop.Orders, every: 1s}", "shop.Orders"),
+    ])
+  func http2(_ check: String, _ service: String) throws {
+    let pool = try pool("protocol: h2, check: \(check)")
+    #expect(pool.protocol == .h2 && pool.check.kind == .grpc(service: service))
+    #expect(pool.misfits(in: .http).isEmpty && pool.misfits(in: .tcp).count == 1)
+  }
+
   @Test("everything said") func everything() throws {
     let pool = try pool(
       "slow_start: 30s, queue: {size: 5, timeout: 2s}, passive: {failures: 3, within: 1s, eject: 5s, at_most: 34%}, "
