@@ -175,13 +175,15 @@ def test_a_one_way_link_is_named(site, page):
 
 def test_a_holder_that_reaches_no_server_is_named_on_every_node(site, page):
     holder = wait_until(lambda: site["n1"].query("vips")[0]["holder"], 10, "a holder")
+    words = f"{holder} holds a VIP and reaches no server"
     site.lan.cut([site.lan[holder]], site.lan.backends)
     try:
         for name in {"n1", "n2", "n3"} - {holder}:
-            wait_until(lambda name=name: f"{holder} holds a VIP and reaches no server" in site[name].afloat("status").stdout, 40, name)
+            wait_until(lambda name=name: words in site[name].afloat("status").stdout, 40, f"the fault on {name}")
         assert_on_first_screen(page, "fault-holder-cut-off", "no server")
     finally:
         site.lan.heal()
+    wait_until(lambda: not re.search("no server|is down", site[holder].afloat("status").stdout), 40, "servers that are up again")
 
 
 def test_a_duplicate_address_is_named_although_its_machine_is_silent(site, page):
