@@ -27,6 +27,9 @@ package struct AbuseLimits {
   /// Both directions count, because a download needs window updates.
   package mutating func notePayload(_ count: Int) { payloadByteCount += count }
 
+  /// We have ended a stream, and this much of its body may be on its way without any fault of the peer.
+  package mutating func excuse(_ count: Int) { receivedByteCount -= count }
+
   /// False once too few of the received bytes have been of use.
   package mutating func allowsReceived(_ count: Int) -> Bool {
     receivedByteCount += count

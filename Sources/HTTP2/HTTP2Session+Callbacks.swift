@@ -15,6 +15,17 @@ extension HTTP2Session {
     nghttp2_session_callbacks_set_on_header_callback(table) { _, _, name, nameCount, value, valueCount, _, data in
       HTTP2Session(data).takeField(Text(start: name, count: nameCount), Text(start: value, count: valueCount))
     }
+    // From 1.67 on, the library would drop such a field and go on.
+    nghttp2_session_callbacks_set_on_invalid_header_callback(table) { _, _, _, _, _, _, _, _ in
+      HTTP2Session.streamFailure
+    }
+    nghttp2_session_callbacks_set_on_extension_chunk_recv_callback(table) { _, _, bytes, count, data in
+      let state = HTTP2Session(data).state
+      let room = PriorityUpdate.largestByteCount - state.pointee.updatePayload.count
+      state.pointee.updatePayload += Text(start: bytes, count: min(count, room))
+      return 0
+    }
+    nghttp2_session_callbacks_set_unpack_extension_callback(table) { _, _, _, _ in 0 }
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(table) { _, _, number, bytes, count, data in
       HTTP2Session(data).takeData(number, Text(start: bytes, count: count))
       return 0
@@ -108,7 +119,7 @@ extension HTTP2Session {
       stream(header.stream_id)?.state.pointee.peersCode = code
     case NGHTTP2_SETTINGS: state.pointee.hasSettings = true
     case NGHTTP2_PING where isEnd && farewell == .announced: finishFarewell()
-    case NGHTTP2_PRIORITY_UPDATE: state.pointee.sawPriorityUpdate = true
+    case NGHTTP2_PRIORITY_UPDATE: takePriorityUpdate()
     default: break
     }
   }
@@ -120,10 +131,22 @@ extension HTTP2Session {
     if !stream.takeBlock(state.pointee.head) { stream.refuse(.enhanceYourCalm) }
     guard isRequest else { return }
     if state.pointee.head.isTooLarge { dismiss() }
-    if facts.hasPriority || state.pointee.sawPriorityUpdate { return }
-    // By RFC 9218's default the oldest stream would starve the others, which suits neither gRPC nor older clients.
-    var turns = nghttp2_extpri(urgency: UInt32(NGHTTP2_EXTPRI_DEFAULT_URGENCY), inc: 1)
-    nghttp2_session_change_extpri_stream_priority(raw, stream.state.pointee.number, &turns, 0)
+    if let update = state.pointee.earlyUpdate, update.stream == stream.state.pointee.number {
+      apply(update)
+    } else if !facts.hasPriority {
+      apply(PriorityUpdate(takingTurns: stream.state.pointee.number))
+    }
+  }
+
+  private func takePriorityUpdate() {
+    defer { state.pointee.updatePayload = [] }
+    guard let update = PriorityUpdate(state.pointee.updatePayload) else { return }
+    if stream(update.stream) == nil { state.pointee.earlyUpdate = update } else { apply(update) }
+  }
+
+  private func apply(_ update: PriorityUpdate) {
+    var priority = nghttp2_extpri(urgency: update.urgency, inc: update.isIncremental ? 1 : 0)
+    nghttp2_session_change_extpri_stream_priority(raw, update.stream, &priority, 0)
   }
 
   // MARK: Sending and closing
@@ -146,7 +169,7 @@ extension HTTP2Session {
 
   private func noteClosed(_ number: Int32, _ code: HTTP2Code) {
     guard let stream = stream(number) else { return }
-    let isEarly = !stream.state.pointee.outgoing.endIsSent && !stream.state.pointee.isReleased
+    let isEarly = !stream.state.pointee.outgoing.endIsSent && (!stream.state.pointee.isReleased || stream.cause != nil)
     if role == .server && isEarly && !state.pointee.limits.allowsReset(second: hub.state.pointee.second) { dismiss() }
     stream.close(code == .refused ? .refused : stream.state.pointee.peersCode.map { .reset($0) } ?? .malformed)
   }

@@ -66,7 +66,9 @@ package struct HTTP2Session {
     var isDead = false
     var isDue = false
     var hasSettings = false
-    var sawPriorityUpdate = false
+    var updatePayload: [UInt8] = []
+    /// The last update for a stream that had not begun.
+    var earlyUpdate: PriorityUpdate?
   }
 
   let state: UnsafeMutablePointer<State>
@@ -87,7 +89,7 @@ package struct HTTP2Session {
     nghttp2_option_set_no_auto_window_update(options, 1)
     nghttp2_option_set_no_closed_streams(options, 1)
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1)
-    nghttp2_option_set_builtin_recv_extension_type(options, UInt8(NGHTTP2_PRIORITY_UPDATE.rawValue))
+    if role == .server { nghttp2_option_set_user_recv_extension_type(options, UInt8(NGHTTP2_PRIORITY_UPDATE.rawValue)) }
     nghttp2_option_set_max_continuations(options, Self.largestContinuationCount)
     nghttp2_option_set_max_outbound_ack(options, Self.largestUnsentCount)
     // Our own parser has bounded the heads that we send.
@@ -138,6 +140,9 @@ package struct HTTP2Session {
   package var isOver: Bool {
     state.pointee.isDeaf || nghttp2_session_want_read(raw) == 0 && nghttp2_session_want_write(raw) == 0
   }
+
+  /// The peer has done so much wrong that its running streams are given up too.
+  package var isAborted: Bool { state.pointee.isDeaf || fault == .brokeRule }
 
   /// The owners of the streams, the oldest first.
   package var owners: [UInt64] {

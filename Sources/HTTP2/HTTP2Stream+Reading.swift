@@ -158,6 +158,11 @@ extension HTTP2Stream {
       nghttp2_session_consume(session.raw, state.pointee.number, state.pointee.incoming.body.count)
       session.becomeDue()
     }
+    if (hasHead || state.pointee.role == .client) && !state.pointee.incoming.isWhole
+      && !state.pointee.incoming.isDropped
+    {
+      session?.state.pointee.limits.excuse(state.pointee.incoming.window)
+    }
     let role = state.pointee.role
     hub.state.pointee.growthByteCounts[role.rawValue] -= state.pointee.incoming.window - role.firstWindow
     state.pointee.incoming.window = role.firstWindow
@@ -216,7 +221,7 @@ extension HTTP2Stream {
 
   /// A part of the message is lost, so it must never look whole.
   func refuse(_ code: HTTP2Code) {
-    state.pointee.cause = .malformed
+    state.pointee.cause = code == .enhanceYourCalm ? .overLimit : .malformed
     reset(code)
     post(.broken)
   }

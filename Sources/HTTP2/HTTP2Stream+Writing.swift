@@ -187,8 +187,7 @@ extension HTTP2Stream {
 
   func noteEndSent() {
     state.pointee.outgoing.endIsSent = true
-    guard state.pointee.role == .server else { return }
-    post(.writable)
-    if state.pointee.isReleased && !state.pointee.incoming.isWhole { reset(.noError) }
+    if state.pointee.role == .server || state.pointee.incoming.isWhole { post(.writable) }
+    if state.pointee.role == .server && state.pointee.isReleased && !state.pointee.incoming.isWhole { reset(.noError) }
   }
 }

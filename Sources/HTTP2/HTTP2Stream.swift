@@ -27,8 +27,8 @@ package struct HTTP2Stream: Equatable {
     /// The peer has not begun to work on the request.
     case refused
     case reset(HTTP2Code)
-    /// We have reset the stream, because the peer broke a rule or a limit.
-    case malformed
+    /// We have reset the stream, because the peer broke a rule or passed a limit.
+    case malformed, overLimit
     case connectionLost
   }
 
@@ -110,6 +110,7 @@ package struct HTTP2Stream: Equatable {
     dropInput()
     guard let session else { return deallocate() }
     session.state.pointee.ownedCount -= 1
+    if session.ownedCount == 0 { session.state.pointee.head.free(hub) }
     session.becomeDue()
     if state.pointee.isClosed || state.pointee.number == 0 { return deallocate() }
     if isSending && !abortively && state.pointee.resetCode == nil { return }

@@ -53,12 +53,14 @@ struct HeadAssembly {
     values.free(hub)
     lines.free(hub)
     cookies.free(hub)
+    pseudo = Pseudo()
   }
 
   /// The field that passes `limit` is still kept, so that the parser finds the head too large.
   mutating func take(name: Text, value: Text, _ hub: HTTP2Hub) -> Verdict {
     facts.byteCount += name.count + value.count + 4
-    if isTooLarge { return facts.byteCount > limit + Self.largestSurplusByteCount ? .bomb : .taken }
+    if facts.byteCount > limit + Self.largestSurplusByteCount { return .bomb }
+    if isTooLarge { return .taken }
     guard !name.isEmpty, value.place(of: 13) == nil, value.place(of: 10) == nil else { return .malformed }
     if name[0] == 58 { return takePseudo(name, value, hub) }
     guard name.allSatisfy({ $0 > 32 && $0 != 58 }) else { return .malformed }
@@ -79,7 +81,8 @@ struct HeadAssembly {
     case 14 where name.spells("content-length"):
       facts.length = value.decimal
       return .taken
-    case 17 where name.spells("sec-websocket-key") && facts.namesWebSocket: return .taken
+    case 17 where name.spells("sec-websocket-key") && facts.namesWebSocket:
+      return value.count <= 24 ? .taken : .malformed
     default: break
     }
     lines.append(name, hub)

@@ -119,6 +119,12 @@ package enum StreamSocket {
     setsockopt(raw, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
   }
 
+  /// The connection breaks once sent bytes have gone without an acknowledgement for so long.
+  package static func giveUp(_ raw: Int32, afterSeconds seconds: Int32) {
+    var value = seconds * 1_000
+    setsockopt(raw, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &value, socklen_t(MemoryLayout<Int32>.size))
+  }
+
   /// The socket takes no more while `byteCount` bytes wait unsent, so later bytes can still overtake in our own queues.
   package static func limitUnsent(_ raw: Int32, to byteCount: Int32) {
     var value = byteCount

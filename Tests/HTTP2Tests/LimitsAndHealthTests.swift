@@ -1,4 +1,4 @@
-// The pure parts of the room: limits on abuse, and the health protocol of gRPC.
+// The pure parts of the room: limits on abuse, priorities, and the health protocol of gRPC.
 
 import HTTP2
 import Testing
@@ -15,6 +15,14 @@ import Testing
     limits.notePayload(1_000)
     let verdicts = [8 << 20, 8_000, 1].map { limits.allowsReceived($0) }
     #expect(verdicts == [true, true, false])
+  }
+
+  @Test(
+    "an update of a priority is read leniently",
+    arguments: [("u=0", 0, false), ("i, u=7;x", 7, true), ("u=8, i=?0, z", 3, false), ("", 3, false)])
+  func update(_ value: String, _ urgency: UInt32, _ isIncremental: Bool) throws {
+    let update = try #require(PriorityUpdate([128, 0, 1, 1] + value.utf8))
+    #expect(update.stream == 257 && update.urgency == urgency && update.isIncremental == isIncremental)
   }
 
   @Test func `the question names its service`() {

@@ -82,6 +82,8 @@ struct ClientConnection: SlabItem {
   var headHasBegun = false
   /// A head has been complete on this connection.
   var hasServed = false
+  /// Of a carrier: only our GOAWAY can still be on its way, so a client that has vanished holds nothing up.
+  var hasAllAnswers = false
   var hasForwardingText = false
   /// Whether it counts in the table of connections per source.
   var isCountedBySource = false

@@ -1,6 +1,7 @@
 // Answers that are whole before their requests are, and servers that take no more of a request.
 
 internal import HTTP1
+internal import HTTP2
 internal import Kernel
 internal import Primitives
 
@@ -16,12 +17,18 @@ extension Worker {
     standing.headIsSent = client.pointee.exchange.headIsSent
     guard client.pointee.upstream.exists else { return standing }
     let upstream = upstreams[client.pointee.upstream]
-    standing.requestWaits = serverOutputWaits(upstream)
+    standing.requestWaits = requestWaits(upstream)
     standing.endsByClose = upstream.pointee.outgoing.isUntilClose
     standing.serverKeepsAlive = upstream.pointee.keepsAlive
     standing.isEarly = upstream.pointee.isEarly
     standing.awaitsRest = upstream.pointee.phase == .answered
     return standing
+  }
+
+  /// A socket delivers its bytes after its close. A stream's connection may end with the stream, so its bytes count as waiting.
+  @inline(__always)
+  private func requestWaits(_ upstream: Upstream) -> Bool {
+    serverOutputWaits(upstream) || upstream.pointee.stream.http2?.isSending == true
   }
 
   /// The answer is whole: the client's time for its body runs, or the one to take what waits of the answer.
@@ -44,7 +51,7 @@ extension Worker {
 
   @inline(never)
   private mutating func finishAnswered(_ index: UpstreamIndex, _ upstream: Upstream) {
-    if serverOutputWaits(upstream) { return }
+    if requestWaits(upstream) { return }
     let place = upstream.pointee.client
     finishExchange(index, upstream, place, clients[place], isClean: true)
   }
@@ -77,7 +84,7 @@ extension Worker {
   /// The rest of a request whose answer is whole does not get on.
   @inline(never)
   mutating func answeredIsLate(_ index: ClientIndex, _ client: Client, _ server: UpstreamIndex, _ upstream: Upstream) {
-    if !serverOutputWaits(upstream) {
+    if !requestWaits(upstream) {
       counters.listeners[Int(client.pointee.listener)].refused.increase()
       endAnswered(server, upstream, .bodyLate)
     } else if upstream.pointee.stream.takeDelivered() >= Self.leastProgress {

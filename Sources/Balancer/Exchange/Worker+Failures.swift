@@ -71,7 +71,7 @@ extension Worker {
       tunnelConnectFailed(place, client, server, failure)
       return
     }
-    let isClients = failure == .closed && keptWaiting(place, client, upstream)
+    let isClients = upstream.pointee.isExcused || failure == .closed && keptWaiting(place, client, upstream)
     if client.pointee.exchange.headIsSent {
       noteFailure(of: server, failure, isClients: isClients)
       client.pointee.exchange.notes.ending =

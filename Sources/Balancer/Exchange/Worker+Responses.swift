@@ -300,7 +300,8 @@ extension Worker {
   private mutating func badAnswerBody(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
   ) {
-    noteFailure(of: upstream.pointee.server, .malformed)
+    // Servers of gRPC repeat bad input in their status, which may so become too large.
+    noteFailure(of: upstream.pointee.server, .malformed, isClients: client.pointee.exchange.isCall)
     client.pointee.exchange.notes.ending = .serverBadBody
     cutOff(place, client)
   }

@@ -56,22 +56,23 @@ extension Worker {
     guard let session = client.pointee.session else { return }
     if !sendFrames(session, over: &client.pointee.stream) { return clientIsGone(index, client) }
     guard session.isOver else { return }
-    if let fault = session.fault {
-      let ending = fault == .brokeRule ? Ending.brokeProtocol : .passedLimit
+    let ending = session.fault.map { $0 == .brokeRule ? Ending.brokeProtocol : .passedLimit } ?? .none
+    if session.isAborted {
       // The client does not read, so it would not see the GOAWAY either.
       if !client.pointee.stream.output.isEmpty { return dropCarrier(index, ending) }
-      noteDropped(client, ending)
-      endSession(client, ending)
     } else {
       // A stream that has its answer may still pass the rest of its request on.
       if session.ownedCount > 0 { return }
       // Frames that come after our close would reset the connection, and destroy the end of an answer on its way.
       let isDelivered = client.pointee.stream.output.isEmpty && client.pointee.stream.isDelivered
-      if !isDelivered && tick < client.pointee.idleSince &+ snapshot.listeners[Int(client.pointee.listener)].idle {
+      if !isDelivered && !client.pointee.hasAllAnswers
+        && tick < client.pointee.idleSince &+ snapshot.listeners[Int(client.pointee.listener)].idle
+      {
         return timers.set(index, tick &+ Self.deliveryLookSpan)
       }
-      endSession(client)
     }
+    if ending != .none { noteDropped(client, ending) }
+    endSession(client, ending)
     client.pointee.phase = .closing
     finishClosing(index, client)
   }
@@ -115,6 +116,8 @@ extension Worker {
 
   mutating func beginFarewell(_ index: ClientIndex, _ client: Client) {
     guard let session = client.pointee.session, session.farewell == .none else { return }
+    client.pointee.hasAllAnswers =
+      session.ownedCount == 0 && client.pointee.stream.output.isEmpty && client.pointee.stream.isDelivered
     session.announceFarewell()
     timers.set(index, tick &+ Self.farewellSpan)
   }

@@ -20,6 +20,7 @@ extension Worker {
   mutating func adopt(_ stream: HTTP2Stream, of session: HTTP2Session, _ carrierIndex: ClientIndex, _ carrier: Client) {
     let listener = Int(carrier.pointee.listener)
     carrier.pointee.hasServed = true
+    carrier.pointee.hasAllAnswers = false
     if stream.cause != nil || session.isOver {
       if stream.cause == .malformed { noteDropped(carrier, .malformed) }
       return stream.release(abortively: true)

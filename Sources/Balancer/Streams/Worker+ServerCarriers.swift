@@ -9,6 +9,8 @@ internal import Primitives
 extension Worker {
   /// RFC 9113 recommends that servers take at least this many streams.
   private static let assumedStreamCount = 100
+  /// Clients cancel their calls before our deadlines, so only the kernel notices a connection that has died in silence.
+  private static let longestUnacknowledgedSeconds: Int32 = 20
 
   // MARK: Opening
 
@@ -58,6 +60,7 @@ extension Worker {
       let opened = openServer(server, for: clients[owner])
       guard case .upstream(let new) = opened else { return opened }
       index = new
+      StreamSocket.giveUp(upstreams[index].pointee.stream.descriptor, afterSeconds: Self.longestUnacknowledgedSeconds)
       let terms = HTTP2Session.Terms(
         streamCount: streamCount, headByteCount: Self.serverHeadLimits.headByteCount,
         isSecure: snapshot.servers[server].tls != nil)
@@ -153,7 +156,10 @@ extension Worker {
   mutating func carrierFailed(_ index: UpstreamIndex, _ carrier: Upstream, _ failure: ServerFailure) {
     guard let session = carrier.pointee.session else { return }
     if carrier.pointee.phase == .idle { return dropIdle(index, carrier) }
-    let waiting = session.owners.map(EventToken.init).filter { upstreams[$0.upstream].pointee.phase == .connecting }
+    let streams = session.owners.map(EventToken.init)
+    // One connection is one failure, or a single client could get a server ejected.
+    for token in streams.dropFirst() { upstreams[token.upstream].pointee.isExcused = true }
+    let waiting = streams.filter { upstreams[$0.upstream].pointee.phase == .connecting }
     closeServer(index, carrier, abortively: false)
     for token in waiting {
       guard let upstream = upstream(for: token) else { continue }
@@ -170,10 +176,14 @@ extension Worker {
   ) -> Bool {
     // The whole connection may hang.
     if failure == .timedOut || failure == .connect { retireCarrier(of: stream) }
+    let exchange = clients[upstream.pointee.client].pointee.exchange
+    if failure == .timedOut && exchange.isCall && exchange.headIsSent || stream.cause == .overLimit {
+      upstream.pointee.isExcused = true
+    }
     guard failure == .closed else { return false }
     switch stream.cause {
     case .connectionLost: return false
-    case .malformed, nil: serverFailed(index, upstream, .malformed)
+    case .malformed, .overLimit, nil: serverFailed(index, upstream, .malformed)
     case .refused:
       retireCarrier(of: stream)
       streamWasRefused(index, upstream)

@@ -40,6 +40,7 @@ extension Worker {
         }
       } else if let upstream = upstream(for: token) {
         serverIsReady(token.upstream, upstream, Readiness(events))
+        if self.upstream(for: token) != nil { finishIfAnswered(clients[upstream.pointee.client]) }
       }
     }
   }

@@ -39,6 +39,8 @@ struct UpstreamConnection: SlabItem {
   var keepsAlive = false
   /// The answer began before its request was whole: the server may leave the rest unread, and the next request behind it.
   var isEarly = false
+  /// A failure of this stream is not held against its server.
+  var isExcused = false
   var bodyFraming = BodyFraming.none
   var outgoing = OutgoingFraming.asReceived
   var idleSince: Tick = 0

@@ -70,8 +70,9 @@ extension Worker {
   /// Tells the server of its client before any other byte. False if the socket did not take the whole header.
   private mutating func sendProxyHeader(_ version: ProxyHeaderVersion, _ client: Client, _ upstream: Upstream) -> Bool {
     let source = Endpoint(address: client.pointee.address, port: client.pointee.port)
-    var destination = proxiedTo[upstream.pointee.client]
-    if destination == nil, let local = StreamSocket.localAddress(client.pointee.stream.descriptor) {
+    let place = connection(of: upstream.pointee.client)
+    var destination = proxiedTo[place]
+    if destination == nil, let local = StreamSocket.localAddress(clients[place].pointee.stream.descriptor) {
       destination = Endpoint(address: local.address, port: local.port)
     }
     guard let destination else { return false }
