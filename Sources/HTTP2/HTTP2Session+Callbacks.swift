@@ -61,6 +61,7 @@ extension HTTP2Session {
   private func beginBlock(_ frame: UnsafePointer<nghttp2_frame>) -> Int32 {
     let number = frame.pointee.hd.stream_id
     state.pointee.head.clear(hub)
+    state.pointee.blockSecond = hub.state.pointee.second
     guard role == .server, frame.pointee.headers.cat == NGHTTP2_HCAT_REQUEST else {
       state.pointee.heading = stream(number)
       return 0
@@ -89,6 +90,7 @@ extension HTTP2Session {
         let list = FieldList(hub)
         list.add(":status", Text("431"))
         _ = list.submit { nghttp2_submit_response(raw, stream.state.pointee.number, $0, $1, nil) }
+        stream.state.pointee.outgoing.phase = .done
       }
       turnDeaf()
       return NGHTTP2_ERR_PAUSE.rawValue

@@ -56,6 +56,8 @@ package struct HTTP2Session {
     /// The stream of the header block that is being received.
     var heading: HTTP2Stream?
     var head: HeadAssembly
+    /// The hub's second at the block's start.
+    var blockSecond = 0
     var limits = AbuseLimits()
     var producedByteCount = 0
     var farewell = Farewell.none
@@ -88,7 +90,8 @@ package struct HTTP2Session {
     defer { nghttp2_option_del(options) }
     nghttp2_option_set_no_auto_window_update(options, 1)
     nghttp2_option_set_no_closed_streams(options, 1)
-    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1)
+    // Servers are known to pad their values with spaces.
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, role == .client ? 1 : 0)
     if role == .server { nghttp2_option_set_user_recv_extension_type(options, UInt8(NGHTTP2_PRIORITY_UPDATE.rawValue)) }
     nghttp2_option_set_max_continuations(options, Self.largestContinuationCount)
     nghttp2_option_set_max_outbound_ack(options, Self.largestUnsentCount)
@@ -140,6 +143,9 @@ package struct HTTP2Session {
   package var isOver: Bool {
     state.pointee.isDeaf || nghttp2_session_want_read(raw) == 0 && nghttp2_session_want_write(raw) == 0
   }
+
+  /// The second in which an unfinished header block began. No other frame can come before its end.
+  package var openBlockSecond: Int? { state.pointee.heading.map { _ in state.pointee.blockSecond } }
 
   /// The peer has done so much wrong that its running streams are given up too.
   package var isAborted: Bool { state.pointee.isDeaf || fault == .brokeRule }

@@ -285,6 +285,7 @@ def test_what_keeps_the_balancer_from_its_checks_counts_against_no_server():
         assert [item["cause"] for item in balancer.changes if item["state"] == "down"] == []
 
 
+@pytest.mark.alone
 def test_a_large_pool_takes_over_a_weight_without_holding_up_checks():
     backend = http_backend("s", lambda *_: time.sleep(0.1))
     check = http_check(every=0.02, timeout=0.3, fall=1, rise=1)

@@ -33,7 +33,7 @@ extension Worker {
     client.pointee.idleSince = tick
     StreamSocket.limitUnsent(client.pointee.stream.descriptor, to: Self.largestUnsentByteCount)
     prepareForwarding(index, client)
-    timers.set(index, tick &+ listener.pointee.requestHead)
+    timers.set(index, tick &+ min(listener.pointee.requestHead, listener.pointee.idle))
     goOnLater(index, client)
   }
 
@@ -46,6 +46,7 @@ extension Worker {
       if outcome == .ended || outcome == .failed { return closeClient(index, client, abortively: outcome == .failed) }
       while let stream = session.takeOpened() { adopt(stream, of: session, index, client) }
       if client.pointee.hasServed && mustClose(client) { beginFarewell(index, client) }
+      if let end = endOfBlock(session, client) { timers.set(index, min(end, timers.deadline(index))) }
       deliverStreamEvents()
       if outcome == .drained { return }
     }
@@ -105,13 +106,21 @@ extension Worker {
     guard session.hasSettings else { return closeClient(index, client, abortively: false) }
     let idle = snapshot.listeners[Int(client.pointee.listener)].idle
     let end = (session.ownedCount > 0 ? tick : client.pointee.idleSince) &+ idle
-    timers.set(index, tick < end ? end : tick &+ idle)
+    let blockEnd = endOfBlock(session, client) ?? TimerWheel.never
+    if tick >= blockEnd { return dropCarrier(index, .headLate) }
+    timers.set(index, min(blockEnd, tick < end ? end : tick &+ idle))
     switch session.farewell {
     case _ where session.isOver: flushCarrier(index, client)
     case .announced: session.finishFarewell()
     case .none: if tick >= end { beginFarewell(index, client) }
     case .final: if tick >= end && !clientTakes(index, client) { closeClient(index, client, abortively: true) }
     }
+  }
+
+  /// The deadline of a header block that has begun, which may also be one of trailers. It is up to a second late.
+  private func endOfBlock(_ session: HTTP2Session, _ client: Client) -> Tick? {
+    let span = snapshot.listeners[Int(client.pointee.listener)].requestHead
+    return session.openBlockSecond.map { Tick($0 + 1) * Self.second + span }
   }
 
   mutating func beginFarewell(_ index: ClientIndex, _ client: Client) {

@@ -23,7 +23,7 @@ extension Worker {
     carrier.pointee.hasAllAnswers = false
     if stream.cause != nil || session.isOver {
       if stream.cause == .malformed { noteDropped(carrier, .malformed) }
-      return stream.release(abortively: true)
+      return stream.release(abortively: false)
     }
     guard streamCount < clients.capacity - connectionCapacity else {
       noteDropped(carrier, .connectionLimit)
