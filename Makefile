@@ -9,10 +9,10 @@ RELEASE_FLAGS = -c release --static-swift-stdlib
 PROGRAMS = afloat afloat-elector afloat-balancer
 
 .DEFAULT_GOAL := help
-.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
+.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
 
 help:  ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 dependencies:  ## install the Debian packages that building and testing need, if any is missing (as root)
 	@cluster/lab/install-dependencies
@@ -90,6 +90,10 @@ bench-http: build  ## CPU per proxied request, Afloat against Debian's HAProxy a
 bench-tls: build  ## CPU of https requests and handshakes, memory, a storm: against HAProxy, nginx and bare libssl; 5 minutes
 	@mkdir -p .build/results
 	@$(PYTHON) integration/benchmarks/bench_tls.py --json .build/results/tls.json $(ARGS)
+
+bench-http2: build  ## CPU per request over HTTP/2 against HAProxy and nginx, and an upload against HTTP/1.1: ARGS="--only upload"
+	@mkdir -p .build/results
+	@$(PYTHON) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
 
 bench-failover: build  ## what a client misses at each kind of failover, Afloat against Debian's keepalived: ROUNDS=10
 	@$(PYTHON) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)

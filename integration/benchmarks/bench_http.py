@@ -37,7 +37,7 @@ sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(
 
 from lab import Lan, sweep  # noqa: E402  (the path comes first)
 from proxy_stage import (  # noqa: E402
-    BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, cost, interleave, raise_descriptor_limit, resident_mb, version_of)
+    BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, cost, cpu_nanoseconds, interleave, raise_descriptor_limit, resident_mb, version_of)
 
 # A proxy needs two descriptors for each connection, and some for itself.
 SPARE_DESCRIPTORS = 1000
@@ -145,14 +145,6 @@ SCENARIOS = {
                  ["afloat-tcp", "older-tcp", "haproxy-splice", "haproxy-256k"]),
     "costs": ("what each feature adds", "/", [32], False, [], [*FEATURE_PORTS, "log"]),
 }
-
-
-def cpu_nanoseconds(pid):
-    total = 0
-    for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
-            total += int(file.read().split()[0])
-    return total
 
 
 def milliseconds(number, unit):

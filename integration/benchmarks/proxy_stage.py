@@ -1,4 +1,4 @@
-"""The common ground of bench_http.py and bench_tls.py: two nginx backends and the proxies before them, on one namespace's loopback."""
+"""The common ground of the HTTP and TLS benchmarks: two nginx backends and the proxies before them, on one namespace's loopback."""
 
 import os
 import resource
@@ -48,6 +48,14 @@ http {{
 def resident_mb(pid: int) -> float:
     with open(f"/proc/{pid}/status", encoding="ascii") as file:
         return next(int(line.split()[1]) for line in file if line.startswith("VmRSS:")) / 1024
+
+
+def cpu_nanoseconds(pid: int) -> int:
+    total = 0
+    for task in os.listdir(f"/proc/{pid}/task"):
+        with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
+            total += int(file.read().split()[0])
+    return total
 
 
 def cost(run: Run, per_gib: bool) -> float:
@@ -117,9 +125,10 @@ class ProxyStage:
     def start_haproxy(self, name: str, configuration: str, program: str = HAPROXY_PROGRAM) -> int:
         return self.start_proxy(name, program, "-db", "-f", self.write(f"{name}.cfg", configuration))
 
-    def start_nginx(self, port: int, pem: str | None = None) -> int:
+    def start_nginx(self, port: int, pem: str | None = None, http2: bool = False) -> int:
         tls = f" ssl; ssl_protocols TLSv1.2 TLSv1.3; ssl_certificate {pem}; ssl_certificate_key {pem}" if pem else ""
-        text = NGINX.format(dir=self.host.directory, port=port, listen=f"listen 127.0.0.1:{port} backlog=4096{tls};")
+        listen = f"listen 127.0.0.1:{port} backlog=4096{' http2' if http2 else ''}{tls};"
+        text = NGINX.format(dir=self.host.directory, port=port, listen=listen)
         return self.start_proxy("proxy", "/usr/sbin/nginx", "-p", self.host.directory, "-c", self.write(f"proxy-{port}.conf", text))
 
     def start_afloat(self, configuration: str, programs: str | None = None, **values: object) -> int:
