@@ -35,13 +35,13 @@ def join(messages: Iterator[bytes], _context: grpc.ServicerContext) -> bytes:
 
 
 def spell(message: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
-    """Sends the bytes one by one. A space is a pause of a second, and "!" an error."""
+    """Sends the bytes one by one. A space is a pause of two seconds, and "!" an error."""
     for byte in message:
         if byte == ord("!"):
             context.set_trailing_metadata([("grpc-status-details-bin", b"\0\xff" * 1000)])
             context.abort(grpc.StatusCode.FAILED_PRECONDITION, "nö: 100 %")
         elif byte == ord(" "):
-            time.sleep(1)
+            time.sleep(2)
         else:
             yield bytes([byte])
 

@@ -11,13 +11,13 @@ from tls_site import Site
 
 CONFIGURATION = """listeners:
   web: {bind: ["*:80", "*:443"], pool: app, http2: yes, tls: {certificates: [$dir/www.pem], redirect: no}}
-  hasty: {bind: ["*:81"], pool: hasty, http2: yes, timeouts: {client_body: 400ms, idle: 400ms}}
-  brief: {bind: ["*:82"], pool: app, http2: yes, timeouts: {tunnel: 400ms}}
+  hasty: {bind: ["*:81"], pool: hasty, http2: yes, timeouts: {client_body: 1s, idle: 1s}}
+  brief: {bind: ["*:82"], pool: app, http2: yes, timeouts: {tunnel: 1s}}
   two: {bind: ["*:83"], pool: two, http2: yes}
   dead: {bind: ["*:84"], pool: dead, http2: yes}
 pools:
   app: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: ""}}
-  hasty: {servers: {s1: $b1:9000}, protocol: h2, check: none, timeouts: {response: 400ms}}
+  hasty: {servers: {s1: $b1:9000}, protocol: h2, check: none, timeouts: {response: 1s}}
   two: {servers: {s1: $b1:9000, s2: $b1:9001}, protocol: h2, check: none, passive: none}
   dead: {servers: {s1: $b1:9002}, protocol: h2, check: none}
   well: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: lab.Well}}
@@ -81,7 +81,7 @@ def test_a_cancellation_and_a_deadline_reach_the_server(site, options, code):
     wait_until(lambda: site.grpc.count("cancelled") > before, 10, "the end of the server's call")
 
 
-@pytest.mark.parametrize("arguments", [["Spell", "a b"], ["Chat", "a", "b", "--pause", "1"], ["Join", "a", "b", "--pause", "1"]],
+@pytest.mark.parametrize("arguments", [["Spell", "a b"], ["Chat", "a", "b", "--pause", "2"], ["Join", "a", "b", "--pause", "2"]],
                          ids=["server", "both", "client"])
 def test_quiet_phases_outlast_the_time_outs_of_requests(site, arguments):
     got = ask(site, *arguments, port=81)

@@ -42,7 +42,6 @@ GET = block(frames.request())
 def standing():
     with Site() as site:
         site.serve(8080, serve_http1)
-        site.serve(8090)
         site.serve(8081, serve_http1)
         site.serve(8082, lambda _, wire: wire.rest()).listener.listen(2048)
         pki.replace(site.folder / "public/file", NOISE)
