@@ -43,11 +43,11 @@ class Load:
 
 @contextlib.contextmanager
 def under_load(cluster):
-    """Yields the load, and a function that waits for a second's worth of further answers."""
+    """Yields the load, and a function that waits for some seconds' worth of further answers."""
     load = Load(cluster)
 
-    def go_on():
-        enough = load.answered + RATE
+    def go_on(seconds=0.5):
+        enough = load.answered + RATE * seconds
         wait_until(lambda: load.answered >= enough or running.done(), 30, "more answers")
 
     with ThreadPoolExecutor(1) as threads:
@@ -78,8 +78,7 @@ def test_streams_and_requests_survive_the_departure_of_the_vip(stage, tmp_path, 
         ordered = thread.submit(order)
         try:
             wait_until(lambda: cluster.lan.client.neighbour(cluster.vip) == other.host.mac(), 20, "the client's turn to the new holder")
-            go_on()
-            go_on()
+            go_on(2)
             assert event == "move" or not ordered.done(), "the gRPC stream still runs through the former holder"
         finally:
             chatted = chat.finish()

@@ -127,6 +127,19 @@ def test_a_clients_goaway_lets_its_streams_finish(site):
     assert client.outcome(stream).body == b"ok"
 
 
+def test_new_terms_for_client_certificates_admit_no_further_stream(site):
+    site.reload(configuration())
+    client, stream, server = running_stream(site)
+    site.reload(configuration().replace("www.pem]}", "www.pem], client_ca: $dir/clients.crt}"))
+    client.until(lambda: client.goaways)
+    assert client.goaways == [(stream.id, Code.NO_ERROR)], "a warning would leave time for more streams"
+    late = client.open("/ping")
+    client.sync()
+    server.send(answer())
+    client.wait_for_close()
+    assert stream.is_whole and late.status is None
+
+
 def test_a_stop_lets_running_streams_finish(fresh):
     fresh.listen(8083)
     fresh.start("balancer: {stop_timeout: 30s}\n" + configuration())

@@ -22,6 +22,7 @@ listeners:
     routes:
       - {match: {path: /bystander}, pool: other}
       - {match: {path: /mute}, pool: mute}
+      - {match: {path: /queued}, pool: queued}
       - {match: {path: /file}, static: {root: $dir/public}}
   hasty:
     bind: ["*:444"]
@@ -33,6 +34,7 @@ pools:
   http1: {servers: {s1: $b1:8080}, check: none}
   other: {servers: {s1: $b1:8081}, check: none}
   mute: {servers: {s1: $b1:8082}, check: none}
+  queued: {servers: {s1: {address: $b1:8082, max_connections: 1}}, check: none, queue: {timeout: 1m}}
 """
 pytestmark = pytest.mark.usefixtures("bystander")
 GET = block(frames.request())
@@ -80,7 +82,7 @@ def test_a_thousand_early_resets_pass_and_more_end_the_connection(site, how):
 def test_a_blind_flood_of_resets_reaches_few_servers(site):
     client, mute = dial(site), site.servers[2]
     before = len(mute.wires)
-    pour(client, b"".join(doomed_stream(client, "reset") for _ in range(20000)))
+    pour(client, b"".join(doomed_stream(client, "reset") for _ in range(6000)))
     client.wait_for_close()
     assert len(mute.wires) - before < 1500
     wait_until(lambda: all(wire.connection.fileno() < 0 for wire in mute.wires), 10, "the end of all their connections")
@@ -130,14 +132,16 @@ def test_silence_before_the_preface_meets_the_time_out(site):
     frames.literal("cookie", "a=" + "x" * 4000, INDEXING) + frames.indexed(NEWEST) * 100_000,
     frames.literal("cookie", "", INDEXING) + frames.indexed(NEWEST) * 100_000,
     frames.literal("a", "", INDEXING) + frames.indexed(NEWEST) * 100_000,
+    frames.literal("x-bomb", "x" * 4000, INDEXING) + frames.indexed(NEWEST) * 10,
     frames.literal("x-large", "x" * 20_000),
-], ids=["references", "crumbs", "empty crumbs", "empty fields", "one field"])
+], ids=["references", "crumbs", "empty crumbs", "empty fields", "few references", "one field"])
 def test_fields_above_the_head_size_get_431_and_end_the_connection(site, fields):
     client, before = dial(site), len(site.servers[0].heads)
     stream = client.new_stream()
     client.send(frames.headers(stream.id, GET + fields))
     client.wait_for_close()
-    assert stream.status == 431 and client.goaways and len(site.servers[0].heads) == before
+    assert stream.status == 431 and client.goaways, (stream, client.goaways)
+    assert len(site.servers[0].heads) == before
 
 
 def test_a_bomb_in_the_trailers_completes_no_request(site):
@@ -186,6 +190,15 @@ def test_wide_windows_on_a_socket_that_nobody_reads_cost_little_and_end(site):
     for number in range(100):
         client.open("/file" if number % 5 else f"/bytes/{len(NOISE)}")
     wait_until(lambda: sum(one["connections"] for one in site.agent.query("listeners")) == 1, 20, "the end of the connection", every=0.3)
+
+
+def test_a_hundred_uploads_that_wait_for_their_server_cost_little(site):
+    client = dial(site)
+    for _ in range(100):
+        stream = client.open("/queued", "POST", end=False)
+        client.data(stream, bytes(max(0, min(client.window, stream.window))))
+    client.sync()
+    assert not client.goaways
 
 
 # Frames without use

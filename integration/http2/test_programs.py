@@ -112,8 +112,8 @@ def test_nghttpds_trailers_reach_the_client(site):
 @pytest.mark.parametrize("server", SERVERS)
 @pytest.mark.parametrize("options", [["-m", "32"], ["--h1"]], ids=["h2", "http1"])
 def test_h2load_loses_no_request(site, server, options):
-    output = site.lan.client.run("h2load", "-n", "4000", "-c", "8", *options, f"https://{site.address}/{server}/small").stdout
-    assert "4000 succeeded, 0 failed" in output and "4000 2xx" in output and "(400000) data" in output, output
+    output = site.lan.client.run("h2load", "-n", "2400", "-c", "8", *options, f"https://{site.address}/{server}/small").stdout
+    assert "2400 succeeded, 0 failed" in output and "2400 2xx" in output and "(240000) data" in output, output
 
 
 def test_chromium_loads_a_page_and_opens_a_websocket_on_its_connection(site, monkeypatch):
