@@ -169,10 +169,10 @@ class Peer:
 
     def sync(self) -> None:
         """Returns when the other side has handled all frames so far, or has closed."""
-        count = len(self.pongs)
+        mark = b"sync" + len(self.pongs).to_bytes(4)
         with contextlib.suppress(ConnectionError):
-            self.send(frames.frame(Kind.PING, 0, bytes(8)))
-        self.until(lambda: len(self.pongs) > count or self.is_closed)
+            self.send(frames.frame(Kind.PING, 0, mark))
+        self.until(lambda: self.pongs[-1:] == [mark] or self.is_closed)
 
     def wait_for_close(self) -> None:
         self.until(lambda: self.is_closed)
