@@ -206,7 +206,11 @@ extension SupervisorLoop {
     case .connectionsStay(let vip, let deadline, let gently):
       logger.info("\(vip) is handed over; its connections go on here until they end")
       supervisor.board.update { _ = $0.keptVIPs.insert(vip) }
-      if gently { partWithConnections(vip: vip, deadline: deadline) }
+      if gently {
+        partWithConnections(vip: vip, deadline: deadline)
+      } else if balancer.isReady {
+        tellBalancer(.sendAway(addresses: plan.addresses(of: vip)))
+      }
     case .connectionsGone(let vip):
       supervisor.board.update { _ = $0.keptVIPs.remove(vip) }
       resume(vip)

@@ -141,6 +141,8 @@ package enum BalancerCommand: Codable, Sendable {
   case quieten(token: UInt64, addresses: [IPAddress], deadline: TimeSpan)
   /// Answer to `BalancerReport.ignoreNewConnections`: from now on SYNs to these addresses are dropped.
   case newConnectionsIgnored(addresses: [IPAddress])
+  /// These addresses are elsewhere, and their connections go on here. Those of HTTP/2 would never end, so they get a GOAWAY.
+  case sendAway(addresses: [IPAddress])
   /// The addresses have left, or come back: SYNs to them are accepted again.
   case resume(addresses: [IPAddress])
   /// The access log goes to the descriptor that comes with it, from the next line on.

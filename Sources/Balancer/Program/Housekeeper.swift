@@ -211,6 +211,7 @@ struct Housekeeper: ~Copyable {
       guard addresses == filterAskedFor else { return }
       filterInForce = addresses
       post(.filtered(addresses))
+    case .sendAway(let addresses): post(.sendAway(addresses))
     case .resume(let addresses):
       filterAskedFor = []
       filterInForce = []

@@ -143,6 +143,14 @@ extension Worker {
     }
   }
 
+  /// Another node holds these addresses now, and takes the clients' next connections.
+  mutating func sendAway(from addresses: [IPAddress]) {
+    for index in clients.indices where clients[index].pointee.phase == .carrier {
+      guard let local = StreamSocket.localAddress(clients[index].pointee.stream.descriptor) else { continue }
+      if addresses.contains(local.address) { beginFarewell(index, clients[index]) }
+    }
+  }
+
   /// A session keeps the terms of its start, so a reload that changes them ends it.
   mutating func endOutdatedCarriers() {
     for index in clients.indices {

@@ -218,6 +218,7 @@ enum WorkerCommand: Sendable {
   /// The agent has put the filter there that we may not.
   case filtered([IPAddress])
   case resume([IPAddress])
+  case sendAway([IPAddress])
   /// Accept no more, let connections finish until `deadline`, then end.
   case stop(deadline: Instant)
   case swap(WorkerSwap)

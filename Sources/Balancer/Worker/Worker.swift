@@ -336,6 +336,7 @@ struct Worker: ~Copyable {
         beginHandover(token, addresses, deadline: deadline, gentleUntil: gentleUntil)
       case .filtered(let addresses): noteFilter(addresses)
       case .resume(let addresses): endHandover(addresses)
+      case .sendAway(let addresses): sendAway(from: addresses)
       case .stop(let deadline): beginStop(deadline)
       case .swap(let swap):
         do throws(SystemError) { try takeOver(swap) } catch {
