@@ -167,3 +167,38 @@ def test_the_more_urgent_stream_goes_first(site, priorities, update, winner, set
 @pytest.mark.parametrize("priority", [None, "u=3, i"])
 def test_incremental_streams_and_those_without_a_priority_take_turns(site, priority):
     assert min(race(site, [priority] * 3)) > 0.5
+
+
+def test_an_update_may_come_before_its_stream(site):
+    client = dial(site, settings={Setting.INITIAL_WINDOW_SIZE: 0})
+    client.grant(LARGEST - FIRST_WINDOW)
+    usual = client.open("/file")
+    client.send(frames.frame(Kind.PRIORITY_UPDATE, 0, (usual.id + 2).to_bytes(4) + b"u=0"))
+    urgent = client.open("/file")
+    client.until(lambda: usual.status and urgent.status)
+    client.configure({Setting.INITIAL_WINDOW_SIZE: LARGEST})
+    assert client.outcome(urgent).body == FILE and len(usual.body) < len(FILE) / 2
+    for number in range(urgent.id + 2, urgent.id + 400, 2):
+        client.send(frames.frame(Kind.PRIORITY_UPDATE, 0, number.to_bytes(4) + b"u=1"))
+        assert client.ask("/refused").status == 403
+
+
+def test_a_slow_download_ends_whole_on_a_connection_that_was_dismissed(site):
+    client = dial(site, settings={Setting.INITIAL_WINDOW_SIZE: LARGEST})
+    client.gives_credit = False
+    client.grant(LARGEST - FIRST_WINDOW)
+    download, large = client.open("/file"), client.open(fields=[("x-large", "x" * 20 * KIB)])
+    for _ in range(1000):
+        if not download.is_over:
+            time.sleep(0.005)
+            client.step()
+    assert large.status == 431 and client.goaways and download.is_whole and download.body == FILE
+
+
+def test_bodies_on_their_way_to_refused_uploads_are_no_abuse(site):
+    client = dial(site)
+    for _ in range(60):
+        stream = client.open("/refused", "POST", end=False)
+        client.send(frames.frame(Kind.DATA, stream.id, bytes(16 * KIB)) * 16)
+        assert client.outcome(stream).status == 403
+    assert client.ask().status == 200 and not client.goaways

@@ -15,6 +15,7 @@ from tls_site import WWW, Site
 
 POOLS = {
     "played": "servers: {s1: $b1:8093}, check: none",
+    "frail": "servers: {s1: $b1:8093, s2: {address: $b1:8090, backup: yes}}, check: none",
     "late": "servers: {s1: $b1:8093}, check: none, timeouts: {response: 300ms}",
     "brief": "servers: {s1: $b1:8093}, check: none, timeouts: {idle: 300ms}",
     "lone": "servers: {s1: $b1:8090}, check: none",
@@ -155,6 +156,19 @@ def test_a_lost_connection_ends_all_its_streams(site):
     assert client.reset_of(begun) not in (Code.NO_ERROR, Code.REFUSED_STREAM) and not begun.is_whole
 
 
+def test_one_lost_connection_ejects_no_server_however_many_streams_it_had(site):
+    client = dial(site)
+    streams = [client.open("/frail", "POST") for _ in range(10)]
+    server = accept(site, 8093)
+    for _ in streams:
+        server.next_request()
+    server.wire.close()
+    assert {client.outcome(stream).status for stream in streams} == {502}
+    wait_until(lambda: any(one["failures"] == 10 for pool in site.agent.query("pools") if pool["name"] == "frail"
+                           for one in pool["servers"]), 10, "the counted failures")
+    assert site.agent.server_states("frail")["s1"] == "up"
+
+
 def test_a_stalled_stream_blocks_no_other_of_the_servers_connection(site):
     client, stalled, server, first = begin(site)
     client.gives_credit = False
@@ -256,13 +270,21 @@ def test_interim_answers_pass(site):
     assert client.outcome(stream).body == b"text" and dict(stream.interim[1])["link"] == "</a.css>"
 
 
-@pytest.mark.parametrize("theirs, ours, passes", [([], [], False), ([], [("trailer", "x-sum")], True), (GRPC, GRPC[:1], True)],
-                         ids=["unannounced", "announced", "grpc"])
-def test_trailers_pass_beside_a_length_if_announced_or_of_grpc(site, theirs, ours, passes):
+@pytest.mark.parametrize("theirs, ours", [([], [("trailer", "x-sum")]), (GRPC, GRPC[:1])], ids=["announced", "grpc"])
+def test_trailers_pass_beside_a_length_if_announced_or_of_grpc(site, theirs, ours):
     client, stream, server, first = begin(site, "POST", theirs)
     server.head(first, [(":status", "200"), *length(b"text"), *ours])
+    client.until(lambda: stream.status)
     server.finish(first, b"text", [("x-sum", "abc")])
-    assert client.outcome(stream).is_whole and stream.body == b"text" and stream.trailers == [("x-sum", "abc")] * passes
+    assert client.outcome(stream).is_whole and stream.body == b"text" and stream.trailers == [("x-sum", "abc")]
+
+
+def test_unannounced_trailers_behind_a_length_are_dropped_once_the_head_has_passed(site):
+    client, stream, server, first = begin(site, "POST")
+    server.head(first, [(":status", "200"), *length(b"text")])
+    client.until(lambda: stream.status)
+    server.finish(first, b"text", [("x-sum", "abc")])
+    assert client.outcome(stream).is_whole and stream.body == b"text" and stream.trailers == []
 
 
 @pytest.mark.parametrize("size, passes", [(15 * KIB, True), (20 * KIB, False)])
