@@ -10,7 +10,7 @@ struct ByteQueue {
   private var base: UnsafeMutablePointer<UInt8>?
   private var start = 0
   private var end = 0
-  /// It outlasts the block, so a fast stream need not grow each new block again.
+  /// It outlasts a block that was well used, so a fast stream need not grow each new one again.
   private var capacity = 0
 
   var count: Int { end &- start }
@@ -37,7 +37,7 @@ struct ByteQueue {
     if let base, start >= kept, wanted <= capacity {
       base.update(from: base + start, count: kept)
     } else {
-      var next = base == nil ? max(Self.smallestCapacity, min(capacity, 4 * more)) : 2 * capacity
+      var next = base == nil ? max(Self.smallestCapacity, capacity) : 2 * capacity
       while next < wanted { next *= 2 }
       let block = UnsafeMutablePointer<UInt8>.allocate(capacity: next)
       if let base { block.update(from: base + start, count: kept) }
@@ -68,6 +68,7 @@ struct ByteQueue {
     guard let block = base.take() else { return }
     block.deallocate()
     hub.state.pointee.heldByteCount -= capacity
+    if end <= capacity / 4 { capacity /= 4 }
     (start, end) = (0, 0)
   }
 }

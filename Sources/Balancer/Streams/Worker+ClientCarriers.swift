@@ -39,18 +39,17 @@ extension Worker {
 
   @inline(never)
   mutating func readCarrier(_ index: ClientIndex, _ client: Client) {
-    let token = EventToken(index, client)
-    for _ in 0..<Self.largestTurn / Self.bodyShare {
-      guard self.client(for: token) != nil, let session = client.pointee.session else { return }
-      let outcome = feed(session, from: &client.pointee.stream)
-      if outcome == .ended || outcome == .failed { return closeClient(index, client, abortively: outcome == .failed) }
-      while let stream = session.takeOpened() { adopt(stream, of: session, index, client) }
-      if client.pointee.hasServed && mustClose(client) { beginFarewell(index, client) }
-      if let end = endOfBlock(session, client) { timers.set(index, min(end, timers.deadline(index))) }
-      deliverStreamEvents()
-      if outcome == .drained { return }
+    guard let session = client.pointee.session else { return }
+    switch feed(session, from: &client.pointee.stream) {
+    case .ended: return closeClient(index, client, abortively: false)
+    case .failed: return clientIsGone(index, client)
+    case .more: goOnLater(index, client)
+    case .drained: break
     }
-    if self.client(for: token) != nil { goOnLater(index, client) }
+    while let stream = session.takeOpened() { adopt(stream, of: session, index, client) }
+    if client.pointee.hasServed && mustClose(client) { beginFarewell(index, client) }
+    if let end = endOfBlock(session, client) { timers.set(index, min(end, timers.deadline(index))) }
+    deliverStreamEvents()
   }
 
   mutating func flushCarrier(_ index: ClientIndex, _ client: Client) {

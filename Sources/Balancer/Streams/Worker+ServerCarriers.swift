@@ -87,23 +87,24 @@ extension Worker {
   @inline(never)
   mutating func carrierIsReady(_ index: UpstreamIndex, _ carrier: Upstream, _ readiness: Readiness) {
     guard let session = carrier.pointee.session else { return }
-    let token = EventToken(index, carrier)
     if readiness.isReadable || readiness.isOver { carrier.pointee.stream.mayRead = true }
     // A broken socket shows when it is read, behind the answers that it still holds.
     if readiness.isWritable && carrier.pointee.stream.flush(&buffers) { session.becomeDue() }
-    for _ in 0..<Self.largestTurn / Self.bodyShare {
-      let hadSettings = session.hasSettings
-      let outcome = feed(session, from: &carrier.pointee.stream)
-      if outcome == .ended || outcome == .failed { return carrierFailed(index, carrier, .closed) }
-      if carrier.pointee.phase == .idle {
-        if !session.hasRoom { return dropIdle(index, carrier) }
-      } else {
-        if session.hasSettings && !hadSettings { openStreams(session) }
-        deliverStreamEvents()
-      }
-      if outcome == .drained || upstream(for: token) == nil { return }
+    let hadSettings = session.hasSettings
+    switch feed(session, from: &carrier.pointee.stream) {
+    case .ended, .failed: return carrierFailed(index, carrier, .closed)
+    case .more:
+      // The server has closed, so no further stream may begin here.
+      if carrier.pointee.stream.hasEnded || carrier.pointee.stream.isOver { carrier.pointee.isOutdated = true }
+      goOnLater(index, carrier)
+    case .drained: break
     }
-    goOnLater(index, carrier)
+    if carrier.pointee.phase == .idle {
+      if !session.hasRoom || carrier.pointee.isOutdated { dropIdle(index, carrier) }
+      return
+    }
+    if session.hasSettings && !hadSettings { openStreams(session) }
+    deliverStreamEvents()
   }
 
   mutating func flushCarrier(_ index: UpstreamIndex, _ carrier: Upstream) {

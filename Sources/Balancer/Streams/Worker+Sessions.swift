@@ -12,6 +12,8 @@ extension Worker {
   /// Sent frames let streams go on, which makes new frames. The rest waits for the next pass of the loop.
   private static let largestRoundCount = 3
   private static let carrierReadByteCount = 64 * 1024
+  /// Reads of one turn. The streams go on after all of them, so a large body is passed on in fewer sends.
+  private static let carrierReadCount = 3
 
   enum CarrierRead { case more, drained, ended, failed }
 
@@ -54,21 +56,24 @@ extension Worker {
     token.kind == .server && token.isFor(upstreams[token.upstream].pointee.generation) ? upstreams[token.upstream] : nil
   }
 
-  /// Gives the session the bytes that are held, or those of one read. A carrier is read even while its output waits, because
-  /// window updates and resets come that way.
+  /// Gives the session one turn's bytes. A carrier is read even while its output waits, because window updates and resets come
+  /// that way.
   mutating func feed(_ session: HTTP2Session, from socket: inout Transport) -> CarrierRead {
-    var count = socket.takeInput(receiveStart, &buffers)
-    if count == 0 {
-      guard socket.mayRead else { return socket.hasEnded ? .ended : .drained }
+    let second = Int(tick / Self.second)
+    var hasFed = !socket.input.isEmpty
+    if hasFed { session.receive(receiveStart, socket.takeInput(receiveStart, &buffers), second: second) }
+    for _ in 0..<Self.carrierReadCount where socket.mayRead {
       switch socket.read(into: receiveStart, room: Self.carrierReadByteCount, &buffers) {
-      case .bytes(let received): count = received
-      case .blocked: return .drained
-      case .ended: return .ended
-      case .failed: return .failed
+      case .bytes(let count):
+        session.receive(receiveStart, count, second: second)
+        hasFed = true
+      case .blocked, .ended: break
+      case .failed: socket.isOver = true
       }
     }
-    session.receive(receiveStart, count, second: Int(tick / Self.second))
-    return socket.mayRead || socket.hasEnded ? .more : .drained
+    if !socket.hasEnded && !socket.isOver { return socket.mayRead ? .more : .drained }
+    // The streams first get the bytes that came before the end.
+    return hasFed ? .more : socket.isOver ? .failed : .ended
   }
 
   /// Sends one portion of frames unless earlier ones still wait. False when the connection is broken.
