@@ -150,10 +150,11 @@ struct HeadAssembly {
   private static func writeUpgrade(to text: inout ByteQueue, _ hub: HTTP2Hub) {
     let letters = Text("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
     text.append("connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ", hub)
-    var bits = UInt128.random(in: 0 ... .max)
+    var bits: UInt64 = 0
     for place in 0..<22 {
+      if place % 8 == 0 { bits = .random(in: 0 ... .max) }
       // The last letter holds two bits.
-      let digit = Int(bits & 63) << (place == 21 ? 4 : 0)
+      let digit = Int(bits & (place == 21 ? 48 : 63))
       text.append(letters.part(digit..<digit + 1), hub)
       bits >>= 6
     }

@@ -99,8 +99,9 @@ struct Advice {
   private static let options = [
     Advice(.changed, "ciphers ciphersuites curves ecdhe no-ssl* no-tls* force-* ssl-m* allow-0rtt", ciphers),
     Advice(
-      .changed, "alpn npn proto check-alpn",
-      "TLS ports offer h2 and http/1.1. Servers get HTTP/1.1, unless their pool has protocol: h2."),
+      .changed, "alpn npn proto",
+      "Only mode http offers h2 and http/1.1. gRPC needs that mode, and protocol: h2 in its pool."),
+    Advice(.changed, "check-alpn check-proto", "An http check speaks the protocol of its pool."),
     Advice(.needless, "resolvers resolve-* init-addr", resolver),
     Advice(
       .needless, "name id process thread tfo defer-accept backlog transparent pool-*", "Afloat manages its sockets."),

@@ -77,6 +77,12 @@ extension Reader {
     for listener in configuration.listeners {
       configuration.warnings += sharedCookies(of: listener, configuration.pools)
       configuration.warnings += listener.warningsOfHiddenRoutes()
+      for pool in configuration.pools where listener.mode == .http && listener.pools.contains(pool.name) {
+        guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == nil else { continue }
+        configuration.warnings.append(
+          "pool \"\(pool.name)\" is checked by gRPC, but listener \"\(listener.name)\" sends it HTTP/1.1 (add protocol: h2)"
+        )
+      }
     }
   }
 

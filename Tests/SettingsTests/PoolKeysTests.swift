@@ -50,6 +50,12 @@ import Testing
     #expect(pool.misfits(in: .http).isEmpty && pool.misfits(in: .tcp).count == 1)
   }
 
+  @Test("a check by gRPC hints at a forgotten protocol", arguments: [("", 1), ("protocol: h2, ", 0)])
+  func forgottenProtocol(_ keys: String, _ count: Int) throws {
+    let warnings = try parse(web.replacing("{servers:", with: "{\(keys)check: grpc, servers:")).warnings
+    #expect(warnings.count { $0.hasSuffix("(add protocol: h2)") } == count)
+  }
+
   @Test("everything said") func everything() throws {
     let pool = try pool(
       "slow_start: 30s, queue: {size: 5, timeout: 2s}, passive: {failures: 3, within: 1s, eject: 5s, at_most: 34%}, "

@@ -6,6 +6,7 @@ import pytest
 from http2.application import serve_http2
 from http2.frames import MIB
 from http2.grpc_peers import GrpcServer, SteadyClient, call
+from http2.peer import greet
 from lab import wait_until
 from tls_site import Site
 
@@ -14,6 +15,7 @@ CONFIGURATION = """listeners:
   hasty: {bind: ["*:81"], pool: hasty, http2: yes, timeouts: {client_body: 1s, idle: 1s}}
   brief: {bind: ["*:82"], pool: app, http2: yes, timeouts: {tunnel: 1s}}
   two: {bind: ["*:83"], pool: two, http2: yes}
+  moody: {bind: ["*:85"], pool: moody, http2: yes}
   dead: {bind: ["*:84"], pool: dead, http2: yes}
 pools:
   app: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: ""}}
@@ -25,7 +27,7 @@ pools:
   unknown: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: lab.Unknown}}
   absent: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: lab.Absent}}
   web: {servers: {s1: $b1:8090}, protocol: h2, check: {grpc: ""}}
-  moody: {servers: {s1: $b1:9000}, protocol: h2, check: {grpc: lab.Moody, every: 100ms, fast: 50ms, down: 100ms}}
+  moody: {servers: {s1: $b1:9000}, protocol: h2, on_down: reset, check: {grpc: lab.Moody, every: 100ms, fast: 50ms, down: 100ms}}
 """
 METADATA = {"lab-text": "plain", "lab_under_score": "kept", "lab-bin": "000d0aff"}
 
@@ -101,9 +103,14 @@ def test_a_server_is_up_only_while_its_service_is_serving(site):
 
     wait_until(lambda: "starting" not in states().values(), 10, "a check of every server")
     assert states().items() >= {"app": "up", "well": "up", "ill": "down", "unknown": "down", "absent": "down", "web": "down"}.items()
+    client = greet(site.connect(85))
+    chat = client.open("/lab.Test/Chat", "POST", [("content-type", "application/grpc"), ("te", "trailers")], end=False)
+    client.data(chat, bytes(5))
+    client.until(lambda: chat.body)
     for state in ("down", "up"):
         assert ask(site, "Toggle", "lab.Moody")["code"] == "OK"
         wait_until(lambda: states()["moody"] == state, 10, f"the state {state}")
+    assert ("grpc-status", "14") in client.outcome(chat).trailers, "on_down: reset ends calls"
 
 
 def test_graceful_stops_of_a_server_under_load_cost_no_call_in_the_balancer(site):

@@ -156,6 +156,24 @@ def test_a_lost_connection_ends_all_its_streams(site):
     assert client.reset_of(begun) not in (Code.NO_ERROR, Code.REFUSED_STREAM) and not begun.is_whole
 
 
+def test_a_call_that_loses_its_server_ends_as_unavailable(site):
+    client, stream, server, first = begin(site, "POST", GRPC)
+    server.head(first, [(":status", "200"), GRPC[0]])
+    server.data(first, bytes(5))
+    client.until(lambda: stream.body)
+    server.wire.close()
+    assert client.outcome(stream).is_whole and stream.body == bytes(5) and ("grpc-status", "14") in stream.trailers
+
+
+def test_an_early_answer_tells_a_client_of_http1_that_its_connection_ends(site):
+    wire = site.secure()
+    wire.send("POST /played HTTP/1.1\r\nHost: www.example.org\r\nContent-Length: 10\r\n\r\n12345")
+    server = accept(site, 8093)
+    server.head(server.next_request(), [(":status", "413")], end=True)
+    head = wire.head()
+    assert (head.status, head.get("connection")) == (413, "close")
+
+
 def test_one_lost_connection_ejects_no_server_however_many_streams_it_had(site):
     client = dial(site)
     streams = [client.open("/frail", "POST") for _ in range(10)]

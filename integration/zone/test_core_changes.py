@@ -75,7 +75,10 @@ def test_servers_follow_an_exchange_of_the_key_and_the_absent_one_is_counted(zon
         wait_until(lambda: with_old_key() == ["s2"], 20, "new keys on the running servers")
         servers[1].start()
         wait_until(lambda: not with_old_key(), 20, "a new key on the late server")
-        zone.reload(keys="file:new.key")
+        # A member refuses the step until the others' reports have named the new key.
+        for agent in zone.agents:
+            agent.write(zone.configuration(keys="file:new.key"))
+            wait_until(lambda agent=agent: agent.afloat("reload").returncode == 0, 10, f"the new key alone on {agent.name}")
         servers[0].kill()
         servers[0].start()
         for server in servers:

@@ -107,12 +107,14 @@ extension Worker {
 
   mutating func tunnelIsConnected(_ index: ClientIndex, _ client: Client) { relay(index, client) }
 
+  /// Calls of gRPC may last as long as tunnels, so they end too.
   mutating func resetTunnels(to server: ServerSlot) {
-    for index in upstreams.indices
-    where upstreams[index].pointee.server == server && upstreams[index].pointee.phase == .tunnel {
-      let place = upstreams[index].pointee.client
+    for index in upstreams.indices where upstreams[index].pointee.server == server {
+      let (upstream, place) = (upstreams[index], upstreams[index].pointee.client)
+      let isCall = upstream.pointee.stream.http2 != nil && clients[place].pointee.exchange.isCall
+      guard isCall || upstream.pointee.phase == .tunnel else { continue }
       clients[place].pointee.exchange.notes.ending = .tunnelServerDown
-      closeClient(place, clients[place], abortively: true)
+      if isCall { endCall(place, clients[place]) } else { closeClient(place, clients[place], abortively: true) }
     }
   }
 

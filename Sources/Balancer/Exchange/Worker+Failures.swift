@@ -76,7 +76,7 @@ extension Worker {
       noteFailure(of: server, failure, isClients: isClients)
       client.pointee.exchange.notes.ending =
         failure == .timedOut ? .serverStalled : failure == .malformed ? .serverBadBody : .serverCutOff
-      cutOff(place, client)
+      if failure == .closed && client.pointee.exchange.isCall { endCall(place, client) } else { cutOff(place, client) }
       return
     }
     let wasReused = upstream.pointee.isReused

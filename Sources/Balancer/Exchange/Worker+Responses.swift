@@ -115,7 +115,8 @@ extension Worker {
       client.pointee.exchange.bodyIsDropped = true
     }
     if (mustClose(client) || serverWantsClose(upstream, head)) && !isSigningIn(client, head)
-      || client.pointee.phase == .body && !standing(client).wantsRest
+      // A server of HTTP/2 does not say in its head whether it takes the rest.
+      || client.pointee.phase == .body && (!standing(client).wantsRest || upstream.pointee.stream.http2 != nil)
     {
       closeAfterAnswer(client)
     }

@@ -83,6 +83,21 @@ extension Worker {
     return true
   }
 
+  /// A call has lost its server. Clients take a reset for an internal error, and try again only after UNAVAILABLE.
+  @inline(never)
+  mutating func endCall(_ index: ClientIndex, _ client: Client) {
+    guard client.pointee.exchange.headIsSent else { return answer(index, client, status: 502, "the server is down") }
+    let upstream = upstreams[client.pointee.upstream]
+    if upstream.pointee.phase == .answered { return endAnswered(client.pointee.upstream, upstream, .complete) }
+    guard upstream.pointee.outgoing.isChunked else { return cutOff(index, client) }
+    let end = Text("0\r\ngrpc-status: 14\r\ngrpc-message: the balancer has lost the server\r\n\r\n")
+    if !client.pointee.stream.write(end.baseAddress!, end.count, &buffers) { return clientIsGone(index, client) }
+    noteEnd(client, client.pointee.exchange.notes.ending)
+    releaseServer(client.pointee.upstream, upstream, reuse: false, abortively: true)
+    endExchange(client)
+    finishStream(index, client)
+  }
+
   /// The exchange is over. The stream keeps its place, and so its deadline, until the answer's end has left.
   @inline(never)
   mutating func finishStream(_ index: ClientIndex, _ client: Client) {
