@@ -57,8 +57,7 @@ struct AnswerJudge {
     return .success("\(status) in \(took)")
   }
 
-  /// What has come of an answer's body, which starts at `start` of `bytes` and ends at `end` so far, without its chunks; and
-  /// whether that is all of it. Nil: it is malformed.
+  /// The content of the body from `start` to `end`, without its chunks, and whether it is whole. Nil if it is malformed.
   private static func content(
     _ bytes: [UInt8], _ start: Int, _ end: Int, _ head: ResponseHead
   ) -> (body: ArraySlice<UInt8>, isComplete: Bool)? {
