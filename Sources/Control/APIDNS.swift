@@ -1,0 +1,102 @@
+// Sites and their names in the API. As in APIModels.swift, fields may be added but never renamed or removed.
+
+/// GET /v1/dns, and `dns` of the status.
+package struct APIDNS: Codable, Equatable, Sendable {
+  package struct Site: Codable, Equatable, Sendable {
+    /// `unknown`: it has not been heard yet, and `dead_after` is not over.
+    package enum State: String, Codable, Sendable { case here, heard, suspect, silent, unknown }
+
+    package var name: String
+    package var addresses: [String]
+    package var isWitness = false
+    package var state = State.unknown
+    @OrNull package var rttMilliseconds: Double? = nil
+    /// Null for this site, and for one that was never heard.
+    @OrNull package var lastHeardMilliseconds: Double? = nil
+    /// A known reason for its silence, or a difference between the sites' files.
+    @OrNull package var fault: String? = nil
+
+    package init(name: String, addresses: [String]) {
+      self.name = name
+      self.addresses = addresses
+    }
+  }
+
+  /// One site's fitness for one name.
+  package struct Candidate: Codable, Equatable, Sendable {
+    package enum Health: String, Codable, Sendable { case fit, unfit, unknown, silent }
+
+    package var site: String
+    package var health: Health
+    package var active = false
+    /// Empty for a fit site.
+    package var cause = ""
+    /// The time until it takes the name back; null unless it waits for that.
+    @OrNull package var failbackMilliseconds: Double? = nil
+
+    package init(site: String, health: Health) {
+      self.site = site
+      self.health = health
+    }
+  }
+
+  package struct Name: Codable, Equatable, Sendable {
+    /// `all_down`: no site is fit, and the answer is the best site all the same. `waiting`, `unknown`: there is no answer.
+    package enum State: String, Codable, Sendable {
+      case served, waiting, unknown
+      case lastResort = "last_resort"
+      case allDown = "all_down"
+    }
+
+    package var name: String
+    package var fullName: String
+    package var state = State.unknown
+    /// The site that the answer names.
+    @OrNull package var site: String? = nil
+    /// Addresses, or the host name of a CNAME.
+    package var answer: [String] = []
+    package var ttlSeconds = 0
+    package var reason = ""
+    /// This site's balancer passes the name's clients on to that site.
+    @OrNull package var forwardedTo: String? = nil
+    /// In the order of `prefer`.
+    package var candidates: [Candidate] = []
+
+    package init(name: String, fullName: String) {
+      self.name = name
+      self.fullName = fullName
+    }
+  }
+
+  /// RFC 2136 updates of this node since its start.
+  package struct Updates: Codable, Equatable, Sendable {
+    package var server: String
+    package var sent = 0
+    package var failed = 0
+    /// The last attempt failed for this reason, and will be repeated.
+    @OrNull package var fault: String? = nil
+
+    package init(server: String) { self.server = server }
+  }
+
+  package var zone: String
+  /// This site, or `witness`.
+  package var site: String
+  package var whenSplit: String
+  /// The node that speaks for this site; null while none does.
+  @OrNull package var speaker: String? = nil
+  /// In the order of the file, the witness last.
+  package var sites: [Site] = []
+  /// Empty on the witness.
+  package var names: [Name] = []
+  /// Null without `dns.update`.
+  @OrNull package var updates: Updates? = nil
+  /// Of this node's name server; null where none runs.
+  @OrNull package var figures: DNSFigures? = nil
+
+  package init(zone: String, site: String, whenSplit: String) {
+    self.zone = zone
+    self.site = site
+    self.whenSplit = whenSplit
+  }
+}

@@ -1,0 +1,41 @@
+// The agent's decision about one name of the zone, and the balancer's count of its answers.
+
+package import Primitives
+
+package struct NameOrder: Codable, Equatable, Sendable {
+  package enum Answer: Codable, Equatable, Sendable {
+    case site(String)
+    case lastResort
+    /// A decision is near, so questions are held for it.
+    case waiting
+    /// Questions get SERVFAIL, and resolvers ask another site.
+    case unknown
+  }
+
+  package var name: String
+  package var answer = Answer.unknown
+  /// The answer may change within a second, so it gets a TTL of one.
+  package var isBrief = false
+  /// The pools of this site may serve the name's clients, and its health path says 200.
+  package var servesHere = false
+  /// The site that gets the clients otherwise.
+  package var forwardTo: String?
+  /// On the boot clock. From then on the name is unknown, so that a hanging agent leaves no old answer behind.
+  package var until = Instant(nanoseconds: 0)
+
+  package init(name: String) { self.name = name }
+}
+
+/// Counted since the balancer's start.
+package struct DNSFigures: Codable, Equatable, Sendable {
+  /// By result in lower case: `noerror`, `nxdomain`, `servfail` and so on.
+  package var answers: [String: UInt64] = [:]
+  /// The rate limit dropped or truncated these.
+  package var limited: UInt64 = 0
+  /// Packets that were no questions.
+  package var ignored: UInt64 = 0
+  /// Questions for the addresses of the configured names.
+  package var lookups: UInt64 = 0
+
+  package init() {}
+}
