@@ -8,13 +8,14 @@ import { Feed } from "./feed.js";
 import { linksView } from "./links.js";
 import { mark, note, tokenForm } from "./parts.js";
 import { listenersView, poolsView } from "./pools.js";
+import { namesView, sitesView } from "./sites.js";
 import { timelineView } from "./timeline.js";
 import { judge, verdictView } from "./verdict.js";
 import { timeOfDay } from "./words.js";
 
 const THEMES = ["auto", "dark", "light"];
 const COLUMNS = [
-  [vipsView, servicesView, maintenanceView, membersView, zoneView, poolsView],
+  [sitesView, namesView, vipsView, servicesView, maintenanceView, membersView, zoneView, poolsView],
   [linksView, timelineView, listenersView],
 ];
 

@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 import {
   actionButton, card, firstOf, mark, matching, nameCell, note, searchField, stateMark, table, toneOf, worstFirst,
 } from "./parts.js";
+import { isWay } from "./sites.js";
 import { NOTHING, count, milliseconds, percent, plural, rate, shortList } from "./words.js";
 
 const FIRST_POOLS = 6;
@@ -23,15 +24,30 @@ function assess(page, pool) {
   return { name: pool.name, servers, found, tone: servers[0]?.tone ?? "warn" };
 }
 
-function serverRow(page, pool, { name, address, state, tone, weight, figures, last_check }) {
+function stateCells(pool, { state, weight, figures, last_check }) {
   const isWeighted = weight === 0 || pool.servers.some((other) => other.weight !== weight);
-  const cells = [
-    nameCell(name, address),
+  return [
     [stateMark(state), ["down", "starting"].includes(state) && note(last_check), isWeighted && note(`weight ${weight}`)],
     rate(figures?.rate), percent(figures?.errorShare), milliseconds(figures?.mean), figures ? count(figures.connections) : NOTHING,
-    actionButton(page, changeServer(pool.name, name, state)),
   ];
-  return { key: name, tone, cells };
+}
+
+function serverRow(page, pool, server) {
+  const { name, address, state, tone } = server;
+  const change = actionButton(page, changeServer(pool.name, name, state));
+  return { key: name, tone, cells: [nameCell(name, address), ...stateCells(pool, server), change] };
+}
+
+/** The agent makes these pools from the sites' addresses, so their servers take no orders. */
+function waysView(page, ways) {
+  const row = (way, server) => ({
+    key: `${way.name}/${server.name}`, tone: server.tone, cells: [nameCell(way.name, server.address), ...stateCells(way, server)],
+  });
+  const rows = ways.flatMap((way) => way.found.map((server) => row(way, server)));
+  const [shown, more] = firstOf(page, "ways", worstFirst(rows, (one) => one.tone), FIRST_ROWS);
+  return rows.length > 0 && h("div.pool", { id: "ways" },
+    h("div.line", h("h3", "Ways to other sites"), note("for the clients of a name that is served there")),
+    table(["Way", ...HEADINGS.slice(1, -1)], shown), more);
 }
 
 function curve(rates) {
@@ -61,11 +77,13 @@ function poolView(page, pool) {
 export function poolsView(page, { pools, node }) {
   if (!pools.length) return null;
   const found = pools.map((pool) => assess(page, pool)).filter((pool) => pool.found.length || !page.choice(SEARCH));
-  const [shown, more] = firstOf(page, "pools", worstFirst(found, (pool) => pool.tone), FIRST_POOLS);
+  const own = found.filter((pool) => !isWay(pool));
+  const [shown, more] = firstOf(page, "pools", worstFirst(own, (pool) => pool.tone), FIRST_POOLS);
   const { missing } = page.feed.traffic;
   return card("pools", "Pools", searchField(page, SEARCH),
-    shown.length ? shown.map((pool) => poolView(page, pool)) : h("p", "No server matches."),
+    found.length ? shown.map((pool) => poolView(page, pool)) : h("p", "No server matches."),
     more,
+    waysView(page, found.filter(isWay)),
     missing.length > 0 && h("p", mark("warn", `Traffic through ${shortList(missing)} is not fully counted.`)),
     h("p.note", `States are those of ${node}. Traffic is that of all members in the last 10 s, timed to the first byte.`));
 }

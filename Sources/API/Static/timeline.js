@@ -12,8 +12,8 @@ const LONGEST_RUN = 2;
 const RUN_GAP_MS = 60_000;
 
 function tone(kind) {
-  if (/(dead|down|failed|silent|refused|differs|fault|two_holders|process_ended|path_lost|core_lost)$/.test(kind)) return "bad";
-  if (/(gained|alive|up|back|leading|mended|one_holder)$/.test(kind)) return "good";
+  if (/(dead|down|failed|silent|refused|differs|fault|two_holders|process_ended|path_lost|core_lost|site_lost)$/.test(kind)) return "bad";
+  if (/(gained|alive|up|back|leading|mended|one_holder|dns_updated)$/.test(kind)) return "good";
   return kind === "warning" ? "warn" : "idle";
 }
 
@@ -22,6 +22,12 @@ function title({ kind, node, subject }) {
     case "vip_gained": return `${node} took ${subject}`;
     case "vip_lost": return `${node} gave up ${subject}`;
     case "service_leading": return `${node} leads ${subject}`;
+    case "site_lost": return `${subject} fell silent`;
+    case "site_back": return `${subject} is heard again`;
+    case "dns_answer": return `${subject}: new DNS answer`;
+    case "dns_forwarding": return `${subject}: forwarding changed`;
+    case "dns_updated": return `${subject}: DNS updated`;
+    case "dns_update_failed": return `${subject}: DNS update failed`;
     default: return `${subject}: ${spaced(kind)}`;
   }
 }

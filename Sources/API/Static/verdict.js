@@ -3,6 +3,7 @@
 import { isWithKeepalived } from "./cluster.js";
 import { h } from "./dom.js";
 import { firstOf } from "./parts.js";
+import { isWay } from "./sites.js";
 import { count, percent, plural, shortList, span, timeOfDay } from "./words.js";
 
 const FIRST_FAULTS = 6;
@@ -33,13 +34,16 @@ function failingServers(pool, traffic) {
   return failing.map((name) => `server ${name} answers ${percent(traffic.of(name).errorShare)} of its requests with 5xx`);
 }
 
-function summary({ members, vips, services, pools, reasons }) {
+function summary({ members, vips, services, pools, reasons, dns }) {
   const share = (items, words, test) => items.length && `${count(items.filter(test).length)} of ${count(items.length)} ${words}`;
+  const servers = pools.filter((pool) => !isWay(pool)).flatMap((pool) => pool.servers);
   return [
+    share(dns?.names ?? [], "names served", (name) => name.state === "served"),
+    share(dns?.sites.filter((site) => !site.is_witness) ?? [], "sites heard", (site) => !["silent", "unknown"].includes(site.state)),
     share(vips, "VIPs held", (vip) => vip.holder || isWithKeepalived(vip)),
     share(services, "services led", (service) => service.leader),
     share(members, "members at work", (member) => ["alive", "suspect"].includes(member.state)),
-    share(pools.flatMap((pool) => pool.servers), "servers up", (server) => ["up", "backup"].includes(server.state)),
+    share(servers, "servers up", (server) => ["up", "backup"].includes(server.state)),
     reasons.find(isMargin),
   ].filter(Boolean).join(" · ");
 }
