@@ -32,6 +32,13 @@ def test_only_the_holder_confirms_without_a_token(cluster):
     assert sorted(over_tls(agent).using(None).ask("/v1/leader/web").status for agent in cluster.agents) == [200, 503, 503]
 
 
+def test_without_sites_there_is_no_dns(cluster):
+    api = over_tls(cluster["n1"])
+    answer = api.ask("/v1/dns")
+    assert answer.status == 404 and "dns" in answer.json["error"].lower()
+    assert "dns" not in api.ok("/v1/status")
+
+
 def test_a_preflight_changes_nothing_and_its_order_does(cluster):
     api = over_tls(cluster["n1"])
 
