@@ -65,6 +65,7 @@ let package = Package(
     .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
     .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
     .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
+    .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
     .target(name: "CEmptyICU"),
     .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
 
@@ -80,6 +81,8 @@ let package = Package(
     room("Services", ["Primitives"]),
     room("ACME", ["Primitives"]),
     room("Alerts", ["Primitives"]),
+    room("Sites", ["Primitives", "Quorum"]),
+    room("DNS", ["Primitives"]),
     room("Migration", ["Primitives"]),
     room("Health", ["Primitives"]),
     room("Balancing", ["Primitives", "Health"]),
@@ -104,6 +107,7 @@ let package = Package(
     room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
     room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
     room("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
+    room("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control"]),
     room("Control", ["Primitives", "Quorum"]),
     room("HTTP2", ["CNGHTTP2", "HTTP1"]),
     room("TLS", ["COpenSSL", "Primitives", "Control"]),
@@ -114,7 +118,7 @@ let package = Package(
       "Balancer",
       [
         "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
-        "TLS", "HTTP2",
+        "TLS", "HTTP2", "DNS",
       ]),
     room(
       "API",
@@ -131,7 +135,7 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites", "DNSClient",
         .product(name: "Logging", package: "swift-log"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -140,7 +144,7 @@ let package = Package(
     room(
       "Commands",
       [
-        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration",
+        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
 
@@ -148,7 +152,7 @@ let package = Package(
     program(
       "afloat",
       [
-        "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "CEmptyICU",
+        "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "DNSClient", "CEmptyICU",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
     program("afloat-elector", ["Elector"]),

@@ -22,6 +22,7 @@ package actor Reloader: ReloadRequests {
   let acme: ACMEKeeper
   private let log: LogSink
   private let network: NetworkAPI
+  private let sites: SiteKeeper
   /// The one in force.
   var plan: SupervisorPlan
   /// The file's plan. With `cluster.adopt`, `plan` is only the part of it that `shape` allows.
@@ -39,7 +40,8 @@ package actor Reloader: ReloadRequests {
     options: AgentOptions, directories: Directories, plan: SupervisorPlan, written: [PoolConfiguration],
     board: ConfigurationBoard,
     supervisor: Supervisor, cluster: ClusterRequests?, requests: any OperatorRequests, events: EventLog,
-    accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink, network: NetworkAPI
+    accessLog: AccessLogKeeper, certificates: CertificateKeeper, acme: ACMEKeeper, log: LogSink, network: NetworkAPI,
+    sites: SiteKeeper
   ) {
     self.requests = requests
     self.accessLog = accessLog
@@ -47,6 +49,7 @@ package actor Reloader: ReloadRequests {
     self.acme = acme
     self.log = log
     self.network = network
+    self.sites = sites
     self.options = options
     self.directories = directories
     self.plan = plan
@@ -141,6 +144,7 @@ package actor Reloader: ReloadRequests {
     let changes =
       differences
       + (plan.elector?.keys == next.elector?.keys ? [] : ["cluster: other keys"])
+      + (sites.current.map { $0.plan.secrets != loaded.siteKeys && !loaded.siteKeys.isEmpty } == true ? ["dns: other keys"] : [])
       + SwitchNotes.changes(switches, await requests.serverOrders(), before, configuration)
     let inUse = Set(switches.applied(to: configuration.listeners, configuration.pools).flatMap(\.pools))
     var answer = APIReloadAnswer(
@@ -152,6 +156,7 @@ package actor Reloader: ReloadRequests {
       configuration: APISources.hexadecimal(configuration.digest))
     answer.warnings += nextCertificates.warnings
     if let elector = next.elector, let words = cluster?.zone.lockOut(by: elector) { answer.warnings.append(words) }
+    let nextSites = try naming { try sites.prepare(SitePlan(loaded, node: plan.node)) }
     if check {
       // What could not be opened then is refused now. Nothing is opened on trial where a client could meet it.
       try tryLog(configuration)
@@ -173,6 +178,7 @@ package actor Reloader: ReloadRequests {
     (plan, wholePlan) = (next, whole)
     written = loaded.configuration.pools
     acme.take(next)
+    sites.take(nextSites)
     board.accept(configuration)
     await network.take(loaded)
     if let clusterPlan = AgentProgram.clusterPlan(next, configuration) { await cluster?.take(clusterPlan) }
@@ -398,7 +404,7 @@ enum ReloadObstacles {
     guard let before = plan.balancer else { return found }
     // It goes on without listeners, so that what is connected can finish.
     var after = next.balancer ?? before
-    if next.balancer == nil { after.listeners = [] }
+    if next.balancer == nil { (after.listeners, after.dns) = ([], nil) }
     if threadsChange { found.append("balancer.threads changes") }
     after.threads = before.threads
     let sockets = after.threads * after.listeners.reduce(0) { $0 + $1.bind.count }

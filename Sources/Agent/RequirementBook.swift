@@ -46,15 +46,7 @@ package struct RequirementBook: Sendable {
   }
 
   /// What has to be looked at outside of Afloat's own processes, each once.
-  package var outside: Set<Requirement.Kind> {
-    Set(
-      vips.flatMap { $0.requires.map(\.kind) }.filter {
-        switch $0 {
-        case .balancer, .pool: false
-        case .interface, .script, .process, .file: true
-        }
-      })
-  }
+  package var outside: Set<Requirement.Kind> { Set(vips.flatMap { $0.requires.map(\.kind) }.filter(\.isOutside)) }
 
   /// True if the answer is news. One for what is not required (any more) is not.
   package mutating func note(_ kind: Requirement.Kind, _ answer: RequirementAnswer) -> Bool {
@@ -87,11 +79,11 @@ package struct RequirementBook: Sendable {
     return isNews
   }
 
-  private static func serving(_ pool: PoolStatus) -> Int {
+  static func serving(_ pool: PoolStatus) -> Int {
     pool.servers.count { $0.state == .up && $0.weight > 0 }
   }
 
-  private static func words(_ pool: PoolStatus, isSwitch: Bool) -> String {
+  static func words(_ pool: PoolStatus, isSwitch: Bool) -> String {
     let weightless = pool.servers.count { $0.state == .up && $0.weight == 0 }
     return (isSwitch ? "its clients are switched to pool \(pool.name): " : "")
       + "\(serving(pool)) of \(pool.servers.count) servers are up"

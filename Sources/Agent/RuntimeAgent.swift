@@ -5,6 +5,7 @@ internal import API
 internal import Certificates
 internal import Control
 internal import Cryptography
+internal import DNSClient
 internal import Kernel
 internal import Logging
 internal import Primitives
@@ -129,6 +130,8 @@ package enum AgentProgram {
     // Nobody but the supervisor holds the sockets: a stop closes them.
     let supervisor = try Supervisor(
       plan: plan, sockets: sockets.take(), events: events, manager: manager, logger: logger, gate: gate)
+    let sites = try SiteKeeper(supervisor: supervisor)
+    let firstSites = try await patiently(logger) { try sites.prepare(SitePlan(loaded, node: node)) }
     let certificates = CertificateKeeper(
       plan: consume firstCertificates, supervisor: supervisor, stateDirectory: directories.state)
     let cluster = try makeClusterRequests(plan, configuration, controls: supervisor, directories, zoneStore, logger)
@@ -157,7 +160,7 @@ package enum AgentProgram {
       options: options, directories: directories, plan: plan, written: loaded.configuration.pools, board: board,
       supervisor: supervisor, cluster: cluster,
       requests: requests, events: events, accessLog: accessLog, certificates: certificates, acme: acme, log: sink,
-      network: network)
+      network: network, sites: sites)
     await reloader.keepFirst(whole: wholePlan, shape: shape.take())
     var environment = APIEnvironment(
       node: node, board: board, reloads: reloader, started: started, controls: supervisor, requests: requests,
@@ -177,6 +180,7 @@ package enum AgentProgram {
       environment.adoption = adoption
       if let adoption { adopting = [adoption] }
     }
+    environment.dns = { sites.shown }
     environment.zone = cluster.map { CoreZone(core: $0) }
     environment.membership = (requests as? LoneRequests)?.membership
     environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
@@ -197,6 +201,7 @@ package enum AgentProgram {
       gracefulShutdownSignals: [.sigterm, .sigint],
       logger: quiet(logger))
     await network.start(environment, loaded)
+    sites.take(consume firstSites)
     try await ServiceGroup(configuration: group).run()
     events.record("agent_stopped", subject: node.text, cause: "asked to stop")
     events.flush(milliseconds: 1_000)
@@ -250,6 +255,9 @@ package enum AgentProgram {
     var configuration = configuration
     configuration.warnings += configuration.machineWarnings(
       program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
+    if let path = configuration.dns?.update?.keyFile, let fault = ZoneUpdate.faultOfKey(at: path) {
+      configuration.warnings.append("dns.update: \(fault)")
+    }
     if plan.user == Privileges.standInUser, plan.elector != nil || plan.balancer != nil {
       configuration.warnings.append("there is no user afloat: elector and balancer run as \(plan.user)")
     }
@@ -272,7 +280,7 @@ package enum AgentProgram {
       ? [try directories.loneCookieKey()]
       : loaded.keys.map { KeyDerivation.derive(.cookie, from: $0, byteCount: 16) }
     var balancer: BalancerConfiguration?
-    if !configuration.listeners.isEmpty {
+    if configuration.needsBalancer {
       var settings = configuration.balancer(
         node: node, cores: Threads.allowedCores().count, cookieKeys: cookieKeys)
       let binds = configuration.listeners.reduce(0) { $0 + $1.bind.count }
@@ -313,15 +321,20 @@ package enum AgentProgram {
     return (shape, try await openSockets(plan.balancer, inherited, logger))
   }
 
-  /// Nil where nothing is listened on. A predecessor that was killed may still be letting go of its ports.
+  /// Nil where nothing is listened on.
   private static func openSockets(
     _ balancer: BalancerConfiguration?, _ inherited: InheritedSockets, _ logger: Logger
   ) async throws -> ListeningSockets? {
     guard let balancer else { return nil }
+    return try await patiently(logger) { try ListeningSockets(for: balancer, inherited: inherited) }
+  }
+
+  /// A predecessor that was killed may still be letting go of its ports.
+  private static func patiently<Sockets>(_ logger: Logger, _ open: () throws -> Sockets) async throws -> Sockets {
     let deadline = Clock.monotonic + .seconds(3)
     var said = false
     while true {
-      do { return try ListeningSockets(for: balancer, inherited: inherited) } catch let error as SystemError {
+      do { return try open() } catch let error as SystemError {
         guard error.code == SystemError.addressInUse, Clock.monotonic < deadline else {
           throw StartFailure("\(error)\(remedy(for: error))")
         }
@@ -334,6 +347,7 @@ package enum AgentProgram {
 
   static func remedy(for error: SystemError) -> String {
     switch error.code {
+    case SystemError.addressInUse where error.operation.contains("UDP"): " (ss -lunp shows the program that has it)"
     case SystemError.addressInUse: " (see ss -ltnp for who has it)"
     case SystemError.accessDenied: " (ports below 1024 need root or CAP_NET_BIND_SERVICE)"
     default: ""

@@ -27,6 +27,8 @@ package final class Supervisor: NodeControls, Service {
     case warning(String)
     case figures(CheckedContinuation<BalancerFigures, any Error>)
     case accessLog(OpenedLog?)
+    case nameServer(SiteSockets?)
+    case names([NameOrder])
     /// The running balancer gets `changes`; a later one starts with `whole`.
     case tls(changes: [TLSUpdate], whole: [TLSUpdate])
     case requirement(Requirement.Kind, RequirementAnswer)

@@ -70,6 +70,7 @@ final class SupervisorLoop {
   var lastFiguresToken: UInt64 = 0
   /// What every balancer gets.
   var accessLog: OpenedLog?
+  var siteSockets: SiteSockets?
   /// Every balancer gets these before its `start`.
   var tls: [TLSUpdate]
   private var saidReady = false
@@ -101,6 +102,7 @@ final class SupervisorLoop {
       if case .orders(let stored) = command { orders = stored }
       if case .switches(let stored) = command { switches = stored }
     }
+    supervisor.board.update { $0.switches = switches }
     configureRequirements()
     startBalancer()
     startElector()
@@ -154,6 +156,7 @@ final class SupervisorLoop {
       guard new != switches else { return }
       switches = new
       tellBalancer(.switches(new))
+      supervisor.board.update { $0.switches = new }
       // VIPs may require the pool that is left, or the one that is gone to.
       if balancer.isReady, let status = supervisor.board.view.balancer { poolsAre(status.pools) }
     case .draining(let new):
@@ -179,6 +182,11 @@ final class SupervisorLoop {
     case .accessLog(let opened):
       accessLog = opened
       handAccessLog()
+    case .nameServer(let sockets):
+      siteSockets = sockets
+      handNameServer()
+    // Orders are repeated, so a slow balancer is spared a backlog of old ones.
+    case .names(let orders): if balancer.isReady, !balancer.hasWaiting { tellBalancer(.names(orders)) }
     case .tls(let changes, let whole):
       Privileges.atNormalPriority { tls = whole }
       for update in changes { balancer.queue(large: BalancerCommand.tls(update)) }
@@ -261,6 +269,7 @@ final class SupervisorLoop {
     if case .partingWithVIPs(let deadline) = phase, heldVIPs.isEmpty || !elector.isRunning || now >= deadline {
       // The balancer resets what is left by then, and says so in the log: only one that hangs is killed.
       phase = .draining(now + plan.drainOnStop + Self.timeToReset)
+      supervisor.board.update { $0.isStopping = true }
       tellBalancer(.shutdown(within: plan.drainOnStop))
       // It closes its own: nobody is to wait at a door that nobody opens any more.
       supervisor.sockets = nil
@@ -336,6 +345,8 @@ final class SupervisorLoop {
     guard let accessLog else { return }
     tellBalancer(.accessLog, descriptors: [accessLog.file.raw], owner: accessLog)
   }
+
+  func handNameServer() { tellBalancer(.nameServer, descriptors: siteSockets?.ofNameServer ?? [], owner: siteSockets) }
 
   func publishProcesses() {
     var processes = [APIProcess(name: "agent", pid: getpid(), state: "running", restarts: 0)]

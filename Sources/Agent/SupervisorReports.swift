@@ -41,6 +41,7 @@ extension SupervisorLoop {
         settle(balancer.send(encoded: first, descriptors: last, owner: sockets), ofElector: false)
       }
       handAccessLog()
+      if siteSockets != nil { handNameServer() }
       balancerServes(false, "it is starting")
     } catch {
       events.record("process_failed", subject: "balancer", cause: "\(error)", level: .error)

@@ -8,6 +8,8 @@ package enum AlertKind: String, CaseIterable, Sendable {
   case noQuorum = "no_quorum"
   case memberGone = "member_gone"
   case leaderChanged = "leader_changed"
+  case siteDown = "site_down"
+  case siteChanged = "site_changed"
   case vipMoved = "vip_moved"
   case serverDown = "server_down"
   case certificate, configuration

@@ -20,6 +20,13 @@ package struct APIDNS: Codable, Equatable, Sendable {
       self.name = name
       self.addresses = addresses
     }
+
+    enum CodingKeys: String, CodingKey {
+      case name, addresses, state, fault
+      case isWitness = "is_witness"
+      case rttMilliseconds = "rtt_ms"
+      case lastHeardMilliseconds = "last_heard_ms"
+    }
   }
 
   /// One site's fitness for one name.
@@ -37,6 +44,11 @@ package struct APIDNS: Codable, Equatable, Sendable {
     package init(site: String, health: Health) {
       self.site = site
       self.health = health
+    }
+
+    enum CodingKeys: String, CodingKey {
+      case site, health, active, cause
+      case failbackMilliseconds = "failback_ms"
     }
   }
 
@@ -65,6 +77,13 @@ package struct APIDNS: Codable, Equatable, Sendable {
     package init(name: String, fullName: String) {
       self.name = name
       self.fullName = fullName
+    }
+
+    enum CodingKeys: String, CodingKey {
+      case name, state, site, answer, reason, candidates
+      case fullName = "full_name"
+      case ttlSeconds = "ttl_seconds"
+      case forwardedTo = "forwarded_to"
     }
   }
 
@@ -98,5 +117,10 @@ package struct APIDNS: Codable, Equatable, Sendable {
     self.zone = zone
     self.site = site
     self.whenSplit = whenSplit
+  }
+
+  enum CodingKeys: String, CodingKey {
+    case zone, site, speaker, sites, names, updates, figures
+    case whenSplit = "when_split"
   }
 }

@@ -381,6 +381,8 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var rolling: APIRolling?
   /// Absent without receivers.
   package var alerts: APIAlerts?
+  /// Absent without sites.
+  package var dns: APIDNS?
 
   package init(
     verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
@@ -407,7 +409,7 @@ package struct APIStatus: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings, certificates, zone, membership, rolling, alerts
+      processes, warnings, certificates, zone, membership, rolling, alerts, dns
     case stateDirectory = "state_directory"
   }
 }

@@ -85,6 +85,7 @@ package struct BalancerConfiguration: Codable, Equatable, Sendable {
   package var pools: [PoolConfiguration]
   /// Nil: requests are not logged.
   package var accessLog: AccessLogConfiguration?
+  package var dns: DNSConfiguration?
 
   package init(
     node: String, threads: Int, cookieKeys: [[UInt8]], listeners: [ListenerConfiguration],
@@ -147,6 +148,10 @@ package enum BalancerCommand: Codable, Sendable {
   case resume(addresses: [IPAddress])
   /// The access log goes to the descriptor that comes with it, from the next line on.
   case accessLog
+  /// The name server's sockets come with it and replace the ones before: for each address one of UDP, then one of TCP.
+  case nameServer
+  /// The whole list; it is repeated before its orders end.
+  case names([NameOrder])
   /// Answered by `BalancerReport.figures`.
   case figures(token: UInt64)
   /// Stop accepting, let connections finish within that time, reset what is left, then exit.
@@ -234,6 +239,8 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   package var pools: [PoolStatus]
   package var listeners: [ListenerStatus]
   package var warnings: [String]
+  /// Nil without a name server.
+  package var dns: DNSFigures?
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools

@@ -44,7 +44,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     package var fullName: String
     /// The name that clients use. It is a CNAME of `fullName` unless the two are equal.
     package var alias: String
-    /// Only these sites may get the name, the best first.
+    /// All sites, the best first.
     package var prefer: [String] = []
     package var requires: [Requirement] = []
     package var ttl = TimeSpan.seconds(30)

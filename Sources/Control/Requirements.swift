@@ -31,6 +31,14 @@ package struct Requirement: Codable, Hashable, Sendable {
     /// There is a file of that path.
     case file(String)
 
+    /// It has to be looked at outside of Afloat's own processes.
+    package var isOutside: Bool {
+      switch self {
+      case .balancer, .pool: false
+      case .interface, .script, .process, .file: true
+      }
+    }
+
     /// `script /usr/local/bin/uplink`.
     package var words: String {
       switch self {

@@ -15,6 +15,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case channel = "afloat channel 1"
   /// The root of the keys of a zone's invitations and servers.
   case servers = "afloat servers 1"
+  /// Tags of the datagrams between sites, from `dns.key`.
+  case sites = "afloat sites 1"
   /// The seed of the ACME account's key.
   case acmeAccount = "afloat acme account 1"
 }

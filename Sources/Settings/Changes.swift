@@ -58,7 +58,7 @@ extension Configuration {
       let names = pool.serverSource.map { [$0] } ?? pool.servers.map(\.name)
       lines.append("pool \(pool.name) is new: \(names.joined(separator: ", "))")
     }
-    lines += alertChanges(to: next)
+    lines += alertChanges(to: next) + siteChanges(to: next)
     lines += Changes.fields("balancer", balancer, next.balancer)
     lines += Changes.fields("log", log, next.log)
     lines += Changes.fields("api", api, next.api)
@@ -130,6 +130,7 @@ enum Changes {
       return ["\(path) \(left == "none" ? usual : left) → \(right == "none" ? usual : right)"]
     }
     if path == "maximum_draining" { return differences("max_draining", before, after) }
+    if path == "local_addresses" { return differences("address", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]

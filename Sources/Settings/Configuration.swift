@@ -80,6 +80,8 @@ package struct Configuration: Equatable, Sendable {
   /// The place where each path under a `tls:` is first named.
   package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   package var alerts: [Receiver] = []
+  package var dns: DNSConfiguration?
+  package var siteKeyFiles: [KeyFile] = []
   package var log = Log()
   package var api = API()
   package var apiGroupPosition: Position?
@@ -94,6 +96,9 @@ package struct Configuration: Equatable, Sendable {
     return cluster.zonePort != ZoneTerms.usualPort || !cluster.drainShares.isEmpty
       || pools.contains { $0.labelled != nil }
   }
+
+  /// The balancer is also the name server.
+  package var needsBalancer: Bool { !listeners.isEmpty || dns?.endpoints.isEmpty == false }
 
   /// A server of a zone needs no file.
   package static var ofBareServer: Configuration { Configuration(digest: 0) }
@@ -184,9 +189,11 @@ package struct Configuration: Equatable, Sendable {
   /// What the balancer of `node` needs. `cores`: how many threads `auto` means. `cookieKeys`: derived from the cluster's
   /// keys, in their order.
   package func balancer(node: NodeName, cores: Int, cookieKeys: [[UInt8]]) -> BalancerConfiguration {
-    BalancerConfiguration(
+    var settings = BalancerConfiguration(
       node: node.text, threads: balancer.threads ?? max(1, cores), cookieKeys: cookieKeys,
       listeners: listeners, pools: pools, accessLog: log.access)
+    settings.dns = dns?.isWitness == true ? nil : dns
+    return settings
   }
 }
 

@@ -72,6 +72,8 @@ package struct LoadedConfiguration: Sendable {
   package var keys: [[UInt8]]
   /// Key files that were not there, where that was allowed.
   package var absentKeys: [String]
+  /// In the order of `dns.key`.
+  package var siteKeys: [[UInt8]] = []
   /// In the order of `api.token`.
   package var apiTokens: [[UInt8]] = []
 
@@ -92,18 +94,29 @@ package struct LoadedConfiguration: Sendable {
     let configuration = try Configuration.parse(file.bytes, file: path, networks: networks)
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
     var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys || mayLackPages, read: read)
-    for keyFile in configuration.cluster?.keyFiles ?? [] {
-      let keyPath = resolve(keyFile.path, besides: path)
+    loaded.keys = loaded.loadKeys(configuration.cluster?.keyFiles ?? [], besides: path, mayLackKeys, &problems, read)
+    loaded.siteKeys = loaded.loadKeys(configuration.siteKeyFiles, besides: path, mayLackKeys, &problems, read)
+    problems += loaded.loadTokens(besides: path, mayLack: mayLackKeys, read: read)
+    guard problems.isEmpty else { throw SettingsError(file: path, problems: problems) }
+    return loaded
+  }
+
+  private mutating func loadKeys(
+    _ files: [Configuration.KeyFile], besides path: String, _ mayLack: Bool, _ problems: inout [Problem], _ read: ReadFile
+  ) -> [[UInt8]] {
+    var keys: [[UInt8]] = []
+    for keyFile in files {
+      let keyPath = Self.resolve(keyFile.path, besides: path)
       do throws(FileFault) {
         let contents = try read(keyPath, 4096)
-        if let problem = fault(of: contents, keyPath, keyFile.position) {
+        if let problem = Self.fault(of: contents, keyPath, keyFile.position) {
           problems.append(problem)
         } else if let key = ClusterKey.parse(contents.bytes) {
-          loaded.keys.append(key)
+          keys.append(key)
         }
       } catch {
-        if error.isAbsent, mayLackKeys {
-          loaded.absentKeys.append(keyPath)
+        if error.isAbsent, mayLack {
+          absentKeys.append(keyPath)
         } else {
           let remedy =
             error.isAbsent ? "make one: (umask 077; afloat keygen > \(keyPath)), the same on every node" : nil
@@ -111,14 +124,10 @@ package struct LoadedConfiguration: Sendable {
         }
       }
     }
-    problems += loaded.loadTokens(besides: path, mayLack: mayLackKeys, read: read)
-    if loaded.keys.count == 2, loaded.keys[0] == loaded.keys[1],
-      let position = configuration.cluster?.keyFiles.last?.position
-    {
+    if keys.count == 2, keys[0] == keys[1], let position = files.last?.position {
       problems.append(Problem(position, "both key files hold the same key", "keep one, or make a new key"))
     }
-    guard problems.isEmpty else { throw SettingsError(file: path, problems: problems) }
-    return loaded
+    return keys
   }
 
   private static func fault(of contents: FileContents, _ path: String, _ position: Position) -> Problem? {

@@ -53,6 +53,12 @@ extension Configuration {
           return "VIP \(vip.name) requires the script \(check.path): \(fault)"
         } + [hook].compactMap { $0 }
       }
+      + (dns?.names ?? []).flatMap { name in
+        name.requires.compactMap { requirement -> String? in
+          guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
+          return "name \(name.name) requires the script \(check.path): \(fault)"
+        }
+      }
       + services.flatMap { service in
         (service.programs?.all ?? []).compactMap { program in
           fault(program.path).map { "\(program.name) of service \(service.name), \(program.path): \($0)" }
@@ -80,7 +86,10 @@ extension Configuration {
     if own.isEmpty { return [] }
     let brought =
       vips.flatMap { $0.addresses.map(\.address) } + (cluster?.members ?? []).flatMap(\.addresses) + own
-    return listeners.flatMap { listener in
+    let ofSite = (dns?.localAddresses ?? []).filter { !$0.isLoopback && !brought.contains($0) }.map {
+      "\($0), an address of \(dns?.site ?? ""), is no address of this machine (check dns.site; behind NAT, write dns.address)"
+    }
+    return ofSite + listeners.flatMap { listener in
       listener.bind.filter { bind in
         !bind.address.isUnspecified && !bind.address.isLoopback && !brought.contains(bind.address)
       }.map { bind in

@@ -63,6 +63,9 @@ enum Repository {
     "Alerts": ["Primitives"],
     "AlertDelivery": ["Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Zone": ["Primitives", "Intents"],
+    "Sites": ["Primitives", "Quorum"],
+    "DNS": ["Primitives"],
+    "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control"],
     "Migration": ["Primitives"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
@@ -88,18 +91,18 @@ enum Repository {
     ],
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
-      "HTTP2",
+      "HTTP2", "DNS",
     ],
     "API": [
       "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
     ],
     "Agent": [
       "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API",
+      "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites", "DNSClient",
     ],
     "Doctor": ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
-    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration"],
-    "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery"],
+    "Commands": ["Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient"],
+    "afloat": ["Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "DNSClient"],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
     "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
@@ -107,7 +110,7 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites", "DNS",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
@@ -127,6 +130,7 @@ enum Repository {
     "Agent": ["Logging", "ServiceLifecycle", "FoundationEssentials", "Foundation", "Dispatch", "UnixSignals"],
     "ACMEClient": ["FoundationEssentials"],
     "AlertDelivery": ["FoundationEssentials"],
+    "DNSClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],
     "Commands": ["ArgumentParser", "FoundationEssentials", "Foundation"],
@@ -171,7 +175,7 @@ enum Repository {
       let rooms = Set(
         names.dropFirst().filter {
           Self.plan[$0] != nil
-            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl", "CNGHTTP2"].contains($0)
+            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl", "CNGHTTP2", "CLDNS"].contains($0)
         })
       #expect(rooms.isSubset(of: allowed), "\(room) declares \(rooms.subtracting(allowed)) beyond the plan")
     }

@@ -26,6 +26,7 @@ package struct APIEnvironment: Sendable {
   /// Nil on core members.
   package var membership: (any MembershipRequests)?
   package var alerts: (any AlertRequests)?
+  package var dns: @Sendable () -> APIDNS? = { nil }
   /// Further sources of the warnings in `status`.
   package var warners: [@Sendable () async -> [String]] = []
 
@@ -67,6 +68,7 @@ package struct APIEnvironment: Sendable {
     sources.membership = await membership?.shown
     sources.zone = await zone?.summary()
     sources.alerts = alerts?.shown
+    sources.dns = dns()
     sources.now = APITime(unixNanoseconds: Clock.unixNanoseconds)
     return sources
   }

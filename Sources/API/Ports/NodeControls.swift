@@ -26,6 +26,9 @@ package struct NodeView: Sendable {
   package var gate: GateView?
   /// Nil without `cluster.adopt`.
   package var adoption: APIAdoption?
+  package var switches: [RouteSwitch] = []
+  /// The balancer has been told to close its listeners.
+  package var isStopping = false
 
   package init() {}
 }

@@ -23,6 +23,10 @@ extension APIRoutes {
       .get("/v1/pools") { _ in await e.sources().pools },
       .get("/v1/listeners") { _ in await e.sources().listeners },
       .get("/v1/certificates") { _ in e.certificates.rows },
+      .get("/v1/dns") { _ in
+        guard let dns = e.dns() else { throw Refusal(404, "the configuration has no sites and dns (see SITES.md)") }
+        return dns
+      },
       .get("/v1/activity") { _ in await e.activity.collect(e) },
       .get("/v1/rules") { _ in e.rules },
       .get("/v1/alerts") { _ in e.alerts?.shown ?? APIAlerts() },

@@ -30,6 +30,7 @@ package struct APISources: Sendable {
   package var membership: APIMembership?
   package var rolling: APIRolling?
   package var alerts: APIAlerts?
+  package var dns: APIDNS?
   /// For spans that are shown as moments.
   package var now = APITime(unixNanoseconds: 0)
 
@@ -150,6 +151,12 @@ package struct APISources: Sendable {
             member: server.member?.text, requestsPerSecond: (seen.requestsPerSecond * 100).rounded() / 100)
         })
       shown.label = pool.labelled?.label
+      // The link is the check of a way to another site.
+      if let site = configuration.dns?.detours.first(where: { $0.via == pool.name })?.site,
+        let absence = dns?.sites.first(where: { $0.name == site })?.absence
+      {
+        (shown.servers[0].state, shown.servers[0].lastCheck) = (.down, absence)
+      }
       return shown
     }
   }
@@ -184,6 +191,7 @@ package struct APISources: Sendable {
     status.membership = membership
     status.rolling = rolling
     status.alerts = alerts
+    status.dns = dns
     return status
   }
 

@@ -16,6 +16,7 @@ struct MetricsText {
     cluster(sources)
     services(sources.services)
     zone(sources)
+    sites(sources.dns)
     certificates(sources.certificates.rows)
     alerts(sources.alerts?.receivers ?? [])
     guard let figures else { return }
@@ -30,7 +31,7 @@ struct MetricsText {
 
   // MARK: Samples
 
-  private enum Kind: String { case gauge, counter, histogram }
+  enum Kind: String { case gauge, counter, histogram }
 
   private mutating func family(_ name: String, _ kind: Kind, _ help: String) {
     text += "# HELP afloat_\(name) \(help)\n# TYPE afloat_\(name) \(kind.rawValue)\n"
@@ -58,14 +59,14 @@ struct MetricsText {
 
   private static func seconds(microseconds: UInt64) -> String { "\(Double(microseconds) / 1e6)" }
 
-  private mutating func one(_ name: String, _ kind: Kind, _ help: String, _ labels: [(String, String)], _ value: String)
+  mutating func one(_ name: String, _ kind: Kind, _ help: String, _ labels: [(String, String)], _ value: String)
   {
     family(name, kind, help)
     sample(name, labels, value)
   }
 
   /// A family with a sample for each of `items`.
-  private mutating func each<Item>(
+  mutating func each<Item>(
     _ name: String, _ kind: Kind, _ help: String, _ items: [Item], _ labels: (Item) -> [(String, String)],
     _ value: (Item) -> some CustomStringConvertible
   ) {

@@ -22,6 +22,7 @@ package enum Verdict {
     judgePaths(sources, &degraded)
     degraded += sources.network.links
     judgeZone(sources, &critical, &degraded)
+    judgeSites(sources, &critical, &degraded)
     if let run = sources.rolling, run.state == .stopped { degraded.append(run.summary) }
     degraded += sources.addressDifferences.map(\.words)
     if !critical.isEmpty { return (.critical, critical + degraded) }
@@ -154,6 +155,7 @@ package enum Verdict {
         "has no server that is up"
       }
     let words = "pool \(pool.name) \(why)"
+    if let site = site(standingInFor: pool.name, sources) { return .passing("\(words); site \(site) stands in") }
     let standIn = sources.configuration.pools.standIns(behind: pool.name).dropFirst().first { standIn in
       sources.pools.contains { $0.name == standIn.name && $0.servers.contains(where: \.takesNewClients) }
     }

@@ -28,7 +28,7 @@ function placeView({ names, speaker }, site) {
     site.fault && h("div.fault", site.fault));
 }
 
-function linkView({ names }, { name, state, rtt_milliseconds: trip, last_heard_milliseconds: silence }) {
+function linkView({ names }, { name, state, rtt_ms: trip, last_heard_ms: silence }) {
   const forwarded = names.filter((one) => one.forwarded_to === name);
   const lastHeard = silence == null ? "never heard" : `last heard ${silence < 1000 ? milliseconds(silence) : span(silence)} ago`;
   return h("div.link",
@@ -64,7 +64,7 @@ export function sitesView(page, { dns, node }) {
     dns.figures && h("p.note", figuresText(node, dns.figures)));
 }
 
-function candidateView({ site, health, active, cause, failback_milliseconds: wait }) {
+function candidateView({ site, health, active, cause, failback_ms: wait }) {
   return h("li", { key: site },
     mark(HEALTH_TONES[health] ?? "idle", `${site}: ${health}`), active && [", ", h("strong", "active")],
     cause && note(cause), wait != null && note(`takes it back in ${span(wait)}`));

@@ -29,8 +29,10 @@ package struct AlertSurvey {
   }
 
   package var facts: [Fact] {
-    [outages, moves, members, zone, servers, certificates, files, duplicates].flatMap { $0 }
+    [outages, moves, members, zone, sites, servers, certificates, files, duplicates].flatMap { $0 }
   }
+
+  private var sites: [Fact] { status.dns?.facts(mayJudgeOutages: uptime >= Self.startGrace) ?? [] }
 
   var observation: AlertDesk.Observation {
     let heard = Set(present.filter { !$0.isSelf }.compactMap { NodeName($0.name) })
@@ -73,7 +75,8 @@ package struct AlertSurvey {
     }
     if status.verdict == .critical, let reason = status.reasons.first {
       let other = Fact(.critical, "status", text: reason, recovery: "the status is no longer CRITICAL")
-      facts.append(facts.allSatisfy(\.isUnknown) ? other : .unknown(.critical, "status"))
+      let isExplained = (facts + sites).contains { !$0.isUnknown && $0.kind != AlertKind.siteDown.rawValue && $0.isProblem }
+      facts.append(!isExplained ? other : .unknown(.critical, "status"))
     }
     return facts + (lacksElector ? [.unknown(.critical, "vip/"), .unknown(.noQuorum)] : [])
   }

@@ -8,6 +8,8 @@ struct Adjustments: Equatable {
   /// Orders that carry a weight.
   var weights: [ServerOrder] = []
   var switches: [RouteSwitch] = []
+  /// The orders about names of sites that are in force.
+  var names: [NameOrder] = []
   /// By the name of the host: the one that stands for a server, and all of them (none until some are known).
   var addresses: [String: IPAddress] = [:]
   var allAddresses: [String: [IPAddress]] = [:]
@@ -21,7 +23,7 @@ struct Adjustments: Equatable {
   }
 
   func applied(to configuration: BalancerConfiguration) -> BalancerConfiguration {
-    if weights.isEmpty && switches.isEmpty && allAddresses.isEmpty { return configuration }
+    if weights.isEmpty && switches.isEmpty && allAddresses.isEmpty && configuration.dns == nil { return configuration }
     var result = configuration
     let weightsByPool = Dictionary(grouping: weights, by: \.pool)
     for pool in result.pools.indices {
@@ -34,6 +36,9 @@ struct Adjustments: Equatable {
       }
     }
     result.listeners = switches.applied(to: result.listeners, result.pools)
+    if let dns = configuration.dns {
+      result.listeners = dns.routing(result.listeners, configured: configuration.listeners, orders: names)
+    }
     return result
   }
 

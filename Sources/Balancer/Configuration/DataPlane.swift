@@ -112,6 +112,8 @@ struct DataPlane {
   /// Addresses that are still used.
   var holds: AddressHolds { adjustments.holds }
 
+  var nameOrders: [NameOrder] { adjustments.names }
+
   /// Has the workers take over what operators changed. Throws, and changes nothing, if that cannot be.
   mutating func adjust(
     registry: inout ServerRegistry, now: Instant, _ change: (inout Adjustments) -> Void

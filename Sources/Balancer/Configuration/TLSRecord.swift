@@ -15,6 +15,8 @@ struct TLSRecord {
   let asksForCertificates: Bool
   let requiresCertificates: Bool
   let answersChallenges: Bool
+  /// Routes answer the health path of sites, and all below it. Empty without sites.
+  let healthPath: Text
 
   var listener: SecureListener { secure.takeUnretainedValue() }
 
@@ -31,5 +33,7 @@ struct TLSRecord {
     asksForCertificates = tls.clients != nil
     requiresCertificates = tls.clients?.isRequired ?? false
     answersChallenges = tls.acme != nil
+    let hasSites = listener.routes.contains { $0.name == DNSConfiguration.healthRoute }
+    healthPath = hasSites ? memory.text(DNSConfiguration.healthPath) : .empty
   }
 }

@@ -45,6 +45,7 @@ struct Housekeeper: ~Copyable {
   var warnings: [String]
   let resolver: NameResolver
   var names = NameBook()
+  var sites = SiteState()
   /// The workers have too many configurations to take over for another one.
   var addressesWait = false
   /// The state of some server has changed while addresses are held.
@@ -108,6 +109,7 @@ struct Housekeeper: ~Copyable {
       note(registry.advance(now: now, poller: poller), now)
       takeFailures(now)
       answerLate(now)
+      if now >= sites.nextLook { followSites(now) }
       plane.lookForUnused(now)
       if now >= watch.nextLook { try lookAtWorkers(now) }
       if now >= names.nextRound { resolver.ask(names.beginRound(now)) }
@@ -154,7 +156,7 @@ struct Housekeeper: ~Copyable {
 
   private var nextWake: Instant {
     let failures = plane.shared.hasNewFailures.pointee.load(ordering: .relaxed) ? nextFailureLook : .distantFuture
-    let next = min(nextStatus, plane.nextLook, failures, names.nextRound, watch.nextLook)
+    let next = min(nextStatus, plane.nextLook, failures, names.nextRound, watch.nextLook, sites.nextLook)
     return quietening.reduce(next) { min($0, $1.deadline + Self.grace) }
   }
 
@@ -171,6 +173,10 @@ struct Housekeeper: ~Copyable {
           reconfigure(configuration, revision, opened, sockets, now)
         } else if case .sockets = command {
           while let descriptor = packet.descriptors.takeFirst() { comingSockets.append(descriptor.release()) }
+        } else if case .nameServer = command {
+          var sockets: [Int32] = []
+          while let descriptor = packet.descriptors.takeFirst() { sockets.append(descriptor.release()) }
+          serveNames(on: sockets, now)
         } else if case .accessLog = command {
           guard let descriptor = packet.descriptors.takeFirst() else {
             report(.failed("the access log's descriptor is missing"))
@@ -185,6 +191,8 @@ struct Housekeeper: ~Copyable {
         if error.code != SystemError.connectionReset { Console.error("afloat-balancer: \(error)") }
         agentIsGone = true
         poller.remove(control.descriptor.raw)
+        // The next agent needs the port.
+        sites.server?.use(sockets: [])
         stop(now + Self.drainWithoutAgent)
       } catch {
         report(.failed("cannot read a command: \(error)"))
@@ -194,7 +202,8 @@ struct Housekeeper: ~Copyable {
 
   private mutating func handle(_ command: BalancerCommand, _ now: Instant) {
     switch command {
-    case .start, .reconfigure, .sockets, .accessLog: report(.failed("already started"))
+    case .start, .reconfigure, .sockets, .accessLog, .nameServer: report(.failed("already started"))
+    case .names(let orders): take(orders, now)
     case .tls(let update): if plane.shared.vault.apply(update) { post(.trustChanged) }
     case .figures(let token):
       report(.figures(FiguresAssembly(plane: plane, registry: registry).figures(now: now), token: token))
@@ -221,7 +230,7 @@ struct Housekeeper: ~Copyable {
   }
 
   /// What operators changed of the configuration is a new one for the workers.
-  private mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) {
+  mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) {
     do throws(BalancerFault) {
       note(try plane.adjust(registry: &registry, now: now, change), now)
       nextStatus = now
@@ -245,6 +254,7 @@ struct Housekeeper: ~Copyable {
       resolver.ask(names.configure(configuration, now: now))
       tryAddressesOut(now)
       note(registry.apply(names.entries, news: [:]), now)
+      followSites(now)
       wantStatus()
     } catch {
       plane.know(names, held)
@@ -364,8 +374,9 @@ struct Housekeeper: ~Copyable {
     // Old figures are worth nothing: none are sent while others wait.
     if backlog.isEmpty {
       let warnings = allWarnings(now)
-      let status = StatusAssembly(plane).status(
+      var status = StatusAssembly(plane).status(
         registry, unknownPools: names.unknownPools(now), now: now, warnings: warnings, rates: &rates)
+      status.dns = plane.base.dns?.port == nil ? nil : sites.server?.figures
       report(.status(status))
     }
     // Those of thousands of servers take their time.

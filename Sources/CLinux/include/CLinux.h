@@ -11,3 +11,4 @@
 #include "CLinuxFile.h"
 #include "CLinuxNames.h"
 #include "CLinuxConnections.h"
+#include "CLinuxDatagrams.h"

@@ -1,0 +1,41 @@
+// Whether this node has all that a name requires. Unlike a VIP, a name tells "not known yet" from "missing".
+
+internal import API
+internal import Control
+internal import Sites
+
+struct NameFitness {
+  let plan: SitePlan
+  let view: NodeView
+  let outside: [Requirement.Kind: RequirementAnswer]
+
+  /// The cause is empty for a fit node.
+  func judge(_ name: DNSConfiguration.Name) -> (health: SiteHealth, cause: String) {
+    if view.isStopping { return (.stopping, "its agent is stopping") }
+    var open: String?
+    for (place, requirement) in name.requires.enumerated() {
+      guard let answer = answer(to: requirement.kind) else {
+        open = open ?? "\(requirement.words): not known yet"
+        continue
+      }
+      if !answer.met { return (.lacks(requirement: UInt8(place)), "\(requirement.words): \(answer.cause)") }
+    }
+    return open.map { (.unknown, $0) } ?? (.fit, "")
+  }
+
+  /// Nil while it is not known.
+  private func answer(to kind: Requirement.Kind) -> RequirementAnswer? {
+    if kind.isOutside { return outside[kind] }
+    guard view.balancerReady, let status = view.balancer else { return nil }
+    guard case .pool(let name, let atLeast) = kind else { return RequirementAnswer(met: true, cause: "") }
+    let names = view.switches.destinations(of: name, plan.listeners, plan.pools)
+    let pools = status.pools.filter { names.contains($0.name) }
+    guard pools.count == names.count else { return nil }
+    let short = pools.filter { RequirementBook.serving($0) < atLeast }
+    let lacking = short.first { pool in
+      !pool.isBeingLookedUp && RequirementBook.serving(pool) + pool.servers.count { $0.state == .starting } < atLeast
+    }
+    if let lacking { return RequirementAnswer(met: false, cause: RequirementBook.words(lacking, isSwitch: lacking.name != name)) }
+    return short.isEmpty ? RequirementAnswer(met: true, cause: "") : nil
+  }
+}

@@ -1,0 +1,153 @@
+// The shell round `SiteNode`: datagrams in and out, this node's health in, and orders for the balancer out.
+
+internal import API
+internal import Control
+internal import Cryptography
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Sites
+
+final class SiteLoop {
+  private struct Running {
+    var setup: SiteKeeper.Setup
+    var node: SiteNode
+  }
+
+  private let keeper: SiteKeeper
+  private let poller: Poller
+  private var batch = ReplyBatch()
+  private var running: Running?
+  private var watch: RequirementWatch?
+  private var news = SiteNews()
+  private var faults = LinkFaults()
+  private var lookups: UInt64 = 0
+  private var lastOrders: [NameOrder] = []
+  private var nextStep = Instant(nanoseconds: 0)
+
+  init(keeper: SiteKeeper) throws {
+    self.keeper = keeper
+    poller = try Poller(capacity: 4)
+    try poller.add(keeper.wakeUp.descriptor.raw, .read, token: UInt64(keeper.wakeUp.descriptor.raw))
+  }
+
+  /// Runs as long as the process, so the other sites hear of a stop while the balancer finishes.
+  func run() throws {
+    while true {
+      let count = poller.wait(timeout: running == nil ? nil : nextStep - Clock.boot)
+      let ready = (0..<count).map { Int32(poller.event($0).token) }
+      let view = keeper.supervisor.view
+      observe(view)
+      for raw in ready where raw != keeper.wakeUp.descriptor.raw { receive(raw) }
+      if ready.contains(keeper.wakeUp.descriptor.raw) {
+        try reconfigure()
+        observe(view)
+      }
+      let isStep = Clock.boot >= nextStep
+      if isStep { step(view) }
+      publish(view, isStep: isStep)
+    }
+  }
+
+  private func reconfigure() throws {
+    keeper.wakeUp.clear()
+    func links(_ sockets: SiteSockets?) -> [Int32] { [sockets?.link, sockets?.member].compactMap { $0 } }
+    let (next, now) = (keeper.current, Clock.boot)
+    for raw in links(running?.setup.sockets) { poller.remove(raw) }
+    for raw in links(next?.sockets) { try poller.add(raw, .read, token: UInt64(raw)) }
+    let kinds = Set((next?.plan.dns.names ?? []).flatMap(\.requires).map(\.kind)).filter(\.isOutside)
+    if watch == nil, !kinds.isEmpty {
+      watch = try RequirementWatch(environment: keeper.supervisor.plan.programEnvironment) { [keeper] in
+        keeper.note($0, $1)
+      }
+    }
+    watch?.watch(kinds)
+    keeper.keepAnswers(of: kinds)
+    nextStep = now
+    guard let next else {
+      (running, news, keeper.shown) = (nil, SiteNews(), nil)
+      return keeper.updater.want([], at: nil, epoch: [])
+    }
+    var random = SecureRandom()
+    var node = running?.node ?? SiteNode(next.plan.terms, boot: random.next() | 1, now: now)
+    node.configure(next.plan.terms, now: now)
+    running = Running(setup: next, node: node)
+  }
+
+  private func observe(_ view: NodeView) {
+    guard let plan = running?.setup.plan else { return }
+    let fitness = NameFitness(plan: plan, view: view, outside: keeper.outside)
+    for (name, rule) in zip(plan.dns.names, plan.terms.names) { running?.node.note(fitness.judge(name).health, of: rule.id) }
+    running?.node.setSpeaker(plan.speaker(in: view) == plan.node, now: Clock.boot)
+    guard let counted = view.balancer?.dns?.lookups else { return }
+    if counted > lookups { running?.node.noteLookup(now: Clock.boot) }
+    lookups = counted
+  }
+
+  private func receive(_ raw: Int32) {
+    guard let plan = running?.setup.plan else { return }
+    for index in 0..<batch.receive(from: raw) {
+      let (datagram, source) = batch[index]
+      guard let message = plan.opened(datagram) else {
+        if let site = plan.peers.first(where: { $0.value.address == source.address })?.key {
+          faults.note("its datagrams are not signed with this site's dns.key", of: site, Clock.boot)
+        }
+        continue
+      }
+      // Members are answered on the members' socket, and other sites on the site's.
+      guard (message.from == plan.terms.own) == (raw == running?.setup.sockets.member) else { continue }
+      for reply in running?.node.receive(message, now: Clock.boot) ?? [] {
+        DatagramSocket.send(plan.sealed(reply), from: raw, to: source)
+      }
+    }
+  }
+
+  private func step(_ view: NodeView) {
+    guard let setup = running?.setup else { return }
+    let (plan, now) = (setup.plan, Clock.boot)
+    nextStep = now + plan.terms.interval
+    for ask in running?.node.step(now: now) ?? [] {
+      if let peer = plan.peers[ask.to] {
+        let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
+        if let refusal { faults.note("\(plan.dns.localAddresses[0]) \(refusal)", of: ask.to, now) }
+      } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
+        let target = Endpoint(address: speaker, port: plan.dns.linkPort)
+        DatagramSocket.send(plan.sealed(ask), from: raw, to: SocketAddress(target))
+      }
+    }
+  }
+
+  private func publish(_ view: NodeView, isStep: Bool) {
+    guard let running else { return }
+    let (plan, now) = (running.setup.plan, Clock.boot)
+    let standings = plan.terms.names.map { running.node.standing(of: $0, now: now) }
+    let orders = zip(plan.dns.names, standings).map { plan.order(for: $0, $1) }
+    let isNews = !orders.elementsEqual(lastOrders) {
+      ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo) == ($1.answer, $1.isBrief, $1.servesHere, $1.forwardTo)
+    }
+    guard isStep || isNews else { return }
+    lastOrders = orders
+    if !orders.isEmpty { keeper.supervisor.post(.names(orders)) }
+    var shown = SitePicture(
+      plan: plan, node: running.node, fitness: NameFitness(plan: plan, view: view, outside: keeper.outside),
+      faults: faults, now: now
+    ).shown(standings, orders)
+    let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
+    keeper.updater.want(
+      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update, epoch: silent)
+    shown.updates = keeper.updater.shown
+    keeper.shown = shown
+    for event in news.take(shown) {
+      keeper.supervisor.events.record(
+        event.kind, subject: event.subject, cause: event.cause, level: event.isBad ? .warning : .info)
+    }
+  }
+}
+
+/// Recent hints at why a site is silent.
+struct LinkFaults {
+  private var hints: [SiteID: (words: String, at: Instant)] = [:]
+
+  mutating func note(_ words: String, of site: SiteID, _ now: Instant) { hints[site] = (words, now) }
+  func hint(of site: SiteID, _ now: Instant) -> String? { hints[site].flatMap { now - $0.at < .seconds(2) ? $0.words : nil } }
+}

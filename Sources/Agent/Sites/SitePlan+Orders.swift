@@ -1,0 +1,40 @@
+// From the standing of a name to the balancer's order, and to the update of another name server.
+
+internal import API
+internal import Control
+internal import Primitives
+internal import Sites
+
+extension SitePlan {
+  /// A lone server speaks for itself.
+  func speaker(in view: NodeView) -> NodeName? {
+    guard let vip = dns.vip else { return node }
+    return view.elector?.vips.first { $0.name == vip }?.holder
+  }
+
+  func order(for name: DNSConfiguration.Name, _ standing: NameStanding) -> NameOrder {
+    var order = NameOrder(name: name.name)
+    switch standing.answer {
+    case .active(let site): order.answer = .site(self.name(of: site))
+    case .likely(let site): (order.answer, order.isBrief) = (.site(self.name(of: site)), true)
+    case .noneFit(let site): order.answer = name.lastResort == nil ? .site(self.name(of: site)) : .lastResort
+    case .waiting: order.answer = .waiting
+    case .unknown: order.answer = .unknown
+    }
+    (order.servesHere, order.forwardTo) = (standing.servesHere, standing.forwardTo.map(self.name))
+    order.until = standing.until
+    return order
+  }
+
+  /// Each name has one writer: the active site, or else the best site that is not silent.
+  func updates(_ standings: [NameStanding], _ orders: [NameOrder], silent: [String]) -> [ZoneUpdater.Record] {
+    zip(dns.names, zip(standings, orders)).compactMap { name, outcome in
+      switch outcome.0.answer {
+      case .active(terms.own): break
+      case .noneFit where name.prefer.first(where: { !silent.contains($0) }) == dns.site: break
+      default: return nil
+      }
+      return dns.target(of: outcome.1.answer, for: name).map { .init(name: name, target: $0) }
+    }
+  }
+}

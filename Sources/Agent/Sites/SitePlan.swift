@@ -1,0 +1,85 @@
+// The configuration of sites for one node, with its keys, and translated for the pure rules.
+
+internal import Control
+internal import Cryptography
+internal import Primitives
+internal import Settings
+internal import Sites
+
+struct SitePlan: Sendable {
+  let node: NodeName
+  let dns: DNSConfiguration
+  let terms: SiteTerms
+  /// Empty for a lone server.
+  let members: [NodeName: IPAddress]
+  /// The link addresses of the other sites and of the witness.
+  let peers: [SiteID: Endpoint]
+  let listeners: [ListenerConfiguration]
+  let pools: [PoolConfiguration]
+  let secrets: [[UInt8]]
+  private let names: [SiteID: String]
+  /// The first signs, and all are accepted.
+  private let keys: [AuthenticationKey]
+
+  /// Nil without `dns`.
+  init?(_ loaded: LoadedConfiguration, node: NodeName) {
+    let configuration = loaded.configuration
+    guard let dns = configuration.dns else { return nil }
+    self.node = node
+    self.dns = dns
+    (listeners, pools) = (configuration.listeners, configuration.pools)
+    members = Dictionary(uniqueKeysWithValues: (configuration.cluster?.members ?? []).map { ($0.name, $0.address) })
+    secrets = loaded.siteKeys
+    keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
+    let places = dns.sites.map { ($0.name, $0.addresses[0]) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
+    let others = places.filter { $0.0 != dns.site }
+    names = Dictionary(places.map { (SiteID($0.0), $0.0) }) { first, _ in first }
+    peers = Dictionary(others.map { (SiteID($0.0), Endpoint(address: $0.1, port: dns.linkPort)) }) { first, _ in first }
+    var terms = SiteTerms(
+      own: SiteID(dns.site), others: others.map { SiteID($0.0) }, needsMajority: dns.whenSplit == .majority,
+      deadAfter: dns.deadAfter,
+      names: dns.names.map { .init(id: NameID($0.fullName), prefer: $0.prefer.map(SiteID.init), failback: $0.failbackTime) })
+    terms.digest = Self.digest(dns)
+    self.terms = terms
+  }
+
+  /// Covers the settings that shape answers. Requirements may differ between sites, and the witness has no names.
+  private static func digest(_ dns: DNSConfiguration) -> UInt64 {
+    func hash(_ lines: [String]) -> UInt64 { StableHash.hash(lines.sorted().joined(separator: "\n")) }
+    let link = ["\(dns.zone) \(dns.whenSplit.rawValue) \(dns.deadAfter.milliseconds) \(dns.witness?.description ?? "")"]
+    let sites = dns.sites.map { "\($0.name) \($0.addresses.map(\.description).joined(separator: " "))" }
+    let names = dns.names.map { name in
+      ([name.name, "\(name.ttl.milliseconds)", "\(name.failbackTime?.milliseconds ?? -1)"] + name.prefer
+        + (name.lastResort?.words ?? [])).joined(separator: " ")
+    }
+    return hash(link + sites) << 32 | (dns.isWitness ? 0 : UInt64(StableHash.fold(hash(names))))
+  }
+
+  func name(of site: SiteID) -> String { names[site] ?? "an unknown site" }
+
+  func sealed(_ message: SiteMessage) -> [UInt8] {
+    let bytes = message.bytes
+    return bytes + bytes.withUnsafeBytes { keys[0].digest(of: $0).bytes.prefix(AuthenticationKey.tagByteCount) }
+  }
+
+  /// Nil unless one of the keys has signed the datagram. Nothing of it is parsed before.
+  func opened(_ datagram: UnsafeBufferPointer<UInt8>) -> SiteMessage? {
+    let length = datagram.count - AuthenticationKey.tagByteCount
+    let whole = UnsafeRawBufferPointer(datagram)
+    guard length > 0,
+      keys.contains(where: { $0.verify(.init(rebasing: whole[length...]), of: .init(rebasing: whole[..<length])) })
+    else { return nil }
+    return SiteMessage(Array(datagram).prefix(length))
+  }
+}
+
+extension DNSConfiguration.Name {
+  /// Nil: never.
+  var failbackTime: TimeSpan? {
+    switch failback {
+    case .never: nil
+    case .atOnce: .zero
+    case .after(let span): span
+    }
+  }
+}

@@ -1,0 +1,102 @@
+// Keeps another name server at this site's answers by RFC 2136. One update runs at a time, on a thread of its own.
+
+internal import Control
+internal import DNSClient
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Synchronization
+
+final class ZoneUpdater: Sendable {
+  struct Record: Equatable, Sendable {
+    var name: DNSConfiguration.Name
+    var target: DNSConfiguration.Target
+  }
+
+  /// A late update of the previous writer may have landed after ours, so each is sent once more after this time.
+  private static let repeatAfter = TimeSpan.seconds(10)
+  private static let longestPause = TimeSpan.seconds(8)
+
+  private struct Job: Sendable {
+    let record: Record
+    let number: UInt64
+    var due: Instant
+    var isRepeat = false
+    var pause = TimeSpan.seconds(1)
+    var fault: String?
+  }
+
+  private struct State {
+    var update: DNSConfiguration.Update?
+    var epoch: [String] = []
+    var jobs: [Job] = []
+    var lastNumber: UInt64 = 0
+    var isBusy = false
+    var sent = 0
+    var failed = 0
+  }
+
+  private let state = Mutex(State())
+  private let user: String
+  private let events: EventLog
+
+  init(user: String, events: EventLog) {
+    self.user = user
+    self.events = events
+  }
+
+  var shown: APIDNS.Updates? {
+    state.withLock { state in
+      guard let update = state.update else { return nil }
+      var shown = APIDNS.Updates(server: update.server.description)
+      (shown.sent, shown.failed, shown.fault) = (state.sent, state.failed, state.jobs.compactMap(\.fault).first)
+      return shown
+    }
+  }
+
+  /// `records` are all that this node should have written. Another `epoch` writes them again, since a split may have
+  /// given them a second writer. Call it often: it also starts the updates that are due.
+  func want(_ records: [Record], at update: DNSConfiguration.Update?, epoch: [String]) {
+    let now = Clock.boot
+    let next = state.withLock { state -> Job? in
+      if update != state.update || epoch != state.epoch { (state.update, state.epoch, state.jobs) = (update, epoch, []) }
+      state.jobs.removeAll { !records.contains($0.record) }
+      for record in records where update != nil && !state.jobs.contains(where: { $0.record == record }) {
+        state.lastNumber += 1
+        state.jobs.append(Job(record: record, number: state.lastNumber, due: now))
+      }
+      guard !state.isBusy, let job = state.jobs.min(by: { $0.due < $1.due }), job.due <= now else { return nil }
+      state.isBusy = true
+      return job
+    }
+    guard let job = next, let update else { return }
+    do {
+      try Threads.start("dns update") { [self] in
+        let (name, ttl) = (job.record.name.fullName, Int(job.record.name.ttl.milliseconds / 1_000))
+        finish(job, update, ZoneUpdate.send(name: name, ttlSeconds: ttl, target: job.record.target, to: update, user: user))
+      }
+    } catch { finish(job, update, "\(error)") }
+  }
+
+  private func finish(_ job: Job, _ update: DNSConfiguration.Update, _ fault: String?) {
+    var after = job
+    after.fault = fault
+    if fault != nil {
+      (after.due, after.pause) = (Clock.boot + job.pause, min(job.pause * 2, Self.longestPause))
+    } else {
+      (after.due, after.isRepeat) = (job.isRepeat ? .distantFuture : Clock.boot + Self.repeatAfter, true)
+    }
+    state.withLock { state in
+      state.isBusy = false
+      if fault == nil { state.sent += 1 } else { state.failed += 1 }
+      if let place = state.jobs.firstIndex(where: { $0.number == job.number }) { state.jobs[place] = after }
+    }
+    let name = job.record.name
+    if let fault, job.fault == nil {
+      events.record("dns_update_failed", subject: name.name, cause: fault, level: .warning)
+    } else if fault == nil, !job.isRepeat {
+      let words = job.record.target.words.joined(separator: ", ")
+      events.record("dns_updated", subject: name.name, cause: "\(update.server) has \(name.fullName) at \(words)")
+    }
+  }
+}

@@ -1,0 +1,74 @@
+// The agent's orders about names become the name server's table and the workers' routes. Each order ends by itself.
+
+internal import Control
+internal import DNS
+internal import Kernel
+internal import Primitives
+
+struct SiteState {
+  var server: NameServer?
+  /// Those that have not ended.
+  var orders: [NameOrder] = []
+  /// A new balancer holds questions until its first orders, or until this moment of the boot clock.
+  var firstOrdersDue: Instant? = Clock.boot + .seconds(2)
+  /// On the monotonic clock, as the main thread's other deadlines.
+  var nextLook = Instant.distantFuture
+}
+
+extension Housekeeper {
+  mutating func serveNames(on sockets: [Int32], _ now: Instant) {
+    do throws(SystemError) {
+      if sites.server == nil, !sockets.isEmpty { sites.server = try NameServer() }
+    } catch {
+      for raw in sockets { StreamSocket.close(raw) }
+      return warnings.append("the name server does not run: \(error)")
+    }
+    followSites(now)
+    sites.server?.use(sockets: sockets)
+  }
+
+  mutating func take(_ orders: [NameOrder], _ now: Instant) {
+    (sites.orders, sites.firstOrdersDue) = (orders, nil)
+    followSites(now)
+  }
+
+  /// Call it after new orders, after a new configuration, and at `sites.nextLook`.
+  mutating func followSites(_ now: Instant) {
+    let bootNow = Clock.boot
+    sites.orders.removeAll { $0.until <= bootNow }
+    sites.nextLook = sites.orders.map(\.until).min().map { now + ($0 - bootNow) } ?? .distantFuture
+    // Routes depend on these two fields alone, and a new snapshot is costly.
+    let ways = sites.orders.map { order in
+      var way = NameOrder(name: order.name)
+      (way.servesHere, way.forwardTo) = (order.servesHere, order.forwardTo)
+      return way
+    }
+    if ways != plane.nameOrders {
+      adjust(now) { $0.names = ways }
+      // A stuck worker has made the change fail.
+      if ways != plane.nameOrders { sites.nextLook = now + .milliseconds(100) }
+    }
+    guard let dns = plane.base.dns, let server = sites.server else { return }
+    server.serve(table(of: dns), rateLimit: dns.rateLimit)
+  }
+
+  private func table(of dns: DNSConfiguration) -> ZoneTable {
+    func seconds(_ name: DNSConfiguration.Name) -> UInt32 { UInt32(name.ttl.milliseconds / 1_000) }
+    var table = ZoneTable(
+      zone: dns.zone, servers: dns.sites.map { (dns.nameServer(of: $0.name), $0.addresses) },
+      names: dns.names.map(\.fullName), negativeTTL: dns.names.map(seconds).min() ?? 30,
+      until: sites.firstOrdersDue ?? Instant(nanoseconds: 0))
+    for order in sites.orders {
+      guard let name = dns.names.first(where: { $0.name == order.name }) else { continue }
+      let ttl = order.isBrief ? 1 : seconds(name)
+      let content: ZoneTable.Content =
+        switch dns.target(of: order.answer, for: name) {
+        case .addresses(let addresses): .addresses(addresses, ttl: ttl)
+        case .host(let host): .alias(ZoneTable.encode(host), ttl: ttl)
+        case nil: order.answer == .waiting ? .waiting : .unknown
+        }
+      table.set(name.fullName, to: content, until: order.until)
+    }
+    return table
+  }
+}

@@ -1,0 +1,131 @@
+// The name server's thread: questions over UDP in batches, and those that wait for a decision.
+
+internal import DNS
+internal import Kernel
+internal import Primitives
+
+final class NameServerLoop {
+  /// Further questions get SERVFAIL at once.
+  private static let mostHeld = 1_024
+  private static let holdTime = TimeSpan.seconds(2)
+  private static let sweepInterval = TimeSpan.milliseconds(250)
+
+  enum Source: UInt64 {
+    case mail, datagrams, listener, stream
+    func token(_ raw: Int32) -> UInt64 { rawValue << 32 | UInt64(raw) }
+  }
+
+  private struct Held {
+    let query: [UInt8]
+    let socket: Int32
+    let source: SocketAddress
+    let deadline: Instant
+  }
+
+  private let server: NameServer
+  let poller: Poller
+  private var batch = ReplyBatch()
+  private var limiter = ResponseLimiter(key: UInt64.random(in: .min ... .max))
+  private var rateLimit: Int?
+  private var sockets: [Int32] = []
+  private var held: [Held] = []
+  private(set) var table: ZoneTable?
+  var tally = NameServer.Tally()
+  var streams: [Int32: QuestionStream] = [:]
+  /// Listeners that are not watched until the next sweep, because no descriptor was left.
+  var resting: [Int32] = []
+  let scratch = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: Response.largestByteCount)
+
+  init(server: NameServer) throws(SystemError) {
+    self.server = server
+    poller = try Poller(capacity: 64)
+    try poller.add(server.wakeUp.descriptor.raw, .read, token: Source.mail.token(0))
+  }
+
+  /// Runs as long as the process.
+  func run() {
+    var nextSweep = Clock.boot
+    while true {
+      let count = poller.wait(timeout: held.isEmpty && streams.isEmpty && resting.isEmpty ? nil : Self.sweepInterval)
+      var hasMail = false
+      for index in 0..<count {
+        let token = poller.event(index).token
+        let raw = Int32(truncatingIfNeeded: token)
+        switch Source(rawValue: token >> 32) {
+        case .datagrams: answerBatch(raw)
+        case .listener: accept(raw)
+        case .stream: serve(stream: raw)
+        case .mail, nil: hasMail = true
+        }
+      }
+      // Mail may close sockets, so it comes after their events.
+      if hasMail { take(server.takeMail()) }
+      let now = Clock.boot
+      if hasMail || now >= nextSweep {
+        nextSweep = now + Self.sweepInterval
+        answerHeld(now)
+        sweepStreams(now)
+      }
+      server.publish(tally)
+    }
+  }
+
+  private func take(_ mail: NameServer.Mail) {
+    if let next = mail.table { (table, rateLimit) = (next, mail.rateLimit) }
+    guard let next = mail.sockets else { return }
+    for raw in sockets {
+      // The agent holds the same sockets, so closing alone would leave them in the poller.
+      poller.remove(raw)
+      StreamSocket.close(raw)
+    }
+    (sockets, held, resting) = (next, [], [])
+    for (place, raw) in sockets.enumerated() { watch(raw, as: place % 2 == 0 ? .datagrams : .listener) }
+    if sockets.isEmpty { for raw in streams.keys { close(stream: raw) } }
+  }
+
+  func watch(_ raw: Int32, as source: Source) {
+    do { try poller.add(raw, .read, token: source.token(raw)) } catch {
+      preconditionFailure("the name server cannot watch its socket: \(error)")
+    }
+  }
+
+  private func answerBatch(_ raw: Int32) {
+    let count = batch.receive(from: raw)
+    guard let table else { return }
+    // The clock is read after the questions, so a stalled thread answers nothing from an ended lease.
+    let now = Clock.boot
+    for index in 0..<count {
+      let (query, source) = batch[index]
+      let verdict = rateLimit.map { limiter.judge(source.address, perSecond: $0, now: now) } ?? .answer
+      if verdict != .answer { tally.limited += 1 }
+      if verdict == .drop { continue }
+      let way = verdict == .answer ? Response.Way.datagram : .truncated
+      guard let response = table.respond(to: query, by: way, now: now, into: batch.room(index)) else {
+        tally.ignored += 1
+        continue
+      }
+      if response.isWorthWaiting, verdict == .answer, held.count < Self.mostHeld {
+        held.append(Held(query: Array(query), socket: raw, source: source, deadline: now + Self.holdTime))
+        continue
+      }
+      if verdict == .answer { tally.count(response) }
+      batch.reply(to: index, byteCount: response.byteCount)
+    }
+    batch.send(from: raw)
+  }
+
+  private func answerHeld(_ now: Instant) {
+    guard let table else { return }
+    held.removeAll { question in
+      guard
+        let response = question.query.withUnsafeBufferPointer({
+          table.respond(to: $0, by: .datagram, now: now, into: scratch)
+        })
+      else { return true }
+      if response.isWorthWaiting, now < question.deadline { return false }
+      tally.count(response)
+      DatagramSocket.send(scratch.prefix(response.byteCount), from: question.socket, to: question.source)
+      return true
+    }
+  }
+}

@@ -1,0 +1,93 @@
+// The routes that sites add to listeners: health paths, bare domains, and the way of clients that this site must not serve.
+// They are ordinary routes, so the workers know nothing of sites.
+
+extension DNSConfiguration {
+  /// A request with this field has been forwarded once, and is not forwarded again.
+  package static let forwardedField = "Afloat-Forwarded-By"
+  /// The name of the route that takes the paths below `healthPath` which no name has.
+  package static let healthRoute = "@health"
+
+  /// `switched` are the `configured` listeners after operators' switches. `orders` holds only those still in force.
+  package func routing(
+    _ switched: [ListenerConfiguration], configured: [ListenerConfiguration], orders: [NameOrder]
+  ) -> [ListenerConfiguration] {
+    let ordered = names.map { name in (name, orders.first { $0.name == name.name } ?? NameOrder(name: name.name)) }
+    let open = Set(ordered.filter(\.1.servesHere).flatMap(\.0.pools))
+    // The value is the site that gets the pool's clients, if there is one.
+    var closed: [String: String?] = [:]
+    for (name, order) in ordered {
+      for pool in name.pools where !open.contains(pool) { closed[pool] = .some(closed[pool].flatMap { $0 } ?? order.forwardTo) }
+    }
+    let own = healthRoutes(ordered.map(\.1)) + names.compactMap(bareRoute)
+    return zip(switched, configured).map { listener, original in
+      var result = diverting(listener, original, closed)
+      if result.mode == .http { result.routes = own + result.routes }
+      return result
+    }
+  }
+
+  private func diverting(
+    _ listener: ListenerConfiguration, _ original: ListenerConfiguration, _ closed: [String: String?]
+  ) -> ListenerConfiguration {
+    func diverted(_ route: RouteConfiguration, written: RouteConfiguration.Action) -> [RouteConfiguration]? {
+      // A route that is switched away from a required pool still belongs to that name.
+      for case .pool(let pool) in [written, route.action] {
+        guard let site = closed[pool] else { continue }
+        let via = detours.first { $0.listener == listener.name && $0.pool == pool && $0.site == site }?.via
+        if via != nil || whenSplit == .majority { return replacements(of: route, via: via, mode: listener.mode) }
+      }
+      return nil
+    }
+    var result = listener
+    result.routes = zip(listener.routes, original.routes).flatMap { diverted($0, written: $1.action) ?? [$0] }
+    let rest = RouteConfiguration(name: listener.defaultRoute, action: .pool(listener.pool))
+    result.routes += diverted(rest, written: .pool(original.pool)) ?? []
+    return result
+  }
+
+  private func replacements(of route: RouteConfiguration, via: String?, mode: ProxyMode) -> [RouteConfiguration] {
+    // In mode tcp a route without a pool resets the connection.
+    var refusal = route
+    refusal.action = .respond(
+      status: 503, body: "this site is not active\n",
+      fields: [FieldText(name: "Retry-After", value: "1"), FieldText(name: "Cache-Control", value: "no-store")])
+    guard let via else { return [refusal] }
+    // The other site rewrites and edits, so the request leaves as it came.
+    let stem = route.name.split(separator: "/").joined(separator: ":")
+    var onward = RouteConfiguration(name: "@forwarded:\(stem)", action: .pool(via))
+    (onward.match, onward.exception, onward.rateLimit) = (route.match, route.exception, route.rateLimit)
+    guard mode == .http else { return [onward] }
+    onward.requestFields.set = [FieldText(name: Self.forwardedField, value: site)]
+    var returned = whenSplit == .majority ? refusal : route
+    returned.name = "@returned:\(stem)"
+    returned.match.fields.append(.init(name: Self.forwardedField, values: []))
+    // No new request reaches the last one. Requests in flight find their edits of the response there.
+    return [returned, onward, refusal]
+  }
+
+  private func healthRoutes(_ orders: [NameOrder]) -> [RouteConfiguration] {
+    func route(_ name: String, _ status: Int, _ words: String) -> RouteConfiguration {
+      RouteConfiguration(
+        name: name,
+        action: .respond(status: status, body: words + "\n", fields: [.init(name: "Cache-Control", value: "no-store")]))
+    }
+    func verdict(_ suffix: String, _ isGood: Bool) -> RouteConfiguration {
+      let word = whenSplit == .majority ? "active" : "fit"
+      let name = Self.healthRoute + ":" + (suffix.isEmpty ? "*" : suffix)
+      var route = route(name, isGood ? 200 : 503, "\(site) is \(isGood ? "" : "not ")\(word)")
+      route.match.paths = suffix.isEmpty ? [Self.healthPath, Self.healthPath + "/"] : ["\(Self.healthPath)/\(suffix)"]
+      return route
+    }
+    var rest = route(Self.healthRoute, 404, "dns.names has no such name")
+    rest.match.pathPrefixes = [Self.healthPath + "/"]
+    return [verdict("", orders.allSatisfy(\.servesHere))] + orders.map { verdict($0.name, $0.servesHere) } + [rest]
+  }
+
+  private func bareRoute(_ name: Name) -> RouteConfiguration? {
+    guard !name.bare.isEmpty else { return nil }
+    var route = RouteConfiguration(
+      name: "@bare:\(name.name)", action: .redirect(to: "{scheme}://\(name.alias){uri}", status: 308))
+    route.match.hosts = name.bare
+    return route
+  }
+}

@@ -1,0 +1,93 @@
+// The contents of the zone: its apex, its name servers, and the names whose answers follow the sites' health.
+
+package import Primitives
+
+package struct ZoneTable: Sendable {
+  package enum Content: Equatable, Sendable {
+    case addresses([IPAddress], ttl: UInt32)
+    /// A name in the form of `encode`.
+    case alias([UInt8], ttl: UInt32)
+    case waiting
+    case unknown
+  }
+
+  struct Entry: Sendable {
+    /// The labels in front of the zone's name, in lower case. The apex has none.
+    var labels: [UInt8]
+    var content: Content
+    /// Set for the names that fail over.
+    var until: Instant?
+  }
+
+  /// Of SOA, NS and glue.
+  static let fixedTTL: UInt32 = 3_600
+
+  let name: [UInt8]
+  let negativeTTL: UInt32
+  /// The name servers come first.
+  private(set) var entries: [Entry] = []
+  let serverCount: Int
+
+  /// All names are valid host names in lower case, inside `zone`. `names` begin as `waiting`, until `until`.
+  package init(
+    zone: String, servers: [(name: String, addresses: [IPAddress])], names: [String], negativeTTL: UInt32,
+    until: Instant
+  ) {
+    precondition(!servers.isEmpty, "a zone has a name server")
+    name = Self.encode(zone)
+    self.negativeTTL = negativeTTL
+    serverCount = servers.count
+    for server in servers {
+      entries.append(Entry(labels: labels(of: server.name), content: .addresses(server.addresses, ttl: Self.fixedTTL)))
+    }
+    for name in names { entries.append(Entry(labels: labels(of: name), content: .waiting, until: until)) }
+    // The apex, and each name that has only names below it, exists without addresses.
+    for var rest in entries.map(\.labels) {
+      while let length = rest.first {
+        rest.removeFirst(1 + Int(length))
+        if entries.allSatisfy({ $0.labels != rest }) {
+          entries.append(Entry(labels: rest, content: .addresses([], ttl: 0)))
+        }
+      }
+    }
+  }
+
+  /// After `until` the name is unknown.
+  package mutating func set(_ fullName: String, to content: Content, until: Instant) {
+    let labels = labels(of: fullName)
+    guard let place = entries.firstIndex(where: { $0.labels == labels && $0.until != nil }) else { return }
+    (entries[place].content, entries[place].until) = (content, until)
+  }
+
+  /// A host name as it stands in a message, without compression.
+  package static func encode(_ name: String) -> [UInt8] {
+    name.utf8.split(separator: UInt8(ascii: ".")).flatMap { [UInt8($0.count)] + $0 } + [0]
+  }
+
+  private func labels(of fullName: String) -> [UInt8] { Self.encode(fullName).dropLast(name.count) }
+
+  /// The offset at which the zone's name begins in the question; nil for a name outside the zone.
+  func apex(in question: Question) -> Int? {
+    let start = question.nameEnd - name.count
+    var offset = Question.headerByteCount
+    while offset < start { offset += 1 + Int(question.bytes[offset]) }
+    return offset == start && Self.matches(name, question, at: start) ? start : nil
+  }
+
+  /// The limits on sites and names keep the list short enough for a plain search.
+  func place(of question: Question, apex: Int) -> Int? {
+    let count = apex - Question.headerByteCount
+    return entries.firstIndex {
+      $0.labels.count == count && Self.matches($0.labels, question, at: Question.headerByteCount)
+    }
+  }
+
+  /// Length bytes are below 64, so folding the case leaves them alone.
+  private static func matches(_ known: [UInt8], _ question: Question, at start: Int) -> Bool {
+    for index in known.indices {
+      let byte = question.bytes[start + index]
+      if known[index] != (byte &- 65 < 26 ? byte | 0x20 : byte) { return false }
+    }
+    return true
+  }
+}

@@ -1,0 +1,160 @@
+// `dns.names` – the names that fail over, and the pools through which their clients reach another site.
+
+import Control
+import Primitives
+
+extension Reader {
+  private static let nameKeys = Keys([
+    "prefer", "requires", "ttl", "failback", "last_resort", "alias", "bare", "forward",
+  ])
+  private static let nameShape = "www: {prefer: [berlin, helsinki], requires: [{pool: app}]}"
+  private static let maximumBareDomains = 16
+
+  func siteNames(
+    _ fields: Fields, _ dns: inout DNSConfiguration, _ configuration: inout Configuration, _ references: References
+  ) {
+    guard let field = required(fields, "names", Self.nameShape, { $0 }) else { return }
+    guard case .mapping(let pairs) = field.value.content, !pairs.isEmpty else {
+      return wrongType(field, "a map with at least one name", example: Self.nameShape)
+    }
+    let limit = DNSConfiguration.maximumNameCount
+    if pairs.count > limit {
+      add(pairs[limit].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(limit) are supported")
+    }
+    for pair in pairs.prefix(limit) {
+      let entry = Field(path: "\(field.path).\(pair.key)", keyPosition: pair.keyPosition, value: pair.value)
+      guard var name = newName(pair.key, entry, dns), let keys = self.fields(entry, Self.nameKeys, shape: Self.nameShape)
+      else { continue }
+      fill(&name, keys, dns, references)
+      dns.names.append(name)
+      guard let way = forwarding(keys["forward"], alias: name.alias) else { continue }
+      for listener in configuration.listeners { addDetours(name, listener, way, &dns, &configuration) }
+    }
+  }
+
+  private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
+    let label = key.lowercased()
+    let fullName = label == "@" ? dns.zone : "\(label).\(dns.zone)"
+    let parent = dns.zone.split(separator: ".").dropFirst().joined(separator: ".")
+    let isBelowParent = label != "@" && dns.update == nil && parent.contains(".")
+    if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
+      add(entry.keyPosition, "\(entry.path) would be \(fullName)", "write only the part before the zone, or \"@\" for the zone itself")
+    } else if !HostName.isValid(fullName) {
+      add(entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the zone", "for instance www, api.eu or \"@\"")
+    } else if dns.names.contains(where: { $0.name == label }) {
+      add(entry.keyPosition, "\(entry.path) is there twice", "keep one; names have no case")
+    } else if dns.sites.contains(where: { dns.nameServer(of: $0.name) == fullName }) {
+      add(entry.keyPosition, "\(fullName) is the name of a site's name server", "choose another name")
+    } else {
+      return .init(name: label, fullName: fullName, alias: isBelowParent ? "\(label).\(parent)" : fullName)
+    }
+    return nil
+  }
+
+  private func fill(
+    _ name: inout DNSConfiguration.Name, _ keys: Fields, _ dns: DNSConfiguration, _ references: References
+  ) {
+    name.prefer = keys["prefer"].flatMap { preferredSites($0, dns) } ?? dns.sites.map(\.name)
+    name.requires = requires(keys["requires"], references)
+    if let field = keys["requires"], name.requires.contains(where: \.strict) {
+      add(field.position, "\(field.path): strict has no meaning for a name", "remove it")
+    }
+    if let field = keys["ttl"], let ttl = duration(field, .seconds(1) ... .seconds(86_400), example: "30s") {
+      if ttl.milliseconds % 1_000 != 0 { wrongType(field, "whole seconds", example: "30s") }
+      name.ttl = ttl
+    }
+    if let field = keys["failback"] { name.failback = failback(field) }
+    if let field = keys["alias"] { name.alias = domain(field, example: "www.example.com") ?? name.alias }
+    name.lastResort = keys["last_resort"].flatMap { lastResort($0, name, dns) }
+    guard let field = keys["bare"], let items = list(field, orOne: true, item: "example.com") else { return }
+    if items.count > Self.maximumBareDomains {
+      add(field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumBareDomains) are supported")
+    }
+    if !references.hasListeners { add(field.keyPosition, "\(field.path) needs an HTTP listener to redirect") }
+    for item in items {
+      guard let bare = domain(item, example: "example.com") else { continue }
+      if bare == name.alias {
+        add(item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
+      } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
+        add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
+      }
+      name.bare.append(bare)
+    }
+  }
+
+  private func preferredSites(_ field: Field, _ dns: DNSConfiguration) -> [String]? {
+    let known = dns.sites.map(\.name)
+    guard let items = list(field, orOne: true, item: known.joined(separator: ", ")) else { return nil }
+    if items.isEmpty { add(field.position, "\(field.path) is empty", "name sites, or remove it") }
+    var sites: [String] = []
+    for item in items {
+      guard let site = name(item, "site") else { continue }
+      if !known.contains(site) {
+        let nearest = Spelling.nearest(to: site, among: known).map { "did you mean \"\($0)\"?" }
+        add(item.position, "\(field.path): \"\(site)\" is no site", nearest ?? "sites are \(known.joined(separator: ", "))")
+      } else if sites.contains(site) {
+        add(item.position, "\(field.path): \(site) is there twice", "keep one")
+      }
+      sites.append(site)
+    }
+    // As with VIPs, the sites that are left out come after the named ones.
+    return sites + known.filter { !sites.contains($0) }
+  }
+
+  private func lastResort(
+    _ field: Field, _ name: DNSConfiguration.Name, _ dns: DNSConfiguration
+  ) -> DNSConfiguration.Target? {
+    guard let text = field.text, IPAddress(text) == nil else { return hostAddresses(field).map { .addresses($0) } }
+    guard let host = domain(field, example: "static.example.net or 192.0.2.80") else { return nil }
+    if name.fullName == (dns.update?.zone ?? dns.zone) {
+      add(field.position, "\(field.path): the zone's own name cannot be a CNAME", "write the copy's addresses")
+    } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
+      add(field.position, "\(field.path): \(host) leads back into this zone", "name a host elsewhere, or its addresses")
+    }
+    return .host(host)
+  }
+
+  /// Nil with `forward: no`. The value is for listeners that speak TLS.
+  private func forwarding(_ field: Field?, alias: String) -> ServerTLS? {
+    var tls = ServerTLS()
+    tls.name = alias
+    guard let field else { return tls }
+    guard case .mapping = field.value.content else { return flag(field) == true ? tls : nil }
+    guard let own = self.fields(field, Keys(["tls"]), shape: "yes, no or {tls: {ca: FILE}}")?["tls"] else { return tls }
+    guard case .mapping = own.value.content else {
+      wrongType(own, "a map, since the listener decides whether TLS is spoken", example: "{ca: /etc/afloat/ca.pem}")
+      return nil
+    }
+    return serverTLS(own, inherited: tls)
+  }
+
+  /// The other site is expected to have the same listener on its public address.
+  private func addDetours(
+    _ name: DNSConfiguration.Name, _ listener: ListenerConfiguration, _ tls: ServerTLS, _ dns: inout DNSConfiguration,
+    _ configuration: inout Configuration
+  ) {
+    let open = listener.bind.enumerated().filter { place, bind in
+      !listener.proxyBinds.contains(place) && dns.localAddresses.contains(where: bind.takes)
+    }
+    let ports = open.map(\.element.port).filter { listener.tls?.ports.contains($0) ?? true }
+    // Without the client's certificate, the other site would serve a stranger.
+    guard let port = ports.first, listener.tls?.clients == nil else { return }
+    for pool in configuration.pools where name.pools.contains(pool.name) && listener.pools.contains(pool.name) {
+      let isShared = configuration.listeners.count { $0.pools.contains(pool.name) } > 1
+      for site in dns.sites where site.name != dns.site {
+        let via = "\(pool.name)@\(site.name)" + (isShared ? "@\(listener.name)" : "")
+        guard !dns.detours.contains(where: { $0.via == via }) else { continue }
+        var server = ServerConfiguration(name: site.name, endpoint: Endpoint(address: site.addresses[0], port: port))
+        server.tls = listener.tls == nil ? nil : tls
+        var detour = PoolConfiguration(
+          name: via, balance: .roundRobin, affinity: .none, servers: [server], check: .init(kind: .none))
+        (detour.timeouts, detour.keepalive, detour.reuse, detour.passive) = (pool.timeouts, pool.keepalive, pool.reuse, nil)
+        let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == nil
+        if takesHTTP2 { detour.protocol = pool.protocol }
+        if listener.tls == nil, Set(ports).count > 1 { detour.portOffset = 0 }
+        configuration.pools.append(detour)
+        dns.detours.append(.init(listener: listener.name, pool: pool.name, site: site.name, via: via))
+      }
+    }
+  }
+}

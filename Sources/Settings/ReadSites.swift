@@ -1,0 +1,200 @@
+// `sites:` and `dns:` – the places, and the link between them. The names are read in ReadSiteNames.swift.
+
+import Control
+import Primitives
+
+extension Reader {
+  private static let maximumSiteAddresses = 4
+  private static let dnsKeys = Keys([
+    "site", "zone", "key", "when_split", "witness", "dead_after", "address", "port", "link_port", "rate_limit", "names",
+    "update",
+  ])
+  private static let sitesShape = "sites: {berlin: 203.0.113.10, helsinki: 198.51.100.10}"
+
+  /// Needs the cluster, the VIPs, the listeners and the pools.
+  func sitesAndDNS(_ top: Fields, _ configuration: inout Configuration, _ references: References) {
+    guard let field = top["dns"], let sitesField = top["sites"] else {
+      if let field = top["dns"] { add(field.keyPosition, "dns needs sites", "add \(Self.sitesShape)") }
+      if let field = top["sites"] { add(field.keyPosition, "sites need dns", "add dns: with zone, key and names") }
+      return
+    }
+    let sites = self.sites(sitesField)
+    guard let fields = self.fields(field, Self.dnsKeys, shape: "zone, key and names") else { return }
+    let zone = required(fields, "zone", "the delegated zone, for instance ha.example.com") {
+      domain($0, example: "ha.example.com")
+    }
+    let making = "make one with `afloat keygen > sites.key` and write key: file:sites.key"
+    configuration.siteKeyFiles = required(fields, "key", making) { keyFiles($0, example: "file:sites.key") } ?? []
+    guard let sites, let zone, let site = ownSite(fields, sites, configuration.cluster, references) else { return }
+    var dns = DNSConfiguration(site: site, zone: zone, sites: sites)
+    if let long = sites.first(where: { !HostName.isValid(dns.nameServer(of: $0.name)) }) {
+      add(field.position, "dns.zone is too long for the name \(dns.nameServer(of: long.name).abbreviated)")
+    }
+    voting(fields, &dns)
+    dns.update = fields["update"].flatMap { update($0, zone: zone) }
+    ports(fields, &dns, configuration.listeners)
+    place(fields, &dns, configuration)
+    if !dns.isWitness { siteNames(fields, &dns, &configuration, references) }
+    configuration.dns = dns
+  }
+
+  private func sites(_ field: Field) -> [DNSConfiguration.Site]? {
+    let before = problems.count
+    guard let entries = named(field, "site", maximum: DNSConfiguration.maximumSiteCount, shape: Self.sitesShape) else {
+      return nil
+    }
+    var sites: [DNSConfiguration.Site] = []
+    for (name, entry) in entries {
+      let isLabel = name.utf8.count <= 60 && name.last != "-" && !name.contains { $0.isUppercase || "._".contains($0) }
+      if !isLabel {
+        add(entry.keyPosition, "\"\(name)\" cannot name a site", "use up to 60 small letters, digits and hyphens")
+      } else if name == DNSConfiguration.witnessName {
+        add(entry.keyPosition, "the witness is no site", "remove it here, and write dns.witness: ADDRESS")
+      }
+      guard let addresses = hostAddresses(entry) else { continue }
+      if let other = sites.first(where: { $0.addresses.contains(where: addresses.contains) }) {
+        add(entry.position, "\(entry.path) has an address of site \(other.name)", "each site needs its own")
+      } else if let first = sites.first, first.addresses[0].family != addresses[0].family {
+        add(
+          entry.position, "\(entry.path) begins with an \(addresses[0].family.words) address, and \(first.name) does not",
+          "the sites talk over their first addresses, so put the same family first")
+      }
+      sites.append(.init(name: name, addresses: addresses))
+    }
+    if sites.count < 2, problems.count == before {
+      add(field.position, "sites names \(sites.isEmpty ? "no site" : "one site")", "for instance \(Self.sitesShape)")
+    }
+    return problems.count == before ? sites : nil
+  }
+
+  /// One address, or a short list of them.
+  func hostAddresses(_ field: Field) -> [IPAddress]? {
+    guard let items = list(field, orOne: true, item: "203.0.113.10, 2001:db8::10") else { return nil }
+    guard (1...Self.maximumSiteAddresses).contains(items.count) else {
+      add(field.position, "\(field.path) names \(items.count) addresses", "from 1 to \(Self.maximumSiteAddresses)")
+      return nil
+    }
+    let addresses = items.compactMap { address($0, "an address without prefix or port", example: "203.0.113.10") }
+    if Set(addresses).count < addresses.count { add(field.position, "\(field.path) has an address twice", "keep one") }
+    return addresses.count == items.count ? addresses : nil
+  }
+
+  /// In lower case, without a final dot.
+  func domain(_ field: Field, example: String) -> String? {
+    guard let text = self.text(field, "a domain name", example: example) else { return nil }
+    guard HostName.isValid(text) else {
+      let remedy = text.utf8.contains { $0 > 127 } ? "write it in punycode, as xn--…" : "for instance \(example)"
+      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a domain name", remedy)
+      return nil
+    }
+    return (text.hasSuffix(".") ? String(text.dropLast()) : text).lowercased()
+  }
+
+  private func ownSite(
+    _ fields: Fields, _ sites: [DNSConfiguration.Site], _ cluster: Configuration.Cluster?, _ references: References
+  ) -> String? {
+    let known = sites.map(\.name) + (fields["witness"] == nil ? [] : [DNSConfiguration.witnessName])
+    let choices = "write site: \(known.joined(separator: " or "))"
+    guard let field = fields["site"] else {
+      if let cluster, known.contains(cluster.name) { return cluster.name }
+      if references.hasCluster, cluster == nil { return nil }
+      let why = cluster.map { ", since cluster.name \"\($0.name)\" is none of the sites" } ?? ", the site of this server"
+      add(fields.position, "dns needs \"site\"\(why)", choices)
+      return nil
+    }
+    guard let site = name(field, "site") else { return nil }
+    if known.contains(site) { return site }
+    let remedy = site == DNSConfiguration.witnessName ? "add witness: ADDRESS, as on the sites" : choices
+    add(field.position, "\(field.path): \"\(site)\" is none of the sites", remedy)
+    return nil
+  }
+
+  private func voting(_ fields: Fields, _ dns: inout DNSConfiguration) {
+    dns.whenSplit = choice(fields["when_split"], ["serve": .serve, "majority": .majority]) ?? .serve
+    dns.witness = address(fields["witness"], "an address without a port", example: "192.0.2.30")
+    let longest = TimeSpan.seconds(dns.whenSplit == .majority ? 4 : 60)
+    dns.deadAfter = duration(fields["dead_after"], .milliseconds(500)...longest, example: "1s") ?? dns.deadAfter
+    let voters = dns.sites.count + (fields["witness"] == nil ? 0 : 1)
+    if dns.whenSplit == .majority, voters != 3, let field = fields["when_split"] {
+      add(
+        field.position, "\(field.path): majority needs three voters, and there are \(voters)",
+        "have two sites and witness: ADDRESS at a third place, or three sites")
+    }
+    guard let field = fields["witness"], let witness = dns.witness else { return }
+    if dns.whenSplit == .serve {
+      add(field.keyPosition, "a witness has no meaning with when_split: serve", "add when_split: majority, or remove it")
+    } else if let site = dns.sites.first(where: { $0.addresses.contains(witness) }) {
+      add(field.position, "\(field.path) is an address of site \(site.name)", "the witness belongs at a third place")
+    } else if witness.family != dns.sites[0].addresses[0].family {
+      add(field.position, "\(field.path) is \(witness.family.words), and the sites' first addresses are not")
+    }
+  }
+
+  private func ports(_ fields: Fields, _ dns: inout DNSConfiguration, _ listeners: [ListenerConfiguration]) {
+    if fields["port"].map({ $0.word == "none" }) ?? (fields["update"] != nil) {
+      dns.port = nil
+    } else if let port = integer(fields["port"], 1...65_535) {
+      dns.port = UInt16(port)
+    }
+    if let port = integer(fields["link_port"], 1...65_535) { dns.linkPort = UInt16(port) }
+    if dns.linkPort == dns.port, let field = fields["link_port"] ?? fields["port"] {
+      add(field.position, "dns.port and dns.link_port are both \(dns.linkPort)", "change one of them")
+    }
+    if let field = fields["rate_limit"] { dns.rateLimit = field.word == "none" ? nil : integer(field, 1...1_000_000) }
+  }
+
+  /// Finds this site's addresses on its machines, and the VIP whose holder speaks for it.
+  private func place(_ fields: Fields, _ dns: inout DNSConfiguration, _ configuration: Configuration) {
+    let outside = dns.sites.first { $0.name == dns.site }?.addresses ?? dns.witness.map { [$0] } ?? []
+    dns.localAddresses = fields["address"].map { hostAddresses($0) ?? [] } ?? outside
+    guard let first = dns.localAddresses.first else { return }
+    let position = fields["address"]?.position ?? fields.position
+    if let family = outside.first?.family, family != first.family {
+      add(position, "dns.address must begin with an \(family.words) address, as the sites do")
+    }
+    for endpoint in dns.endpoints {
+      let rival = configuration.listeners.first { $0.bind.contains { $0.port == endpoint.port && $0.takes(endpoint.address) } }
+      guard let rival else { continue }
+      add(position, "dns and listener \(rival.name) both listen on \(endpoint)", "bind the listener to another address")
+    }
+    guard let cluster = configuration.cluster else { return }
+    let vip = configuration.vips.first { $0.addresses.contains { $0.address == first } }
+    dns.vip = vip?.name
+    if vip == nil, problems.isEmpty {
+      add(
+        position, "\(first), the address of \(dns.site), is no VIP of this cluster",
+        "add it under vips; behind NAT, write dns.address with the VIP's address")
+    }
+    if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
+      remarks.append(
+        "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site two votes "
+          + "(add quorum: majority to the VIP)")
+    }
+  }
+
+  private func update(_ field: Field, zone: String) -> DNSConfiguration.Update? {
+    let shape = "{server: 192.0.2.53, key: file:tsig.key}"
+    guard let fields = self.fields(field, Keys(["server", "key", "zone"]), shape: shape) else { return nil }
+    let server = required(fields, "server", "the address of the zone's primary name server") { field in
+      field.text.flatMap { IPAddress($0) }.flatMap { $0.isHost ? Endpoint(address: $0, port: 53) : nil }
+        ?? (field.text?.contains(":") == true
+          ? endpoint(field, wildcard: false, example: "192.0.2.53:53")
+          : address(field, "an address", example: "192.0.2.53").map { Endpoint(address: $0, port: 53) })
+    }
+    let keys = required(fields, "key", "the output of tsig-keygen, as in key: file:tsig.key") {
+      keyFiles($0, example: "file:tsig.key")
+    }
+    if let second = keys?.dropFirst().first { add(second.position, "\(field.path).key names two files", "keep one") }
+    let holder = fields["zone"].flatMap { domain($0, example: "example.com") } ?? zone
+    if !".\(zone)".hasSuffix(".\(holder)"), let field = fields["zone"] {
+      add(field.position, "\(field.path): \(holder) does not contain \(zone)", "name the server's zone that holds the names")
+    }
+    guard let server, let key = keys?.first else { return nil }
+    return .init(server: server, zone: holder, keyFile: LoadedConfiguration.resolve(key.path, besides: file))
+  }
+}
+
+extension Endpoint {
+  /// A listener that binds this gets the clients of `other`.
+  func takes(_ other: IPAddress) -> Bool { address == other || address.isUnspecified && address.family == other.family }
+}

@@ -1,0 +1,66 @@
+// This site's state for one name: its health, its wish to be active, and its lease.
+
+internal import Primitives
+
+struct Claim: Sendable {
+  private static let never = Instant(nanoseconds: .min)
+
+  /// This node's latest judgement.
+  var measured = SiteHealth.unknown
+  /// The health that the other sites are told.
+  var health = SiteHealth.unknown
+  var lastFit: Instant?
+  private(set) var wants = false
+  var isDue = false
+  var isNewcomer = false
+  var provisionalUntil: Instant
+  var waitingSince: Instant?
+  /// Since then no site has been known to be active.
+  var vacantSince: Instant?
+  /// The end of each voter's grant.
+  private var grants: [SiteID: Instant] = [:]
+  private(set) var leaseEnd = never
+
+  init(now: Instant) {
+    provisionalUntil = now + SiteTerms.startWindow
+    vacantSince = now
+  }
+
+  mutating func want(_ isWanted: Bool) {
+    wants = isWanted
+    if !isWanted { (grants, leaseEnd, isNewcomer) = ([:], Self.never, false) }
+  }
+
+  /// The lease lasts as long as the grants of two voters do.
+  mutating func count(_ voter: SiteID, until: Instant) {
+    guard wants else { return }
+    grants[voter] = max(grants[voter] ?? until, until)
+    if let second = grants.values.sorted(by: >).dropFirst().first { leaseEnd = max(leaseEnd, second) }
+  }
+
+  /// Copies the speaker's lease. It counts from the ask, so it ends here no later than there.
+  mutating func follow(_ report: NameReport, asked: Instant) {
+    want(report.wants)
+    if wants, report.leaseLeft > .zero { leaseEnd = max(leaseEnd, asked + report.leaseLeft) }
+    if !report.isProvisional { provisionalUntil = Self.never }
+  }
+
+  /// Goes on from the last speaker's report.
+  mutating func adopt(_ report: NameReport, now: Instant) {
+    lastFit = report.health == .fit ? now : nil
+    isNewcomer = report.isNewcomer
+    waitingSince = report.waited.map { now - $0 }
+  }
+
+  mutating func forget(_ now: Instant) {
+    want(false)
+    (isDue, lastFit, waitingSince, vacantSince) = (false, nil, nil, now)
+  }
+
+  func report(needsLease: Bool, now: Instant) -> NameReport {
+    NameReport(
+      health: health, wants: wants, isActive: wants && (!needsLease || now < leaseEnd), isDue: isDue,
+      isProvisional: now < provisionalUntil, isNewcomer: isNewcomer, waited: waitingSince.map { now - $0 },
+      leaseLeft: now < leaseEnd ? leaseEnd - now : .zero)
+  }
+}

@@ -1,0 +1,151 @@
+// A message as bytes, big-endian, without the tag that authenticates it. Spans are milliseconds.
+
+internal import Primitives
+
+extension SiteMessage {
+  private static let magic: UInt32 = 0x4166_5301
+  private static let noSpan = UInt32.max
+
+  package var bytes: [UInt8] {
+    var out = Writer()
+    out.put(Self.magic)
+    out.put(from.raw)
+    out.put(to.raw)
+    for stamp in [stamp, echo] {
+      out.put(stamp?.boot ?? 0)
+      out.put(stamp?.time.nanoseconds ?? 0)
+    }
+    switch body {
+    case .ask(let ask):
+      out.put(UInt8(0))
+      out.putShort(ask.lease)
+      out.put(UInt8(ask.wishes.count))
+      for wish in ask.wishes { out.put(wish.raw) }
+    case .reply(let reply):
+      out.put(UInt8(reply.report == nil ? 1 : 2))
+      out.put(reply.about.raw)
+      out.putLong(reply.silence)
+      out.put(reply.roundTrip.map { UInt32(clamping: $0.nanoseconds / 1_000) } ?? Self.noSpan)
+      if let report = reply.report { Self.write(report, &out) }
+    }
+    return out.bytes
+  }
+
+  private static func write(_ report: SiteReport, _ out: inout Writer) {
+    out.put(report.digest)
+    out.putFlags([report.isReached])
+    out.put(UInt8(report.names.count))
+    for (id, name) in report.names.sorted(by: { $0.key.raw < $1.key.raw }) {
+      out.put(id.raw)
+      out.put(name.health.code)
+      out.putFlags([name.wants, name.isActive, name.isDue, name.isProvisional, name.isNewcomer])
+      out.putLong(name.waited)
+      out.putShort(name.leaseLeft)
+    }
+    out.put(UInt8(report.votes.count))
+    for (id, vote) in report.votes.sorted(by: { $0.key.raw < $1.key.raw }) {
+      out.put(id.raw)
+      out.put(vote.site.raw)
+      out.putFlags([vote.isGrant])
+      out.putShort(vote.age)
+      out.putShort(vote.left)
+    }
+  }
+
+  /// Nil for another version and for broken bytes. Bytes after the message are left to later versions.
+  package init?(_ bytes: ArraySlice<UInt8>) {
+    var input = Input(rest: bytes)
+    guard input.take(UInt32.self) == Self.magic else { return nil }
+    from = SiteID(raw: input.take())
+    to = SiteID(raw: input.take())
+    stamp = Stamp(boot: input.take(), time: Instant(nanoseconds: input.take()))
+    let echoed = Stamp(boot: input.take(), time: Instant(nanoseconds: input.take()))
+    echo = echoed.boot == 0 ? nil : echoed
+    switch input.take(UInt8.self) {
+    case 0: body = .ask(Ask(lease: input.takeShort(), wishes: input.takeCount().map { _ in NameID(raw: input.take()) }))
+    case let kind where kind <= 2:
+      var reply = Reply(about: SiteID(raw: input.take()), silence: input.takeLong() ?? .zero)
+      let microseconds = input.take(UInt32.self)
+      reply.roundTrip = microseconds == Self.noSpan ? nil : .microseconds(Int64(microseconds))
+      if kind == 2 { reply.report = Self.readReport(&input) }
+      body = .reply(reply)
+    default: return nil
+    }
+    if input.isBroken || stamp.time.nanoseconds < 0 || echoed.time.nanoseconds < 0 { return nil }
+  }
+
+  private static func readReport(_ input: inout Input) -> SiteReport {
+    var report = SiteReport(digest: input.take(), isReached: input.take(UInt8.self) & 1 != 0)
+    for _ in input.takeCount() {
+      let (id, health, flags) = (NameID(raw: input.take()), SiteHealth(code: input.take()), input.take(UInt8.self))
+      report.names[id] = NameReport(
+        health: health, wants: flags & 1 != 0, isActive: flags & 2 != 0, isDue: flags & 4 != 0,
+        isProvisional: flags & 8 != 0, isNewcomer: flags & 16 != 0, waited: input.takeLong(),
+        leaseLeft: input.takeShort())
+    }
+    for _ in input.takeCount() {
+      let (id, site, flags) = (NameID(raw: input.take()), SiteID(raw: input.take()), input.take(UInt8.self))
+      report.votes[id] = Vote(site: site, age: input.takeShort(), left: input.takeShort(), isGrant: flags & 1 != 0)
+    }
+    return report
+  }
+
+  private struct Writer {
+    var bytes: [UInt8] = []
+
+    mutating func put(_ value: some FixedWidthInteger) { withUnsafeBytes(of: value.bigEndian) { bytes += $0 } }
+    mutating func putShort(_ span: TimeSpan) { put(UInt16(clamping: span.milliseconds)) }
+    mutating func putLong(_ span: TimeSpan?) {
+      put(span.map { min(UInt32(clamping: $0.milliseconds), SiteMessage.noSpan - 1) } ?? SiteMessage.noSpan)
+    }
+    mutating func putFlags(_ flags: [Bool]) { put(flags.reversed().reduce(UInt8(0)) { $0 << 1 | ($1 ? 1 : 0) }) }
+  }
+
+  /// Past the end it yields zeros and remembers that.
+  private struct Input {
+    var rest: ArraySlice<UInt8>
+    var isBroken = false
+
+    mutating func take<Value: FixedWidthInteger>(_: Value.Type = Value.self) -> Value {
+      let size = MemoryLayout<Value>.size
+      if rest.count < size { isBroken = true }
+      defer { rest = rest.dropFirst(size) }
+      return Value(truncatingIfNeeded: rest.prefix(size).reduce(UInt64(0)) { $0 << 8 | UInt64($1) })
+    }
+
+    mutating func takeShort() -> TimeSpan { .milliseconds(Int64(take(UInt16.self))) }
+    mutating func takeLong() -> TimeSpan? {
+      let value = take(UInt32.self)
+      return value == SiteMessage.noSpan ? nil : .milliseconds(Int64(value))
+    }
+    mutating func takeCount() -> Range<Int> {
+      let count = Int(take(UInt8.self))
+      if count > SiteTerms.maximumNameCount { isBroken = true }
+      return isBroken ? 0..<0 : 0..<count
+    }
+  }
+}
+
+extension SiteHealth {
+  fileprivate var code: UInt8 {
+    switch self {
+    case .unknown: 0
+    case .fit: 1
+    case .stopping: 2
+    case .outvoted: 3
+    case .excluded: 4
+    case .lacks(let requirement): 128 | requirement
+    }
+  }
+
+  fileprivate init(code: UInt8) {
+    switch code {
+    case 1: self = .fit
+    case 2: self = .stopping
+    case 3: self = .outvoted
+    case 4: self = .excluded
+    case 128...: self = .lacks(requirement: code & 127)
+    default: self = .unknown
+    }
+  }
+}

@@ -1,0 +1,143 @@
+// The rules: which site is active for a name, and whether this one wants to be.
+
+package import Primitives
+
+package enum SitePresence: Equatable, Sendable {
+  /// It has not been heard yet, and `deadAfter` is not over.
+  case unknown
+  case heard, suspect, silent
+
+  package var isHeard: Bool { self == .heard || self == .suspect }
+}
+
+/// A site that may have a name, as this node sees it.
+package struct Candidate: Sendable {
+  package let site: SiteID
+  package let presence: SitePresence
+  /// Empty unless the site is heard.
+  package internal(set) var report = NameReport()
+  var isReached = false
+
+  var isFit: Bool { report.health == .fit }
+}
+
+extension SiteNode {
+  /// A follower judges the other sites as of the speaker's last word, so that a dead speaker makes none of them silent.
+  package func presence(of site: SiteID, now: Instant) -> SitePresence {
+    if site == terms.own, isSpeaker { return .heard }
+    guard let contact = contacts[site] else { return .silent }
+    if !isSpeaker, site != terms.own, !presence(of: terms.own, now: now).isHeard { return .unknown }
+    let silence = (site == terms.own ? now : viewTime(now)) - contact.heardAt
+    if silence >= terms.deadAfter { return .silent }
+    return contact.report == nil ? .unknown : silence > terms.suspectAfter ? .suspect : .heard
+  }
+
+  private func viewTime(_ now: Instant) -> Instant { isSpeaker ? now : contacts[terms.own]?.heardAt ?? now }
+
+  func silentSites(_ now: Instant) -> Set<SiteID> {
+    Set(terms.others.filter { presence(of: $0, now: now) == .silent })
+  }
+
+  /// In the order of `prefer`.
+  func candidates(_ name: SiteTerms.Name, _ now: Instant) -> [Candidate] {
+    name.prefer.map { site in
+      var candidate = Candidate(site: site, presence: presence(of: site, now: now))
+      if site == terms.own, isSpeaker, let claim = claims[name.id] {
+        candidate.report = claim.report(needsLease: terms.needsMajority, now: now)
+        candidate.isReached = split.isReached
+      } else if candidate.presence.isHeard, let report = contacts[site]?.report {
+        candidate.report = report.names[name.id] ?? NameReport(health: .excluded)
+        candidate.isReached = report.isReached
+        if site == terms.own, terms.needsMajority {
+          candidate.report.isActive = claims[name.id].map { now < $0.leaseEnd } ?? false
+        }
+      }
+      return candidate
+    }
+  }
+
+  /// The active site. `isDoubted`: the evidence is getting old.
+  func incumbent(_ name: SiteTerms.Name, _ all: [Candidate], _ now: Instant) -> (site: Candidate, isDoubted: Bool)? {
+    let active = all.filter(\.report.isActive)
+    guard terms.needsMajority else {
+      // Two are active after a split. Both order them alike, and `min` leaves a tie to `prefer`.
+      func order(_ site: Candidate) -> Int { (site.isReached ? 0 : 2) + (site.report.isNewcomer ? 1 : 0) }
+      return active.min { order($0) < order($1) }.map { ($0, $0.presence == .suspect && $0.site != terms.own) }
+    }
+    if let sure = active.first(where: { $0.site == terms.own }) ?? active.first(where: { $0.presence == .heard }) {
+      return (sure, false)
+    }
+    // Across a cut, the third voter's promise shows the active site.
+    let backed = all.filter { $0.presence != .heard && $0.site != terms.own }.compactMap { site in
+      ageOfBacking(site.site, name.id, now).map { (site: site, age: $0) }
+    }
+    if let best = backed.min(by: { $0.age < $1.age }), best.age < terms.deadAfter {
+      // The promise was up to one interval old when it was reported, and the report has aged as well.
+      return (best.site, best.age > terms.suspectAfter + terms.interval)
+    }
+    return active.first.map { ($0, true) }
+  }
+
+  /// The time since the third voter last renewed its promise to `site`.
+  private func ageOfBacking(_ site: SiteID, _ name: NameID, _ now: Instant) -> TimeSpan? {
+    guard let third = terms.others.first(where: { $0 != site }), let contact = contacts[third],
+      let vote = contact.report?.votes[name], vote.site == site
+    else { return nil }
+    return vote.age + (viewTime(now) - contact.heardAt)
+  }
+
+  func isOutvoted(_ now: Instant) -> Bool { terms.needsMajority && silentSites(now).count == terms.others.count }
+
+  mutating func decide(_ now: Instant) {
+    if isSpeaker, split.update(silent: silentSites(now), deadAfter: terms.deadAfter, now: now) {
+      for name in claims.keys { claims[name]?.isNewcomer = false }
+    }
+    for name in terms.names {
+      if isSpeaker {
+        judgeHealth(name, now)
+        judgeWish(name, now)
+      }
+      let active = incumbent(name, candidates(name, now), now)
+      let vacantSince = claims[name.id]?.vacantSince ?? now
+      claims[name.id]?.vacantSince = active == nil ? vacantSince : nil
+      if let active, active.site.site != terms.own { claims[name.id]?.provisionalUntil = now }
+    }
+  }
+
+  private mutating func judgeHealth(_ name: SiteTerms.Name, _ now: Instant) {
+    guard var claim = claims[name.id] else { return }
+    if claim.measured != .unknown { claim.lastFit = claim.measured == .fit ? now : nil }
+    // A dead balancer moves the VIP within the site, which must not cost the site its names.
+    let isExcused = claim.lastFit.map { now - $0 < terms.deadAfter } ?? false
+    claim.health = isExcused ? .fit : claim.measured
+    if claim.health == .fit, isOutvoted(now) { claim.health = .outvoted }
+    claims[name.id] = claim
+  }
+
+  private mutating func judgeWish(_ name: SiteTerms.Name, _ now: Instant) {
+    guard var claim = claims[name.id] else { return }
+    let all = candidates(name, now)
+    let better = all.prefix(name.rank(of: terms.own))
+    let active = incumbent(name, all, now)?.site
+    let (wanted, waitingSince) = (claim.wants, claim.waitingSince ?? now)
+    (claim.isDue, claim.waitingSince) = (false, nil)
+    if claim.health != .fit {
+      claim.want(false)
+    } else if let active, active.site == terms.own {
+      claim.want(!better.contains { $0.isFit && $0.report.isDue })
+    } else if let active {
+      claim.want(false)
+      if active.presence.isHeard, name.rank(of: active.site) > better.count {
+        claim.waitingSince = waitingSince
+        claim.isDue = active.report.isProvisional || name.failback.map { now - waitingSince >= $0 } == true
+      }
+    } else {
+      claim.want(!better.contains(where: \.isFit) && !all.contains { $0.presence == .unknown })
+    }
+    if claim.wants, !wanted { claim.isNewcomer = !split.silent.isEmpty }
+    if claim.wants, terms.needsMajority, voter.grant(name.id, to: terms.own, lease: terms.deadAfter, now: now) {
+      claim.count(terms.own, until: now + terms.deadAfter)
+    }
+    claims[name.id] = claim
+  }
+}

@@ -1,0 +1,97 @@
+// The outcome of the rules for one name: the answer to resolvers, and the way of clients that arrive here.
+
+package import Primitives
+
+package struct NameStanding: Sendable {
+  package enum Answer: Equatable, Sendable {
+    case active(SiteID)
+    /// No site is surely active, and this one is next. Only without `needsMajority`.
+    case likely(SiteID)
+    /// No site is fit. This one gets the clients unless there is a last resort.
+    case noneFit(SiteID)
+    case waiting(Doubt)
+    case unknown(Doubt)
+  }
+
+  package enum Doubt: Equatable, Sendable {
+    /// This follower does not hear its speaker.
+    case noSpeaker
+    case outvoted
+    /// Some site's health is not known.
+    case health
+    /// The active site has missed signs of life.
+    case suspect(SiteID)
+    /// A fit site waits for its lease.
+    case lease
+  }
+
+  package var answer: Answer
+  package var candidates: [Candidate]
+  package var servesHere = false
+  package var forwardTo: SiteID?
+  /// The standing may be acted on until then.
+  package var until: Instant
+}
+
+/// The link to one other site, for people.
+package struct SiteLink: Sendable {
+  package var presence: SitePresence
+  package var roundTrip: TimeSpan?
+  /// Nil if the site was never heard.
+  package var silence: TimeSpan?
+  /// Of its terms; nil unless it is heard.
+  package var digest: UInt64?
+}
+
+extension SiteNode {
+  package func link(to site: SiteID, now: Instant) -> SiteLink {
+    let (contact, presence) = (contacts[site], presence(of: site, now: now))
+    return SiteLink(
+      presence: presence, roundTrip: presence.isHeard ? contact?.roundTrip : nil,
+      silence: contact.flatMap { $0.report == nil ? nil : now - $0.heardAt },
+      digest: presence.isHeard ? contact?.report?.digest : nil)
+  }
+
+  package func standing(of name: SiteTerms.Name, now: Instant) -> NameStanding {
+    let all = candidates(name, now)
+    var standing = NameStanding(answer: .unknown(.noSpeaker), candidates: all, until: now + terms.deadAfter)
+    guard let claim = claims[name.id], presence(of: terms.own, now: now).isHeard else { return standing }
+    let active = incumbent(name, all, now)
+    standing.answer =
+      active.map { answer(active: $0.site, isDoubted: $0.isDoubted, all) }
+      ?? answer(vacantFor: now - (claim.vacantSince ?? now), all, now)
+    // The site keeps its claim through a short gap in its health, but sends no client to itself meanwhile.
+    if isSpeaker, claim.measured != .fit, standing.answer == .active(terms.own) || standing.answer == .likely(terms.own)
+    {
+      standing.answer = .waiting(.health)
+    }
+    if terms.needsMajority {
+      standing.servesHere = active?.site.site == terms.own
+      if standing.servesHere { standing.until = claim.leaseEnd } else { standing.forwardTo = active?.site.site }
+    } else {
+      standing.servesHere = all.contains { $0.site == terms.own && $0.isFit }
+      if !standing.servesHere { standing.forwardTo = (active?.site ?? all.first(where: \.isFit))?.site }
+    }
+    return standing
+  }
+
+  private func answer(active: Candidate, isDoubted: Bool, _ all: [Candidate]) -> NameStanding.Answer {
+    guard isDoubted else { return .active(active.site) }
+    if terms.needsMajority { return .waiting(.suspect(active.site)) }
+    return .likely((all.first { $0.isFit && $0.presence == .heard } ?? active).site)
+  }
+
+  private func answer(vacantFor vacancy: TimeSpan, _ all: [Candidate], _ now: Instant) -> NameStanding.Answer {
+    func undecided(_ doubt: NameStanding.Doubt) -> NameStanding.Answer {
+      vacancy < max(terms.deadAfter * 2, .seconds(2)) ? .waiting(doubt) : .unknown(doubt)
+    }
+    if isOutvoted(now) { return .unknown(.outvoted) }
+    if all.contains(where: { $0.presence == .unknown }) { return undecided(.health) }
+    if let best = all.first(where: \.isFit) { return terms.needsMajority ? undecided(.lease) : .likely(best.site) }
+    if all.contains(where: { $0.presence.isHeard && $0.report.health == .unknown }) { return undecided(.health) }
+    guard terms.needsMajority else { return .noneFit((all.first { $0.presence.isHeard } ?? all[0]).site) }
+    // A site behind a cut may be about to get the lease.
+    if all.contains(where: { $0.presence == .silent }), vacancy < terms.deadAfter * 2 { return .waiting(.lease) }
+    return .noneFit(all[0].site)
+  }
+}

@@ -1,0 +1,165 @@
+// One agent's part in the link, as a value. The speaker of a site asks the other sites and decides. Every other member of its
+// cluster asks the speaker, and can take over with the same knowledge. All instants are of the boot clock.
+
+package import Primitives
+
+package struct SiteNode: Sendable {
+  /// The knowledge of one site. A follower keeps one for its own site too.
+  struct Contact {
+    var report: SiteReport?
+    /// Without a report, the moment at which listening began.
+    var heardAt: Instant
+    /// The sending time of the newest ask that has been answered.
+    var asked = Instant(nanoseconds: .min)
+    var roundTrip: TimeSpan?
+    var ticket: SiteMessage.Stamp?
+  }
+
+  package private(set) var terms: SiteTerms
+  package private(set) var isSpeaker = false
+  private let boot: UInt64
+  private(set) var contacts: [SiteID: Contact] = [:]
+  var claims: [NameID: Claim] = [:]
+  var voter: SiteVoter
+  var split = SplitRecord()
+  private var lastStep: Instant
+
+  /// `boot` is random and not 0.
+  package init(_ terms: SiteTerms, boot: UInt64, now: Instant) {
+    self.terms = terms
+    self.boot = boot
+    voter = SiteVoter(now: now)
+    lastStep = now
+    configure(terms, now: now)
+  }
+
+  package mutating func configure(_ next: SiteTerms, now: Instant) {
+    if next.own != terms.own || next.needsMajority != terms.needsMajority { (claims, contacts) = ([:], [:]) }
+    // A grant that is on its way would be counted with the new length.
+    if next.deadAfter != terms.deadAfter { for site in contacts.keys { contacts[site]?.asked = now } }
+    terms = next
+    let sites = terms.others + [terms.own]
+    contacts = Dictionary(uniqueKeysWithValues: sites.map { ($0, contacts[$0] ?? Contact(heardAt: now)) })
+    claims = Dictionary(terms.names.map { ($0.id, claims[$0.id] ?? Claim(now: now)) }) { first, _ in first }
+  }
+
+  /// This node's own judgement of a name's requirements.
+  package mutating func note(_ health: SiteHealth, of name: NameID) { claims[name]?.measured = health }
+
+  /// The name server has been asked for a name.
+  package mutating func noteLookup(now: Instant) { split.noteLookup(now) }
+
+  package mutating func setSpeaker(_ speaks: Bool, now: Instant) {
+    guard speaks != isSpeaker else { return }
+    wake(now)
+    guard speaks else {
+      contacts[terms.own] = Contact(report: ownReport(now), heardAt: now, asked: now)
+      isSpeaker = false
+      return
+    }
+    let mirror = contacts[terms.own]
+    voter.succeed(mirror?.report?.votes ?? [:], asked: mirror?.asked ?? now, lease: terms.deadAfter, now: now)
+    if let mirror, let report = mirror.report, now - mirror.heardAt < terms.deadAfter {
+      for name in claims.keys { claims[name]?.adopt(report.names[name] ?? NameReport(), now: now) }
+      // The time without a speaker counts against no other site.
+      for site in terms.others where presence(of: site, now: now) != .silent { contacts[site]?.heardAt = now }
+      split.adopt(isReached: report.isReached, silent: silentSites(now), now: now)
+    } else {
+      forget(now)
+    }
+    isSpeaker = true
+    decide(now)
+  }
+
+  /// Call it every `terms.interval`. A follower's ask is addressed to its own site, and goes to the speaker.
+  package mutating func step(now: Instant) -> [SiteMessage] {
+    wake(now)
+    decide(now)
+    return (isSpeaker ? terms.others : [terms.own]).map { ask($0, now) }
+  }
+
+  /// Returns the messages for the sender of this one.
+  package mutating func receive(_ message: SiteMessage, now: Instant) -> [SiteMessage] {
+    guard message.to == terms.own, message.stamp.boot != boot, contacts[message.from] != nil else { return [] }
+    wake(now)
+    let echo = message.echo.flatMap { $0.boot == boot && $0.time <= now && now - $0.time < terms.deadAfter ? $0 : nil }
+    switch message.body {
+    case .ask(let ask):
+      guard isSpeaker else { return [] }
+      // Without a fresh echo the ask may be a recording, so it gets no vote.
+      return replies(to: message, echo == nil ? SiteMessage.Ask() : ask, now)
+    case .reply(let reply):
+      guard let asked = echo?.time, isSpeaker != (message.from == terms.own) else { return [] }
+      guard isSpeaker else {
+        mirror(reply, asked: asked, now)
+        return []
+      }
+      let hadTicket = presence(of: message.from, now: now).isHeard && contacts[message.from]?.ticket != nil
+      take(reply, of: message, asked: asked, now)
+      return hadTicket || !terms.needsMajority || contacts[message.from]?.ticket == nil ? [] : [ask(message.from, now)]
+    }
+  }
+
+  private func ask(_ site: SiteID, _ now: Instant) -> SiteMessage {
+    let wishes = isSpeaker && terms.needsMajority ? terms.names.map(\.id).filter { claims[$0]?.wants == true } : []
+    return SiteMessage(
+      from: terms.own, to: site, stamp: .init(boot: boot, time: now), echo: contacts[site]?.ticket,
+      body: .ask(.init(lease: terms.deadAfter, wishes: wishes)))
+  }
+
+  private mutating func replies(to message: SiteMessage, _ ask: SiteMessage.Ask, _ now: Instant) -> [SiteMessage] {
+    let granted = ask.wishes.filter {
+      terms.needsMajority && voter.grant($0, to: message.from, lease: ask.lease, now: now)
+    }
+    var report = ownReport(now)
+    for name in granted { report.votes[name]?.isGrant = true }
+    var replies: [SiteMessage.Reply] = []
+    if message.from == terms.own {
+      replies = terms.others.compactMap { site in
+        contacts[site].map { .init(about: site, silence: now - $0.heardAt, roundTrip: $0.roundTrip, report: $0.report) }
+      }
+    }
+    return (replies + [.init(about: terms.own, report: report)]).map {
+      SiteMessage(
+        from: terms.own, to: message.from, stamp: .init(boot: boot, time: now), echo: message.stamp, body: .reply($0))
+    }
+  }
+
+  private mutating func take(_ reply: SiteMessage.Reply, of message: SiteMessage, asked: Instant, _ now: Instant) {
+    guard reply.about == message.from, let report = reply.report, let known = contacts[message.from],
+      asked > known.asked
+    else { return }
+    contacts[message.from] = Contact(
+      report: report, heardAt: now, asked: asked, roundTrip: now - asked, ticket: message.stamp)
+    for (name, vote) in report.votes where vote.isGrant && vote.site == terms.own {
+      claims[name]?.count(message.from, until: asked + terms.deadAfter)
+    }
+    decide(now)
+  }
+
+  private mutating func mirror(_ reply: SiteMessage.Reply, asked: Instant, _ now: Instant) {
+    guard let known = contacts[reply.about], asked > known.asked else { return }
+    contacts[reply.about] = Contact(
+      report: reply.report, heardAt: now - reply.silence, asked: asked, roundTrip: reply.roundTrip)
+    guard reply.about == terms.own else { return }
+    for name in claims.keys { claims[name]?.follow(reply.report?.names[name] ?? NameReport(), asked: asked) }
+  }
+
+  /// After a long stall the other sites have given this one up, and its knowledge of them is old.
+  private mutating func wake(_ now: Instant) {
+    if now - lastStep >= terms.deadAfter { forget(now) }
+    lastStep = now
+  }
+
+  private mutating func forget(_ now: Instant) {
+    contacts = contacts.mapValues { Contact(heardAt: now, asked: $0.asked) }
+    for name in claims.keys { claims[name]?.forget(now) }
+    split = SplitRecord()
+  }
+
+  func ownReport(_ now: Instant) -> SiteReport {
+    SiteReport(
+      digest: terms.digest, isReached: split.isReached,
+      names: claims.mapValues { $0.report(needsLease: terms.needsMajority, now: now) }, votes: voter.votes(now: now))
+  }
+}

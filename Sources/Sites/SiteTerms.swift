@@ -1,0 +1,63 @@
+// The part of the configuration that the link between sites goes by. docs/SITE_PROTOCOL.md specifies the protocol.
+
+package import Primitives
+
+package struct SiteID: Hashable, Sendable {
+  let raw: UInt32
+  package init(_ name: String) { raw = StableHash.fold(StableHash.hash(name)) }
+  init(raw: UInt32) { self.raw = raw }
+}
+
+package struct NameID: Hashable, Sendable {
+  let raw: UInt64
+  package init(_ fullName: String) { raw = StableHash.hash(fullName) }
+  init(raw: UInt64) { self.raw = raw }
+}
+
+package struct SiteTerms: Equatable, Sendable {
+  /// A message with more is dropped, and a voter makes no further promise.
+  package static let maximumNameCount = 32
+  /// A voter refuses longer leases, so a restart needs no record of its promises.
+  package static let longestLease = TimeSpan.seconds(4)
+  /// Sites that start within this time of each other do not wait for a failback.
+  static let startWindow = TimeSpan.seconds(30)
+
+  package struct Name: Equatable, Sendable {
+    package var id: NameID
+    /// All sites, the best first.
+    package var prefer: [SiteID]
+    /// Nil: never.
+    package var failback: TimeSpan?
+
+    package init(id: NameID, prefer: [SiteID], failback: TimeSpan?) {
+      self.id = id
+      self.prefer = prefer
+      self.failback = failback
+    }
+
+    func rank(of site: SiteID) -> Int { prefer.firstIndex(of: site) ?? prefer.count }
+  }
+
+  package var own: SiteID
+  /// The other sites, and the witness.
+  package var others: [SiteID]
+  /// With it there are exactly two others.
+  package var needsMajority: Bool
+  /// Also the length of a lease.
+  package var deadAfter: TimeSpan
+  package var names: [Name]
+  /// Covers the settings that all sites should share.
+  package var digest: UInt64 = 0
+
+  package init(own: SiteID, others: [SiteID], needsMajority: Bool, deadAfter: TimeSpan, names: [Name]) {
+    precondition(!needsMajority || others.count == 2, "a majority is two of three")
+    self.own = own
+    self.others = others
+    self.needsMajority = needsMajority
+    self.deadAfter = deadAfter
+    self.names = names
+  }
+
+  package var interval: TimeSpan { min(deadAfter / 10, .milliseconds(250)) }
+  var suspectAfter: TimeSpan { deadAfter * 35 / 100 }
+}
