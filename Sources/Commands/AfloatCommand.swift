@@ -16,6 +16,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat alerts                 receivers of alerts, and open problems
         afloat services               who leads which service, and why
         afloat certificates           names, issuers and end dates
+        afloat dns                    which site each name points to, and why
         afloat top                    rates and latencies, live
         afloat events -f              what happens, as it happens
       Maintain:
@@ -37,6 +38,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat import haproxy.cfg keepalived.conf
         afloat check afloat.yaml
         afloat doctor                 what on this host or network would not work
+        afloat dns setup              the records for your DNS host, and a check
         afloat agent --config afloat.yaml
         afloat adopt keepalived       take the virtual IPs over from keepalived
 
@@ -45,7 +47,7 @@ package struct AfloatCommand: ParsableCommand {
       """,
     subcommands: [
       StatusCommand.self, MembersCommand.self, VIPsCommand.self, ServicesCommand.self, PoolsCommand.self,
-      ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self,
+      ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self, DNSCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
       ReloadCommand.self, AdoptCommand.self, RollingCommand.self,

@@ -1,6 +1,6 @@
 // What `afloat check` says of a file that is right: what it means, in a few lines.
 
-internal import Control
+package import Control
 internal import Primitives
 package import Settings
 
@@ -49,12 +49,14 @@ package enum ConfigurationSummary {
       if let tls = listener.tls { lines.append("  " + words(tls, of: listener)) }
     }
     let used = Set(configuration.listeners.flatMap(\.pools) + configuration.pools.compactMap(\.standIn))
-    for pool in configuration.pools {
+    let detours = Set(configuration.dns?.detours.map(\.via) ?? [])
+    for pool in configuration.pools where !detours.contains(pool.name) {
       lines.append(
         "pool \(pool.name): \(servers(of: pool)), \(words(pool.balance)), \(words(pool.affinity)), \(words(pool.check))"
           + (used.contains(pool.name) ? "" : "; no route goes there until afloat switch sends one")
       )
     }
+    lines += configuration.dns.map(Self.lines) ?? []
     if let access = configuration.log.access {
       lines.append("access log: \(access.format.rawValue) to \(words(access.target))")
     }
@@ -67,6 +69,35 @@ package enum ConfigurationSummary {
     }
     lines += warnings.map { "warning: \($0)" }
     return lines.map { Words.printable($0) + "\n" }.joined()
+  }
+
+  package static func lines(of dns: DNSConfiguration) -> [String] {
+    let sites = dns.sites.map { site in
+      "\(site.name) (\(site.name == dns.site ? "here, " : "")\(site.addresses.map(\.description).joined(separator: ", ")))"
+    }
+    let witness = dns.witness.map { ["witness (\(dns.isWitness ? "here, " : "")\($0))"] } ?? []
+    let ways =
+      (dns.endpoints.isEmpty ? [] : ["answers on " + dns.endpoints.map(\.description).joined(separator: ", ")])
+      + (dns.update.map { ["updates the zone \($0.zone) at \($0.server)"] } ?? [])
+    let work = dns.isWitness ? "only votes" : ways.isEmpty ? "no name server here" : ways.joined(separator: ", ")
+    return [
+      "sites: \((sites + witness).joined(separator: ", "))",
+      "  link on UDP port \(dns.linkPort), silent after \(Quantities.text(dns.deadAfter)), when_split \(dns.whenSplit.rawValue)"
+        + (dns.vip.map { ", the holder of VIP \($0) speaks" } ?? ""),
+      "dns \(dns.zone): \(work)",
+    ] + dns.names.map { words($0, dns) }
+  }
+
+  private static func words(_ name: DNSConfiguration.Name, _ dns: DNSConfiguration) -> String {
+    var parts = [
+      "prefers \(name.prefer.joined(separator: ", "))", "TTL \(Quantities.text(name.ttl))",
+      "failback \(words(name.failback))",
+    ]
+    if dns.detours.contains(where: { name.pools.contains($0.pool) }) { parts.append("forwards while unfit") }
+    if let target = name.lastResort { parts.append("last resort \(target.words.joined(separator: " and "))") }
+    if !name.bare.isEmpty { parts.append("redirects from \(name.bare.joined(separator: " and "))") }
+    let alias = name.alias == name.fullName ? "" : " (\(name.alias))"
+    return "  name \(name.fullName)\(alias): \(parts.joined(separator: ", "))"
   }
 
   private static func servers(of pool: PoolConfiguration) -> String {

@@ -37,6 +37,7 @@ package struct Views {
     if let membership = status.membership { text += "\n" + core(of: membership) }
     if !status.services.isEmpty { text += "\n" + serviceSummary(status.services) }
     if !status.pools.isEmpty { text += "\n" + poolSummary(status.pools) }
+    if let dns = status.dns { text += "\n" + siteSummary(dns) }
     if !status.certificates.isEmpty { text += "\n" + certificateSummary(status.certificates) }
     text += switches(status.listeners)
     if !status.drains.isEmpty { text += "\n" + drainSummary(status) }

@@ -1,10 +1,11 @@
 // `afloat`: the agent, and the commands that talk to it. Under the name `afloat-postgresql`, by which the agent runs it, it is the hooks
-// of `kind: postgresql`. Under hidden commands it is the agent's ACME client, or sends an alert.
+// of `kind: postgresql`. Under hidden commands it is the agent's ACME client, or sends an alert or a DNS update.
 
 internal import ACMEClient
 internal import Agent
 internal import AlertDelivery
 internal import Commands
+internal import DNSClient
 internal import Glibc
 internal import PostgreSQL
 
@@ -18,6 +19,9 @@ internal import PostgreSQL
     }
     if CommandLine.arguments.count == 3, CommandLine.arguments[1] == TransferProgram.command {
       exit(TransferProgram.run(user: CommandLine.arguments[2]))
+    }
+    if CommandLine.arguments.count == 3, CommandLine.arguments[1] == UpdateProgram.command {
+      exit(UpdateProgram.run(user: CommandLine.arguments[2]))
     }
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()),

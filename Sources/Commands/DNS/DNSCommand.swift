@@ -1,0 +1,26 @@
+// `afloat dns` – each name's answer with its reason, and each site's health.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+
+struct DNSCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "dns", abstract: "Show which site each name points to and why, or set up the DNS records.",
+    subcommands: [Show.self, DNSSetupCommand.self], defaultSubcommand: Show.self)
+
+  struct Show: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Show each name's answer with its reason, and each site's health.",
+      discussion: "Exit status: 0 if every name is served by a fit site and every site is heard, else 1.")
+    @OptionGroup var connection: ConnectionOptions
+
+    func run() throws {
+      let (client, path) = (connection.client(), "/v1/dns")
+      let bytes = try client.get(path)
+      let dns: APIDNS = try client.decode(bytes, path)
+      Terminal.write(connection.json ? connection.line(bytes) : connection.views.dns(dns))
+      if !Views.troubles(of: dns).isEmpty { throw ExitCode(1) }
+    }
+  }
+}

@@ -1,0 +1,98 @@
+// `afloat dns setup` – prints the records for the DNS host, and checks them. It reads the file and needs no agent.
+
+internal import ArgumentParser
+internal import Control
+internal import DNSClient
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct DNSSetupCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "setup", abstract: "Print the records to paste at your DNS host, and check them.",
+    discussion: """
+      Asks the parent zone's name servers for the delegation, each site for the zone, and a resolver for every name. It
+      changes nothing, needs no running agent, and takes at most 20 s. The checks need the package libldns3.
+
+      Exit status: 0 all is right, 1 there is a problem, 2 the file is wrong (or wrong usage).
+      """)
+
+  /// Questions that are still open after this time count as unanswered.
+  private static let timeLimit = TimeSpan.seconds(19)
+
+  @Option(help: ArgumentHelp("The configuration file.", valueName: "file"))
+  var config: String = LocalNode.usualConfiguration
+
+  @Option(
+    help: ArgumentHelp(
+      "The resolver to ask, as ADDRESS or ADDRESS:PORT (default: those of /etc/resolv.conf).", valueName: "address"))
+  var resolver: String?
+
+  @Flag(help: "Only print the records.")
+  var noCheck = false
+
+  @Flag(help: "Print as JSON.")
+  var json = false
+
+  func validate() throws { if resolver != nil { _ = try resolvers() } }
+
+  func run() throws {
+    let (dns, listeners) = try load()
+    let plan = SetupPlan(dns)
+    var report = DNSSetupReport(plan, listeners: listeners)
+    // The records appear at once, since the checks may take seconds.
+    if !json { Terminal.write(report.instructions) }
+    if !noCheck { report.findings = try check(plan) }
+    Terminal.write(json ? try JSONLine.text(report) : report.verdict(.ofOutput))
+    if report.problemCount > 0 { throw ExitCode(1) }
+  }
+
+  private func load() throws -> (DNSConfiguration, [ListenerConfiguration]) {
+    let configuration: Configuration
+    do throws(SettingsError) {
+      configuration = try LoadedConfiguration.load(
+        path: config, mayLackKeys: true, read: CheckCommand.read, networks: NetlinkConnection.ownNetworks
+      ).configuration
+    } catch {
+      Terminal.write(error.lines.map { Words.printable($0) + "\n" }.joined(), toError: true)
+      throw refusal("\(config): \(Words.count(error.problems.count + error.omitted, "error"))", lines: error.lines)
+    }
+    guard let dns = configuration.dns else {
+      throw refusal("\(config) has no dns section (add sites: and dns:, as SITES.md shows)", lines: nil)
+    }
+    return (dns, configuration.listeners)
+  }
+
+  private func refusal(_ words: String, lines: [String]?) -> CommandFailure {
+    var error = APIError(error: words)
+    error.lines = lines
+    if json { error.show() }
+    return CommandFailure(Words.printable(words), exitStatus: 2)
+  }
+
+  private func resolvers() throws -> [Endpoint] {
+    guard let resolver else {
+      return SetupFacts.resolvers(in: String(decoding: (try? Files.read("/etc/resolv.conf")) ?? [], as: UTF8.self))
+    }
+    guard let endpoint = IPAddress(resolver).map({ Endpoint(address: $0, port: SetupFacts.port) }) ?? Endpoint(resolver)
+    else { throw ValidationError("--resolver \(resolver) is no address, such as 192.0.2.53 or [2001:db8::53]:5353") }
+    return [endpoint]
+  }
+
+  private func check(_ plan: SetupPlan) throws -> [SetupFinding] {
+    let library: DNSLibrary
+    do { library = try DNSLibrary() } catch { return [.problem(error.description, nil)] }
+    let key = plan.dns.update.map { [Self.finding(ofKey: $0.keyFile)] } ?? []
+    let resolvers = try resolvers()
+    // The replies come from strangers, so root gives up its powers first. A container may forbid that; the check goes on then.
+    if Privileges.isRoot { _ = try? Privileges.drop(to: Privileges.serviceUser(), keeping: []) }
+    let deadline = Clock.monotonic + Self.timeLimit
+    return key + SetupJudge.findings(plan, SetupFacts(plan, resolvers: resolvers) { library.ask($0, until: deadline) })
+  }
+
+  /// As in `afloat check`, an absent key is no fault, so a file can be checked away from its nodes.
+  private static func finding(ofKey path: String) -> SetupFinding {
+    guard Files.exists(path) else { return .note("the TSIG key \(path) is not here") }
+    return ZoneUpdate.faultOfKey(at: path).map { .problem($0, nil) } ?? .ok("\(path) holds a TSIG key")
+  }
+}

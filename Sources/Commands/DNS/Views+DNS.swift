@@ -1,0 +1,135 @@
+// The output of `afloat dns`, and the line about sites in `afloat status`.
+
+package import Control
+
+extension Views {
+  /// The reasons for exit status 1: names that no fit site serves, and sites that are not heard.
+  package static func troubles(of dns: APIDNS) -> [String] {
+    let names = dns.names.compactMap { name -> String? in
+      switch name.state {
+      case .served:
+        let health = name.candidates.first { $0.site == name.site }?.health ?? .fit
+        return health == .fit ? nil : "\(name.fullName) points to a site that is \(health.rawValue)"
+      case .lastResort: return "\(name.fullName) points to its last resort"
+      case .allDown: return "\(name.fullName) has no fit site"
+      case .waiting, .unknown: return "\(name.fullName) has no answer"
+      }
+    }
+    let unheard = dns.sites.filter { $0.state != .here && $0.state != .heard }
+    return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not heard yet" : $0.state.rawValue)" }
+  }
+
+  /// The first line is the verdict.
+  package func dns(_ dns: APIDNS) -> String {
+    let troubles = Self.troubles(of: dns)
+    var text =
+      troubles.isEmpty
+      ? style.paint("OK", .good)
+      : style.paint("DEGRADED", .warning) + ": " + Words.printable(troubles.joined(separator: "; "))
+    let speaker = dns.speaker.map { "\($0) speaks for it" } ?? "no node speaks for it"
+    text += "\n" + Words.printable("zone \(dns.zone), when_split \(dns.whenSplit), seen from \(dns.site) (\(speaker))")
+    text += "\n"
+    if !dns.names.isEmpty { text += "\n" + answers(dns.names) + "\n" + candidates(dns.names) }
+    text += "\n" + sites(dns.sites)
+    let notes = [dns.updates.map(updates), dns.figures.map(figures)].compactMap { $0 }
+    return notes.isEmpty ? text : text + "\n" + notes.joined()
+  }
+
+  package func siteSummary(_ dns: APIDNS) -> String {
+    let sites = dns.sites.map { style.paint(Words.printable("\($0.name) \($0.state.rawValue)"), tone($0.state)) }
+    let answers = dns.names.map(place)
+    var places: [Cell] = []
+    for cell in answers where !places.contains(where: { $0.text == cell.text }) { places.append(cell) }
+    let names = places.map { cell in
+      let names = zip(dns.names, answers).filter { $1.text == cell.text }.map(\.0.name)
+      let subject = names.count <= Self.namedNameCount ? names.joined(separator: ", ") : "\(names.count) names"
+      return "\(Words.printable(subject)): \(style.paint(cell.text, cell.tone))"
+    }
+    let failure = dns.updates?.fault == nil ? [] : [style.paint("updates fail", .bad)]
+    return "sites: " + ([sites.joined(separator: ", ")] + names + failure).joined(separator: "; ")
+      + " (see afloat dns)\n"
+  }
+
+  /// The summary counts the names of a site that has more than these.
+  private static let namedNameCount = 3
+
+  private func place(of name: APIDNS.Name) -> Cell {
+    switch name.state {
+    case .served: Cell(name.site ?? "-", .good)
+    case .allDown: Cell("\(name.site ?? "-") (all down)", .bad)
+    case .lastResort: Cell("last resort", .bad)
+    case .waiting: Cell("waiting", .warning)
+    case .unknown: Cell("unknown", .warning)
+    }
+  }
+
+  private func answers(_ names: [APIDNS.Name]) -> String {
+    var table = Table([("NAME", .left), ("SITE", .left), ("ANSWER", .left), ("TTL", .right), ("REASON", .left)])
+    var forwards = ""
+    for name in names {
+      let hasAnswer = !name.answer.isEmpty
+      table.add(
+        Cell(name.fullName, .strong), place(of: name), Cell(hasAnswer ? name.answer.joined(separator: ", ") : "-"),
+        Cell(hasAnswer ? "\(name.ttlSeconds) s" : "-"), Cell(name.reason.isEmpty ? "-" : name.reason))
+      guard let site = name.forwardedTo else { continue }
+      forwards +=
+        style.paint("forwarding", .warning) + Words.printable(" the clients of \(name.fullName) to \(site)") + "\n"
+    }
+    return table.text(style) + forwards
+  }
+
+  private func candidates(_ names: [APIDNS.Name]) -> String {
+    var table = Table([("NAME", .left), ("CANDIDATE", .left), ("HEALTH", .left), ("FAILBACK", .left), ("CAUSE", .left)])
+    for name in names {
+      for (index, candidate) in name.candidates.enumerated() {
+        let tone: Style.Tone = candidate.health == .fit ? .good : candidate.health == .unknown ? .warning : .bad
+        table.add(
+          Cell(index == 0 ? name.name : "", .strong), Cell(candidate.site + (candidate.active ? " (active)" : "")),
+          Cell(candidate.health.rawValue, tone),
+          Cell(Self.span(candidate.failbackMilliseconds, .up).map { "in \($0)" } ?? "-"),
+          Cell(candidate.cause.isEmpty ? "-" : candidate.cause))
+      }
+    }
+    return table.text(style)
+  }
+
+  private func sites(_ sites: [APIDNS.Site]) -> String {
+    var table = Table([
+      ("SITE", .left), ("ADDRESSES", .left), ("STATE", .left), ("ROUND TRIP", .right), ("FAULT", .left),
+    ])
+    for site in sites {
+      let heard = site.state == .silent ? Self.span(site.lastHeardMilliseconds, .down) : nil
+      table.add(
+        Cell(site.name, .strong), Cell(site.addresses.joined(separator: ", ")),
+        Cell(site.state.rawValue + (heard.map { ", heard \($0) ago" } ?? ""), tone(site.state)),
+        Cell(Words.milliseconds(site.rttMilliseconds)), Cell(site.fault ?? "-", site.fault == nil ? nil : .warning))
+    }
+    return table.text(style)
+  }
+
+  private func tone(_ state: APIDNS.Site.State) -> Style.Tone {
+    switch state {
+    case .here, .heard: .good
+    case .suspect, .unknown: .warning
+    case .silent: .bad
+    }
+  }
+
+  private func updates(_ updates: APIDNS.Updates) -> String {
+    Words.printable("updates to \(updates.server): \(updates.sent) sent, \(updates.failed) failed") + "\n"
+      + (updates.fault.map { style.paint("failing:", .bad) + " \(Words.printable($0))\n" } ?? "")
+  }
+
+  private func figures(_ figures: DNSFigures) -> String {
+    let counts = figures.answers.filter { $0.value > 0 }.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
+    let limited = figures.limited > 0 ? "; \(figures.limited) over the rate limit" : ""
+    return Words.printable(
+      "answers of this node: \(counts.isEmpty ? "none" : counts.joined(separator: ", "))\(limited)")
+      + "\n"
+  }
+
+  private static func span(_ milliseconds: Double?, _ rule: FloatingPointRoundingRule) -> String? {
+    guard let milliseconds, (0..<1e15).contains(milliseconds) else { return nil }
+    return Words.span(seconds: Int64((milliseconds / 1_000).rounded(rule)))
+  }
+}

@@ -1,0 +1,144 @@
+// Judges the names: as a resolver gives them to clients, and as the server of `dns.update` holds them.
+
+internal import Control
+internal import Primitives
+
+extension SetupJudge {
+  private static let cacheHint = "; a resolver keeps an older answer until its TTL ends"
+
+  func updateServer() -> [SetupFinding] {
+    guard let update = dns.update else { return [] }
+    let subject = "the server \(update.server)"
+    switch facts[DNSQuestion(update.zone, .soa, at: update.server, .tcp)] {
+    case .success(let reply) where reply.isAuthoritative && !reply.answers.values(.soa, of: update.zone).isEmpty: break
+    case .success(let reply):
+      return [
+        .problem(
+          "\(subject) is not authoritative for a zone \(update.zone): it answers \(reply.code)",
+          "check the zone's name, and name its primary server in dns.update.server")
+      ]
+    case .failure(let fault):
+      return [
+        .problem("\(subject) does not answer over TCP: \(fault)", "check dns.update.server, and open its TCP port")
+      ]
+    case nil: return []
+    }
+    return [.ok("\(subject) is authoritative for \(update.zone)")]
+      + dns.names.map { name in
+        let remedy = "start the agents; afloat dns on the active site shows a failed update"
+        switch records(of: name.fullName, at: update.server, .udp) {
+        case .failure(let fault): return .problem("\(subject) does not hold \(name.fullName): \(fault)", remedy)
+        case .success(let records):
+          guard let place = place(of: records, for: name) else {
+            return .problem("\(subject) has \(Self.words(records)) for \(name.fullName), which is no site", remedy)
+          }
+          return .ok("\(subject) holds \(name.fullName): \(place)")
+        }
+      }
+  }
+
+  func resolution() -> [SetupFinding] {
+    let resolver: Endpoint
+    do { resolver = try facts.resolver.get() } catch {
+      return [.problem(error.description, "check dns.zone, or name another resolver with --resolver ADDRESS")]
+    }
+    guard plan.mode != .delegation || facts.isDelegated(dns.zone) else {
+      return [.note("the names are not looked up yet, since the resolver would remember that they are missing")]
+    }
+    return dns.names.flatMap { name in
+      let own = plan.mode == .healthChecks ? [hosted(name, resolver)] : [answer(name, resolver)]
+      let needsAlias = plan.mode != .healthChecks && name.alias != name.fullName
+      return own + (needsAlias ? [alias(name, resolver)] : []) + name.bare.map { bare($0, resolver) }
+    }
+  }
+
+  private func answer(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
+    let remedy = "mend the problems above, and run afloat dns on each site" + Self.cacheHint
+    switch records(of: name.fullName, at: resolver, .resolver) {
+    case .failure(let fault): return .problem("\(name.fullName) does not resolve: \(fault)", remedy)
+    case .success(let records):
+      guard let place = place(of: records, for: name) else {
+        return .problem("\(name.fullName) resolves to \(Self.words(records)), which is no site", remedy)
+      }
+      guard !records.addresses.isEmpty else {
+        return .problem("\(name.fullName) leads to \(place), which has no address", "check last_resort")
+      }
+      return .ok("\(name.fullName) resolves to \(place)")
+    }
+  }
+
+  /// A DNS host may answer with the addresses of its own proxies, so a foreign address is no fault.
+  private func hosted(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
+    switch records(of: name.alias, at: resolver, .resolver) {
+    case .failure(let fault):
+      return .problem(
+        "\(name.alias) does not resolve: \(fault)", "add failover records at your DNS host" + Self.cacheHint)
+    case .success(let records):
+      return place(of: records, for: name).map { .ok("\(name.alias) resolves to \($0)") }
+        ?? .note(
+          "\(name.alias) resolves to \(Self.words(records)), which is no site; that is right only behind a proxy")
+    }
+  }
+
+  private func alias(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
+    let found = records(of: name.alias, at: resolver, .resolver)
+    let remedy = "make it a CNAME of \(name.fullName), without other records" + Self.cacheHint
+    switch found {
+    case .success(let records) where records.contains { $0.type == .cname && $0.value == name.fullName }:
+      return .ok("\(name.alias) is a CNAME of \(name.fullName)")
+    case .success(let records):
+      return .problem("\(name.alias) leads to \(Self.words(records)), so it does not fail over", remedy)
+    case .failure(let fault): return .problem("\(name.alias) does not resolve: \(fault)", remedy)
+    }
+  }
+
+  private func bare(_ domain: String, _ resolver: Endpoint) -> SetupFinding {
+    let wanted = dns.sites.flatMap(\.addresses)
+    let remedy = "give it exactly the addresses \(Self.list(wanted))" + Self.cacheHint
+    switch records(of: domain, at: resolver, .resolver) {
+    case .success(let records) where Set(records.addresses) == Set(wanted):
+      return .ok("\(domain) has the addresses of all sites")
+    case .success(let records): return .problem("\(domain) resolves to \(Self.words(records))", remedy)
+    case .failure(let fault): return .problem("\(domain) does not resolve: \(fault)", remedy)
+    }
+  }
+
+  /// The addresses and CNAMEs of the answers for both families. A success is never empty.
+  private func records(of name: String, at server: Endpoint, _ way: DNSQuestion.Way) -> Result<[DNSRecord], DNSFault> {
+    var records: [DNSRecord] = []
+    var cause = "it has no address"
+    for question in SetupFacts.addressQuestions(name, at: server, way) {
+      switch facts[question] {
+      case .success(let reply):
+        // A server without the CNAME's zone may refuse the rest of the chain.
+        guard reply.isDefinite || !reply.answers.isEmpty else {
+          return .failure(DNSFault("the answer is \(reply.code)"))
+        }
+        if reply.code == .noSuchName { cause = "the answer is \(reply.code)" }
+        records += reply.answers
+      case .failure(let fault): return .failure(fault)
+      case nil: break
+      }
+    }
+    return records.isEmpty ? .failure(DNSFault(cause)) : .success(records)
+  }
+
+  /// The site or the last resort that `records` name; nil if they name anything else.
+  private func place(of records: [DNSRecord], for name: DNSConfiguration.Name) -> String? {
+    var spare: [IPAddress] = []
+    switch name.lastResort {
+    case .host(let host) where records.contains { $0.type == .cname && $0.value == DNSName.plain(host) }:
+      return "the last resort \(host)"
+    case .addresses(let addresses): spare = addresses
+    default: break
+    }
+    let found = Set(records.addresses)
+    guard !found.isEmpty, found.isSubset(of: dns.sites.flatMap(\.addresses) + spare) else { return nil }
+    let sites = dns.sites.filter { !found.isDisjoint(with: $0.addresses) }.map(\.name)
+    return "\(Self.list(found)) (\(sites.isEmpty ? "the last resort" : Self.list(sites)))"
+  }
+
+  private static func words(_ records: [DNSRecord]) -> String {
+    records.addresses.isEmpty ? list(records.map(\.value)) : list(records.addresses)
+  }
+}

@@ -1,0 +1,67 @@
+// RFC 2136 updates, as the agent sees them. The agent reads the key, and `UpdateProgram` talks to the server without powers.
+
+package import Control
+internal import Kernel
+internal import Primitives
+
+package enum ZoneUpdate {
+  /// The child ends by itself before this time, unless it hangs.
+  private static let timeout = UpdateProgram.timeout + .milliseconds(700)
+  /// Only the end of the child's output is kept.
+  private static let keptOutputByteCount = 1_024
+
+  /// Replaces the A, AAAA and CNAME sets of the full name `name` in one update. The call blocks for at most about 5 s.
+  /// It returns nil, or a fault that holds no secret.
+  package static func send(
+    name: String, ttlSeconds: Int, target: DNSConfiguration.Target, to update: DNSConfiguration.Update, user: String
+  ) -> String? {
+    do {
+      let job = UpdateJob(
+        name: DNSName.plain(name), ttlSeconds: ttlSeconds, target: target, server: update.server,
+        zone: DNSName.plain(update.zone), key: try TSIGKey.read(update.keyFile), keyFile: update.keyFile)
+      if let fault = job.fault { return fault }
+      // This path stays the agent's own version when a package upgrade replaces the file.
+      let child = try Program(
+        "/proc/self/exe", arguments: [UpdateProgram.command, user], environment: [],
+        wholeInput: try MessageCoding.encode(job))
+      return fault(of: child)
+    } catch { return "\(error)" }
+  }
+
+  /// Checks the key file and the library, without traffic.
+  package static func faultOfKey(at path: String) -> String? {
+    do throws(DNSFault) { _ = try library(for: try TSIGKey.read(path), at: path) } catch { return error.description }
+    return nil
+  }
+
+  /// ldns 1.8.3 misspells hmac-sha384 and so lacks it. A trial tells, whatever the version is.
+  static func library(for key: TSIGKey, at path: String) throws(DNSFault) -> DNSLibrary {
+    let library = try DNSLibrary()
+    guard library.canSign(with: key) else {
+      throw DNSFault(
+        "this libldns cannot sign with the \(key.algorithm) key in \(path) (make a key with hmac-sha256 or hmac-sha512)"
+      )
+    }
+    return library
+  }
+
+  private static func fault(of child: borrowing Program) -> String? {
+    let deadline = Clock.monotonic + timeout
+    var room = [UInt8](repeating: 0, count: 64 * 1024)
+    var output: [UInt8] = []
+    while Clock.monotonic < deadline {
+      let ending = child.ending()
+      output = Array((output + (child.read(&room) ?? [])).suffix(keptOutputByteCount))
+      if ending == .exited(0) { return nil }
+      if let ending {
+        let line = ending == .exited(1) ? output.split(separator: 10).last : nil
+        return line.map { String(decoding: $0.filter { $0 >= 32 }, as: UTF8.self) }
+          ?? "the update's process ended with \(ending.words)"
+      }
+      Threads.sleep(.milliseconds(5))
+    }
+    child.killGroup()
+    while child.ending() == nil, Clock.monotonic < deadline + .milliseconds(500) { Threads.sleep(.milliseconds(5)) }
+    return "the update's process gave no result within \(timeout.milliseconds / 1_000) s (is this machine overloaded?)"
+  }
+}
