@@ -135,7 +135,8 @@ let package = Package(
       "Agent",
       [
         "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites", "DNSClient",
+        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites",
+        "DNSClient",
         .product(name: "Logging", package: "swift-log"),
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),

@@ -38,7 +38,8 @@ extension AlertEvent {
       urgency: fact.urgency)
     if fact.isMove {
       (status, from, to) = (.moved, known.state, fact.state)
-      let noun = [AlertKind.leaderChanged.rawValue: "service", AlertKind.siteChanged.rawValue: "name"][fact.kind] ?? "VIP"
+      let noun =
+        [AlertKind.leaderChanged.rawValue: "service", AlertKind.siteChanged.rawValue: "name"][fact.kind] ?? "VIP"
       let way = known.state == fact.state ? "away and back" : "from \(known.state)"
       text = "\(noun) \(subject) moved \(way) to \(fact.state)" + (fact.text.isEmpty ? "" : ": \(fact.text)")
     } else if !fact.isProblem, let recovery = fact.recovery {

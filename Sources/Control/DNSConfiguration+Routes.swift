@@ -16,7 +16,9 @@ extension DNSConfiguration {
     // The value is the site that gets the pool's clients, if there is one.
     var closed: [String: String?] = [:]
     for (name, order) in ordered {
-      for pool in name.pools where !open.contains(pool) { closed[pool] = .some(closed[pool].flatMap { $0 } ?? order.forwardTo) }
+      for pool in name.pools where !open.contains(pool) {
+        closed[pool] = .some(closed[pool].flatMap { $0 } ?? order.forwardTo)
+      }
     }
     let own = healthRoutes(ordered.map(\.1)) + names.compactMap(bareRoute)
     return zip(switched, configured).map { listener, original in

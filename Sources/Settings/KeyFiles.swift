@@ -102,7 +102,8 @@ package struct LoadedConfiguration: Sendable {
   }
 
   private mutating func loadKeys(
-    _ files: [Configuration.KeyFile], besides path: String, _ mayLack: Bool, _ problems: inout [Problem], _ read: ReadFile
+    _ files: [Configuration.KeyFile], besides path: String, _ mayLack: Bool, _ problems: inout [Problem],
+    _ read: ReadFile
   ) -> [[UInt8]] {
     var keys: [[UInt8]] = []
     for keyFile in files {

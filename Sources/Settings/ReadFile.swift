@@ -5,7 +5,10 @@ import Primitives
 
 extension Reader {
   private static let topLevel = Keys(
-    ["node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults", "alerts", "sites", "dns"])
+    [
+      "node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults", "alerts",
+      "sites", "dns",
+    ])
 
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
     let defaults = self.defaults(in: root)
@@ -56,7 +59,8 @@ extension Reader {
     if configuration.vips.contains(where: { $0.addresses.contains { $0.address.family == .v6 } }) {
       addIPv6(to: &configuration.listeners)
     }
-    if !references.hasCluster, !references.hasListeners, fields["dns"] == nil, fields["sites"] == nil, problems.isEmpty {
+    if !references.hasCluster, !references.hasListeners, fields["dns"] == nil, fields["sites"] == nil, problems.isEmpty
+    {
       add(file.position, "there is nothing to do: no cluster and no listeners", "add listeners and pools, or a cluster")
     }
     if let node = configuration.node, let position = configuration.nodePosition, references.hasCluster,

@@ -23,7 +23,8 @@ extension Reader {
     }
     for pair in pairs.prefix(limit) {
       let entry = Field(path: "\(field.path).\(pair.key)", keyPosition: pair.keyPosition, value: pair.value)
-      guard var name = newName(pair.key, entry, dns), let keys = self.fields(entry, Self.nameKeys, shape: Self.nameShape)
+      guard var name = newName(pair.key, entry, dns),
+        let keys = self.fields(entry, Self.nameKeys, shape: Self.nameShape)
       else { continue }
       fill(&name, keys, dns, references)
       dns.names.append(name)
@@ -38,7 +39,9 @@ extension Reader {
     let parent = dns.zone.split(separator: ".").dropFirst().joined(separator: ".")
     let isBelowParent = label != "@" && dns.update == nil && parent.contains(".")
     if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
-      add(entry.keyPosition, "\(entry.path) would be \(fullName)", "write only the part before the zone, or \"@\" for the zone itself")
+      add(
+        entry.keyPosition, "\(entry.path) would be \(fullName)",
+        "write only the part before the zone, or \"@\" for the zone itself")
     } else if !HostName.isValid(fullName) {
       add(entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the zone", "for instance www, api.eu or \"@\"")
     } else if dns.names.contains(where: { $0.name == label }) {
@@ -68,13 +71,15 @@ extension Reader {
     name.lastResort = keys["last_resort"].flatMap { lastResort($0, name, dns) }
     guard let field = keys["bare"], let items = list(field, orOne: true, item: "example.com") else { return }
     if items.count > Self.maximumBareDomains {
-      add(field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumBareDomains) are supported")
+      add(
+        field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumBareDomains) are supported")
     }
     if !references.hasListeners { add(field.keyPosition, "\(field.path) needs an HTTP listener to redirect") }
     for item in items {
       guard let bare = domain(item, example: "example.com") else { continue }
       if bare == name.alias {
-        add(item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
+        add(
+          item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
       } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
         add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
       }
@@ -91,7 +96,9 @@ extension Reader {
       guard let site = name(item, "site") else { continue }
       if !known.contains(site) {
         let nearest = Spelling.nearest(to: site, among: known).map { "did you mean \"\($0)\"?" }
-        add(item.position, "\(field.path): \"\(site)\" is no site", nearest ?? "sites are \(known.joined(separator: ", "))")
+        add(
+          item.position, "\(field.path): \"\(site)\" is no site",
+          nearest ?? "sites are \(known.joined(separator: ", "))")
       } else if sites.contains(site) {
         add(item.position, "\(field.path): \(site) is there twice", "keep one")
       }
@@ -148,7 +155,9 @@ extension Reader {
         server.tls = listener.tls == nil ? nil : tls
         var detour = PoolConfiguration(
           name: via, balance: .roundRobin, affinity: .none, servers: [server], check: .init(kind: .none))
-        (detour.timeouts, detour.keepalive, detour.reuse, detour.passive) = (pool.timeouts, pool.keepalive, pool.reuse, nil)
+        (detour.timeouts, detour.keepalive, detour.reuse, detour.passive) = (
+          pool.timeouts, pool.keepalive, pool.reuse, nil
+        )
         let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == nil
         if takesHTTP2 { detour.protocol = pool.protocol }
         if listener.tls == nil, Set(ports).count > 1 { detour.portOffset = 0 }

@@ -56,7 +56,8 @@ extension Reader {
         add(entry.position, "\(entry.path) has an address of site \(other.name)", "each site needs its own")
       } else if let first = sites.first, first.addresses[0].family != addresses[0].family {
         add(
-          entry.position, "\(entry.path) begins with an \(addresses[0].family.words) address, and \(first.name) does not",
+          entry.position,
+          "\(entry.path) begins with an \(addresses[0].family.words) address, and \(first.name) does not",
           "the sites talk over their first addresses, so put the same family first")
       }
       sites.append(.init(name: name, addresses: addresses))
@@ -98,7 +99,8 @@ extension Reader {
     guard let field = fields["site"] else {
       if let cluster, known.contains(cluster.name) { return cluster.name }
       if references.hasCluster, cluster == nil { return nil }
-      let why = cluster.map { ", since cluster.name \"\($0.name)\" is none of the sites" } ?? ", the site of this server"
+      let why =
+        cluster.map { ", since cluster.name \"\($0.name)\" is none of the sites" } ?? ", the site of this server"
       add(fields.position, "dns needs \"site\"\(why)", choices)
       return nil
     }
@@ -122,7 +124,8 @@ extension Reader {
     }
     guard let field = fields["witness"], let witness = dns.witness else { return }
     if dns.whenSplit == .serve {
-      add(field.keyPosition, "a witness has no meaning with when_split: serve", "add when_split: majority, or remove it")
+      add(
+        field.keyPosition, "a witness has no meaning with when_split: serve", "add when_split: majority, or remove it")
     } else if let site = dns.sites.first(where: { $0.addresses.contains(witness) }) {
       add(field.position, "\(field.path) is an address of site \(site.name)", "the witness belongs at a third place")
     } else if witness.family != dns.sites[0].addresses[0].family {
@@ -153,7 +156,9 @@ extension Reader {
       add(position, "dns.address must begin with an \(family.words) address, as the sites do")
     }
     for endpoint in dns.endpoints {
-      let rival = configuration.listeners.first { $0.bind.contains { $0.port == endpoint.port && $0.takes(endpoint.address) } }
+      let rival = configuration.listeners.first {
+        $0.bind.contains { $0.port == endpoint.port && $0.takes(endpoint.address) }
+      }
       guard let rival else { continue }
       add(position, "dns and listener \(rival.name) both listen on \(endpoint)", "bind the listener to another address")
     }
@@ -187,7 +192,9 @@ extension Reader {
     if let second = keys?.dropFirst().first { add(second.position, "\(field.path).key names two files", "keep one") }
     let holder = fields["zone"].flatMap { domain($0, example: "example.com") } ?? zone
     if !".\(zone)".hasSuffix(".\(holder)"), let field = fields["zone"] {
-      add(field.position, "\(field.path): \(holder) does not contain \(zone)", "name the server's zone that holds the names")
+      add(
+        field.position, "\(field.path): \(holder) does not contain \(zone)",
+        "name the server's zone that holds the names")
     }
     guard let server, let key = keys?.first else { return nil }
     return .init(server: server, zone: holder, keyFile: LoadedConfiguration.resolve(key.path, besides: file))

@@ -110,7 +110,8 @@ enum Repository {
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
-    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites", "DNS",
+    "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
+    "DNS",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
@@ -175,7 +176,8 @@ enum Repository {
       let rooms = Set(
         names.dropFirst().filter {
           Self.plan[$0] != nil
-            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl", "CNGHTTP2", "CLDNS"].contains($0)
+            || ["CLinux", "CNetlink", "CGate", "COpenSSL", "CPCRE2", "CPostgreSQL", "CCurl", "CNGHTTP2", "CLDNS"]
+              .contains($0)
         })
       #expect(rooms.isSubset(of: allowed), "\(room) declares \(rooms.subtracting(allowed)) beyond the plan")
     }

@@ -16,7 +16,9 @@ extension MetricsText {
     let pairs = dns.names.flatMap { name in
       name.candidates.map { (labels: [("name", name.name), ("site", $0.site)], candidate: $0) }
     }
-    each("site_fit", .gauge, "1 while the site is fit for the name.", pairs, \.labels) { $0.candidate.health == .fit ? 1 : 0 }
+    each("site_fit", .gauge, "1 while the site is fit for the name.", pairs, \.labels) {
+      $0.candidate.health == .fit ? 1 : 0
+    }
     each("site_active", .gauge, "1 while the site has the name.", pairs, \.labels) { $0.candidate.active ? 1 : 0 }
     each("dns_name_served", .gauge, "1 while the answer is a fit site.", dns.names, { [("name", $0.name)] }) {
       $0.state == .served ? 1 : 0

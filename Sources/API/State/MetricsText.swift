@@ -59,8 +59,7 @@ struct MetricsText {
 
   private static func seconds(microseconds: UInt64) -> String { "\(Double(microseconds) / 1e6)" }
 
-  mutating func one(_ name: String, _ kind: Kind, _ help: String, _ labels: [(String, String)], _ value: String)
-  {
+  mutating func one(_ name: String, _ kind: Kind, _ help: String, _ labels: [(String, String)], _ value: String) {
     family(name, kind, help)
     sample(name, labels, value)
   }

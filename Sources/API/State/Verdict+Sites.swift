@@ -1,6 +1,7 @@
 // The part of sites in the verdict. Alerts use the same words.
 
 package import Control
+internal import Settings
 
 extension Verdict {
   static func judgeSites(_ sources: APISources, _ critical: inout [String], _ degraded: inout [String]) {

@@ -75,7 +75,9 @@ package struct AlertSurvey {
     }
     if status.verdict == .critical, let reason = status.reasons.first {
       let other = Fact(.critical, "status", text: reason, recovery: "the status is no longer CRITICAL")
-      let isExplained = (facts + sites).contains { !$0.isUnknown && $0.kind != AlertKind.siteDown.rawValue && $0.isProblem }
+      let isExplained = (facts + sites).contains {
+        !$0.isUnknown && $0.kind != AlertKind.siteDown.rawValue && $0.isProblem
+      }
       facts.append(!isExplained ? other : .unknown(.critical, "status"))
     }
     return facts + (lacksElector ? [.unknown(.critical, "vip/"), .unknown(.noQuorum)] : [])

@@ -35,7 +35,9 @@ struct NameFitness {
     let lacking = short.first { pool in
       !pool.isBeingLookedUp && RequirementBook.serving(pool) + pool.servers.count { $0.state == .starting } < atLeast
     }
-    if let lacking { return RequirementAnswer(met: false, cause: RequirementBook.words(lacking, isSwitch: lacking.name != name)) }
+    if let lacking {
+      return RequirementAnswer(met: false, cause: RequirementBook.words(lacking, isSwitch: lacking.name != name))
+    }
     return short.isEmpty ? RequirementAnswer(met: true, cause: "") : nil
   }
 }

@@ -77,7 +77,9 @@ final class SiteLoop {
   private func observe(_ view: NodeView) {
     guard let plan = running?.setup.plan else { return }
     let fitness = NameFitness(plan: plan, view: view, outside: keeper.outside)
-    for (name, rule) in zip(plan.dns.names, plan.terms.names) { running?.node.note(fitness.judge(name).health, of: rule.id) }
+    for (name, rule) in zip(plan.dns.names, plan.terms.names) {
+      running?.node.note(fitness.judge(name).health, of: rule.id)
+    }
     running?.node.setSpeaker(plan.speaker(in: view) == plan.node, now: Clock.boot)
     guard let counted = view.balancer?.dns?.lookups else { return }
     if counted > lookups { running?.node.noteLookup(now: Clock.boot) }
@@ -149,5 +151,7 @@ struct LinkFaults {
   private var hints: [SiteID: (words: String, at: Instant)] = [:]
 
   mutating func note(_ words: String, of site: SiteID, _ now: Instant) { hints[site] = (words, now) }
-  func hint(of site: SiteID, _ now: Instant) -> String? { hints[site].flatMap { now - $0.at < .seconds(2) ? $0.words : nil } }
+  func hint(of site: SiteID, _ now: Instant) -> String? {
+    hints[site].flatMap { now - $0.at < .seconds(2) ? $0.words : nil }
+  }
 }

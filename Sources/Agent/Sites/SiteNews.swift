@@ -27,7 +27,8 @@ struct SiteNews {
     for name in picture.names {
       if let answer = name.settledAnswer, answers.updateValue(answer, forKey: name.name) != answer {
         events.append(
-          Event(kind: "dns_answer", subject: name.name, cause: "\(answer): \(name.reason)", isBad: name.state != .served))
+          Event(
+            kind: "dns_answer", subject: name.name, cause: "\(answer): \(name.reason)", isBad: name.state != .served))
       }
       guard name.state != .waiting, ways[name.name] != name.forwardedTo else { continue }
       ways[name.name] = name.forwardedTo

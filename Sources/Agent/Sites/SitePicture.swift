@@ -80,7 +80,9 @@ struct SitePicture {
   private func words(_ doubt: NameStanding.Doubt, _ troubles: String) -> String {
     switch doubt {
     case .noSpeaker:
-      plan.speaker(in: fitness.view).map { "\($0) speaks for this site, and does not answer on UDP port \(plan.dns.linkPort)" }
+      plan.speaker(in: fitness.view).map {
+        "\($0) speaks for this site, and does not answer on UDP port \(plan.dns.linkPort)"
+      }
         ?? "no node holds VIP \(plan.dns.vip ?? ""), so none speaks for this site"
     case .outvoted: "this site hears no other voter"
     case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
@@ -89,7 +91,8 @@ struct SitePicture {
     }
   }
 
-  private func candidate(_ site: Candidate, _ name: DNSConfiguration.Name, _ standing: NameStanding) -> APIDNS.Candidate {
+  private func candidate(_ site: Candidate, _ name: DNSConfiguration.Name, _ standing: NameStanding) -> APIDNS.Candidate
+  {
     var shown = APIDNS.Candidate(site: plan.name(of: site.site), health: .unfit)
     shown.active = standing.answer == .active(site.site)
     let own = site.site == plan.terms.own ? fitness.judge(name) : nil
@@ -97,7 +100,10 @@ struct SitePicture {
     case _ where site.presence == .silent && own == nil:
       (shown.health, shown.cause) = (.silent, "it does not answer on the link")
     case .fit: shown.health = .fit
-    case .unknown: (shown.health, shown.cause) = (.unknown, site.presence.isHeard ? "its checks have not finished" : "it has not been heard yet")
+    case .unknown:
+      (shown.health, shown.cause) = (
+        .unknown, site.presence.isHeard ? "its checks have not finished" : "it has not been heard yet"
+      )
     case .stopping: shown.cause = "its agent is stopping"
     case .outvoted: shown.cause = "it hears no other voter"
     case .excluded: shown.cause = "its file does not have this name"

@@ -31,14 +31,17 @@ struct SitePlan: Sendable {
     members = Dictionary(uniqueKeysWithValues: (configuration.cluster?.members ?? []).map { ($0.name, $0.address) })
     secrets = loaded.siteKeys
     keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
-    let places = dns.sites.map { ($0.name, $0.addresses[0]) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
+    let places =
+      dns.sites.map { ($0.name, $0.addresses[0]) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
     let others = places.filter { $0.0 != dns.site }
     names = Dictionary(places.map { (SiteID($0.0), $0.0) }) { first, _ in first }
     peers = Dictionary(others.map { (SiteID($0.0), Endpoint(address: $0.1, port: dns.linkPort)) }) { first, _ in first }
     var terms = SiteTerms(
       own: SiteID(dns.site), others: others.map { SiteID($0.0) }, needsMajority: dns.whenSplit == .majority,
       deadAfter: dns.deadAfter,
-      names: dns.names.map { .init(id: NameID($0.fullName), prefer: $0.prefer.map(SiteID.init), failback: $0.failbackTime) })
+      names: dns.names.map {
+        .init(id: NameID($0.fullName), prefer: $0.prefer.map(SiteID.init), failback: $0.failbackTime)
+      })
     terms.digest = Self.digest(dns)
     self.terms = terms
   }

@@ -59,7 +59,9 @@ final class ZoneUpdater: Sendable {
   func want(_ records: [Record], at update: DNSConfiguration.Update?, epoch: [String]) {
     let now = Clock.boot
     let next = state.withLock { state -> Job? in
-      if update != state.update || epoch != state.epoch { (state.update, state.epoch, state.jobs) = (update, epoch, []) }
+      if update != state.update || epoch != state.epoch {
+        (state.update, state.epoch, state.jobs) = (update, epoch, [])
+      }
       state.jobs.removeAll { !records.contains($0.record) }
       for record in records where update != nil && !state.jobs.contains(where: { $0.record == record }) {
         state.lastNumber += 1
@@ -73,7 +75,8 @@ final class ZoneUpdater: Sendable {
     do {
       try Threads.start("dns update") { [self] in
         let (name, ttl) = (job.record.name.fullName, Int(job.record.name.ttl.milliseconds / 1_000))
-        finish(job, update, ZoneUpdate.send(name: name, ttlSeconds: ttl, target: job.record.target, to: update, user: user))
+        finish(
+          job, update, ZoneUpdate.send(name: name, ttlSeconds: ttl, target: job.record.target, to: update, user: user))
       }
     } catch { finish(job, update, "\(error)") }
   }

@@ -43,7 +43,9 @@ extension Worker {
     }
     // Health checks of DNS hosts take a redirect for a success.
     let health = tls.pointee.healthPath
-    if !health.isEmpty, path.text.starts(with: health), path.text.dropFirst(health.count).first ?? 47 == 47 { return false }
+    if !health.isEmpty, path.text.starts(with: health), path.text.dropFirst(health.count).first ?? 47 == 47 {
+      return false
+    }
     let start: StaticString =
       head.method == .get || head.method == .head
       ? "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
