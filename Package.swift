@@ -95,7 +95,7 @@ let package = Package(
       "Simulator",
       [
         "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
-        "Alerts",
+        "Alerts", "Sites",
       ]),
 
     // Rooms that touch the system.
@@ -175,6 +175,9 @@ let package = Package(
     tests("ACMETests", ["ACME", "Primitives"]),
     tests("ACMEClientTests", ["ACMEClient", "ACME"]),
     tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
+    tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
+    tests("DNSTests", ["DNS", "Primitives"]),
+    tests("DNSClientTests", ["DNSClient", "Control", "Primitives"]),
     tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
     tests("HealthTests", ["Health", "Primitives"]),
     tests("BalancingTests", ["Balancing", "Health", "Primitives"]),

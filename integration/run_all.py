@@ -150,6 +150,7 @@ def simulation(tally, options):
     simulate(tally, options, "zone-1000", "--zone", "1000", "--seeds", "1")
     simulate(tally, options, "zone-30", "--zone", "30", "--seeds", str(options.seeds or 30))
     simulate(tally, options, "alerts", "--alerts", "--seeds", str(options.seeds or 30))
+    simulate(tally, options, "sites", "--sites", "--seeds", str(options.seeds or 200))
 
 
 def simulate(tally, options, name, *arguments):

@@ -144,8 +144,7 @@ package actor Reloader: ReloadRequests {
     let changes =
       differences
       + (plan.elector?.keys == next.elector?.keys ? [] : ["cluster: other keys"])
-      + (sites.current.map { $0.plan.secrets != loaded.siteKeys && !loaded.siteKeys.isEmpty } == true
-        ? ["dns: other keys"] : [])
+      + (plan.siteKeys == next.siteKeys || plan.siteKeys.isEmpty || next.siteKeys.isEmpty ? [] : ["dns: other keys"])
       + SwitchNotes.changes(switches, await requests.serverOrders(), before, configuration)
     let inUse = Set(switches.applied(to: configuration.listeners, configuration.pools).flatMap(\.pools))
     var answer = APIReloadAnswer(

@@ -203,6 +203,7 @@ package enum AgentProgram {
     await network.start(environment, loaded)
     sites.take(consume firstSites)
     try await ServiceGroup(configuration: group).run()
+    sites.take(nil)
     events.record("agent_stopped", subject: node.text, cause: "asked to stop")
     events.flush(milliseconds: 1_000)
     try? Files.remove(directories.socketPath)
@@ -294,6 +295,8 @@ package enum AgentProgram {
       node: node, elector: configuration.elector(node: node, keys: loaded.keys), balancer: balancer,
       electorPath: try helper("afloat-elector"), balancerPath: try helper("afloat-balancer"),
       user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
+    if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
+    plan.siteKeys = loaded.siteKeys
     plan.programEnvironment = [
       "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",
       "AFLOAT_SOCKET=\(directories.socketPath)",

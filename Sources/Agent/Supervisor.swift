@@ -27,7 +27,7 @@ package final class Supervisor: NodeControls, Service {
     case warning(String)
     case figures(CheckedContinuation<BalancerFigures, any Error>)
     case accessLog(OpenedLog?)
-    case nameServer(SiteSockets?)
+    case nameServer(SiteSockets.OfNameServer?)
     case names([NameOrder])
     /// The running balancer gets `changes`; a later one starts with `whole`.
     case tls(changes: [TLSUpdate], whole: [TLSUpdate])
@@ -57,6 +57,7 @@ package final class Supervisor: NodeControls, Service {
   private let keepsPorts = Mutex(false)
   private let isStopping = Mutex(false)
   private let leaseHandler = Mutex<(@Sendable (String, UInt64) -> Void)?>(nil)
+  private let proofHandler = Mutex<(@Sendable () -> Void)?>(nil)
   /// For announcements. Kept open here, since closing the last descriptor of one would delay the end of a dead elector,
   /// and with it the guardian, by 5 to 15 ms.
   private let packets: PacketSocket?
@@ -161,6 +162,9 @@ package final class Supervisor: NodeControls, Service {
     leaseHandler.withLock { $0 = handler }
   }
   func leaseIs(_ number: UInt64, of service: String) { leaseHandler.withLock { $0 }?(service, number) }
+  /// `handler` is called when the name server waits for a sign of life of another site; it must not wait.
+  func watchQuestions(_ handler: @escaping @Sendable () -> Void) { proofHandler.withLock { $0 = handler } }
+  func askSites() { proofHandler.withLock { $0 }?() }
   package func record(_ kind: String, subject: String, cause: String) {
     events.record(kind, subject: subject, cause: cause)
   }

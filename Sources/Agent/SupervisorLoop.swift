@@ -70,9 +70,10 @@ final class SupervisorLoop {
   var lastFiguresToken: UInt64 = 0
   /// What every balancer gets.
   var accessLog: OpenedLog?
-  var siteSockets: SiteSockets?
+  var siteSockets: SiteSockets.OfNameServer?
   /// Every balancer gets these before its `start`.
   var tls: [TLSUpdate]
+  private var earliestEnd = Instant(nanoseconds: 0)
   private var saidReady = false
   private let readyAtLatest: Instant
   private var nextKeepAlive: Instant
@@ -270,6 +271,7 @@ final class SupervisorLoop {
       // The balancer resets what is left by then, and says so in the log: only one that hangs is killed.
       phase = .draining(now + plan.drainOnStop + Self.timeToReset)
       supervisor.board.update { $0.isStopping = true }
+      earliestEnd = plan.elector == nil || !heldVIPs.isEmpty ? now + plan.farewellToSites : now
       tellBalancer(.shutdown(within: plan.drainOnStop))
       // It closes its own: nobody is to wait at a door that nobody opens any more.
       supervisor.sockets = nil
@@ -279,7 +281,9 @@ final class SupervisorLoop {
         logger.warning("the balancer did not finish in time and is killed: what is open is cut")
         balancer.kill()
       }
-      if !balancer.isRunning || now >= deadline { phase = .delivering(deadline - Self.timeToReset, nextLook: now) }
+      if !balancer.isRunning || now >= deadline {
+        phase = .delivering(deadline - Self.timeToReset, nextLook: max(now, earliestEnd))
+      }
     }
     if case .delivering(let deadline, let nextLook) = phase, now >= nextLook {
       if let next = nextLookAtDeliveries(now, deadline: deadline) {
@@ -346,7 +350,7 @@ final class SupervisorLoop {
     tellBalancer(.accessLog, descriptors: [accessLog.file.raw], owner: accessLog)
   }
 
-  func handNameServer() { tellBalancer(.nameServer, descriptors: siteSockets?.ofNameServer ?? [], owner: siteSockets) }
+  func handNameServer() { tellBalancer(.nameServer, descriptors: siteSockets?.raws ?? [], owner: siteSockets) }
 
   func publishProcesses() {
     var processes = [APIProcess(name: "agent", pid: getpid(), state: "running", restarts: 0)]

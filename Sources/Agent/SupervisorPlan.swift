@@ -21,6 +21,10 @@ package struct SupervisorPlan: Sendable {
   package var drainOnStop: TimeSpan
   /// What the elector is given afterwards to give up the VIPs that nobody has taken.
   package var handoverOnStop = TimeSpan.seconds(3)
+  /// Those of `dns.key`. All sites derive one ACME account from them.
+  var siteKeys: [[UInt8]] = []
+  /// The other sites learn of a stop only when they ask, so the site's speaker stays for this long.
+  var farewellToSites = TimeSpan.zero
   /// With `cluster.adopt`: the VIPs whose requirements are looked at, although the elector may know none of them.
   var judgedVIPs: [VIPConfiguration]?
   /// This node may not hold these, whatever they require.

@@ -264,6 +264,8 @@ package enum BalancerReport: Codable, Sendable {
   /// Nothing has changed.
   case refused(revision: UInt64, why: String)
   case quietened(token: UInt64)
+  /// Questions wait for a new sign of life of another site.
+  case proofWanted
   case figures(BalancerFigures, token: UInt64)
   /// Asks for SYNs to these addresses, and to no others, to be dropped on all listening sockets, because some kernels let
   /// only the privileged attach a socket filter. Comes before the `quietened` that counts on it. The balancer removes the

@@ -61,9 +61,10 @@ extension DNSConfiguration {
     guard mode == .http else { return [onward] }
     onward.requestFields.set = [FieldText(name: Self.forwardedField, value: site)]
     var returned = whenSplit == .majority ? refusal : route
-    returned.name = "@returned:\(stem)"
     returned.match.fields.append(.init(name: Self.forwardedField, values: []))
-    // No new request reaches the last one. Requests in flight find their edits of the response there.
+    if route.hasOwnName { return [returned, onward] }
+    // Requests in flight find a route without a name by its conditions, and need its edits. No new request reaches this one.
+    refusal.name += "@"
     return [returned, onward, refusal]
   }
 

@@ -47,6 +47,10 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     /// All sites, the best first.
     package var prefer: [String] = []
     package var requires: [Requirement] = []
+    /// The pools that serve its clients: the required ones, or with a majority and without any, all.
+    package var pools: [String] = []
+    /// With a majority: the full name of an earlier name that has the same pools.
+    package var leader: String?
     package var ttl = TimeSpan.seconds(30)
     package var failback = Failback.after(.seconds(600))
     package var lastResort: Target?
@@ -58,8 +62,6 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
       self.fullName = fullName
       self.alias = alias
     }
-
-    package var pools: [String] { requires.compactMap { if case .pool(let name, _) = $0.kind { name } else { nil } } }
   }
 
   /// A way to another site for the clients that one listener sends to one pool.

@@ -20,6 +20,8 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var servesHere = false
   /// The site that gets the clients otherwise.
   package var forwardTo: String?
+  /// The answer names another site, which lived at this moment of the boot clock. Later questions wait for newer proof.
+  package var provenAt: Instant?
   /// On the boot clock. From then on the name is unknown, so that a hanging agent leaves no old answer behind.
   package var until = Instant(nanoseconds: 0)
 

@@ -16,9 +16,13 @@ package struct ResponseLimiter: Sendable {
   /// `key` is random.
   package init(key: UInt64) { self.key = key }
 
+  /// The /24 or /56 of a source.
+  package static func network(of source: IPAddress) -> UInt64 {
+    source.family == .v4 ? source.low >> 8 : source.high >> 8 | 1 << 63
+  }
+
   package mutating func judge(_ source: IPAddress, perSecond: Int, now: Instant) -> Verdict {
-    let network = source.family == .v4 ? source.low >> 8 : source.high >> 8 | 1 << 63
-    let place = Int(StableHash.combine(key, network) % UInt64(Self.bucketCount))
+    let place = Int(StableHash.combine(key, Self.network(of: source)) % UInt64(Self.bucketCount))
     let next = max(fullAt[place], now.nanoseconds) + Self.burst.nanoseconds / Int64(perSecond)
     guard next > (now + Self.burst).nanoseconds else {
       fullAt[place] = next

@@ -18,8 +18,10 @@ package struct Response: Equatable, Sendable {
   package var code: ResponseCode
   /// The question was for a name that fails over.
   package var isLookup = false
-  /// The response is SERVFAIL, but a better one is near.
-  package var isWorthWaiting = false
+  /// The response has no answer, but one is near.
+  package var isUndecided = false
+  /// The response names another site, which lived at this moment.
+  package var provenAt: Instant?
 }
 
 extension ZoneTable {
@@ -36,7 +38,7 @@ extension ZoneTable {
     if let code = refusal(of: question) {
       response.code = code
     } else if let apex = apex(in: question) {
-      answer(question, apex: apex, now, &writer, &response)
+      answer(question, apex: apex, way, now, &writer, &response)
     } else {
       response.code = .refused
     }
@@ -55,7 +57,8 @@ extension ZoneTable {
   }
 
   private func answer(
-    _ question: Question, apex: Int, _ now: Instant, _ out: inout ResponseWriter, _ response: inout Response
+    _ question: Question, apex: Int, _ way: Response.Way, _ now: Instant, _ out: inout ResponseWriter,
+    _ response: inout Response
   ) {
     let type = RecordType(rawValue: question.type)
     if apex == Question.headerByteCount {
@@ -68,8 +71,13 @@ extension ZoneTable {
     }
     let until = entries[place].until
     response.isLookup = until != nil
-    switch now < until ?? .distantFuture ? entries[place].content : .unknown {
-    case .waiting: (response.code, response.isWorthWaiting) = (.servfail, true)
+    guard now < until ?? .distantFuture else { return response.code = .servfail }
+    response.provenAt = entries[place].provenAt
+    switch entries[place].content {
+    case .waiting:
+      // A resolver waits over TCP. Over UDP it would give up within milliseconds, and turn to a dead site.
+      response.isUndecided = true
+      if way == .stream { response.code = .servfail } else { out.truncate() }
     case .unknown: response.code = .servfail
     case .alias(let target, let ttl):
       out.point(to: Question.headerByteCount)

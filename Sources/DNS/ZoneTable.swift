@@ -17,6 +17,7 @@ package struct ZoneTable: Sendable {
     var content: Content
     /// Set for the names that fail over.
     var until: Instant?
+    var provenAt: Instant?
   }
 
   /// Of SOA, NS and glue.
@@ -53,10 +54,10 @@ package struct ZoneTable: Sendable {
   }
 
   /// After `until` the name is unknown.
-  package mutating func set(_ fullName: String, to content: Content, until: Instant) {
+  package mutating func set(_ fullName: String, to content: Content, until: Instant, provenAt: Instant? = nil) {
     let labels = labels(of: fullName)
     guard let place = entries.firstIndex(where: { $0.labels == labels && $0.until != nil }) else { return }
-    (entries[place].content, entries[place].until) = (content, until)
+    entries[place] = Entry(labels: labels, content: content, until: until, provenAt: provenAt)
   }
 
   /// A host name as it stands in a message, without compression.

@@ -119,7 +119,7 @@ extension Reader {
     return []
   }
 
-  private func addIPv6(to listeners: inout [ListenerConfiguration]) {
+  func addIPv6(to listeners: inout [ListenerConfiguration]) {
     var bound = Set(listeners.flatMap(\.bind))
     for index in listeners.indices {
       for endpoint in listeners[index].bind where endpoint.address == .anyV4 {

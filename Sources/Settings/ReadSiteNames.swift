@@ -21,16 +21,50 @@ extension Reader {
     if pairs.count > limit {
       add(pairs[limit].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(limit) are supported")
     }
+    var forwarded: Set<String> = []
     for pair in pairs.prefix(limit) {
       let entry = Field(path: "\(field.path).\(pair.key)", keyPosition: pair.keyPosition, value: pair.value)
       guard var name = newName(pair.key, entry, dns),
         let keys = self.fields(entry, Self.nameKeys, shape: Self.nameShape)
       else { continue }
       fill(&name, keys, dns, references)
+      let way = forwarding(keys["forward"], alias: name.alias)
+      name.pools = name.requires.compactMap { if case .pool(let pool, _) = $0.kind { pool } else { nil } }
+      if dns.whenSplit == .majority { fence(&name, entry, dns, &configuration) }
+      let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }
+      if let other = sharers.first(where: { forwarded.contains($0.name) != (way != nil) }), problems.isEmpty {
+        add(
+          entry.keyPosition, "\(entry.path) shares a pool with \(other.name), but only one forwards",
+          "give both the same forward")
+      }
       dns.names.append(name)
-      guard let way = forwarding(keys["forward"], alias: name.alias) else { continue }
+      guard let way else { continue }
+      forwarded.insert(name.name)
       for listener in configuration.listeners { addDetours(name, listener, way, &dns, &configuration) }
     }
+    if dns.names.contains(where: { !$0.bare.isEmpty }), !configuration.listeners.contains(where: { $0.mode == .http }) {
+      add(
+        field.keyPosition, "bare domains need a listener in mode http, which redirects them", "add one, or remove bare")
+    }
+  }
+
+  /// With a majority, a pool serves only at the active site of its names.
+  private func fence(
+    _ name: inout DNSConfiguration.Name, _ entry: Field, _ dns: DNSConfiguration, _ configuration: inout Configuration
+  ) {
+    if name.pools.isEmpty { name.pools = Set(configuration.listeners.flatMap(\.pools)).sorted() }
+    for place in configuration.pools.indices where name.pools.contains(configuration.pools[place].name) {
+      configuration.pools[place].isLeased = true
+    }
+    guard let leader = dns.names.first(where: { $0.pools.contains(where: name.pools.contains) }) else { return }
+    name.leader = leader.fullName
+    if (leader.prefer, Set(leader.requires), leader.failback) == (name.prefer, Set(name.requires), name.failback) {
+      return
+    }
+    add(
+      entry.keyPosition,
+      "\(entry.path) shares a pool with \(leader.name), which would serve at two sites if they moved apart",
+      "give both the same prefer, requires and failback, or let each require a pool of its own")
   }
 
   private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
@@ -59,6 +93,9 @@ extension Reader {
   ) {
     name.prefer = keys["prefer"].flatMap { preferredSites($0, dns) } ?? dns.sites.map(\.name)
     name.requires = requires(keys["requires"], references)
+    if name.requires.isEmpty, keys["requires"] == nil {
+      remarks.append("name \(name.name) requires nothing, so it moves only when a whole site is silent (add requires)")
+    }
     if let field = keys["requires"], name.requires.contains(where: \.strict) {
       add(field.position, "\(field.path): strict has no meaning for a name", "remove it")
     }
@@ -74,7 +111,6 @@ extension Reader {
       add(
         field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumBareDomains) are supported")
     }
-    if !references.hasListeners { add(field.keyPosition, "\(field.path) needs an HTTP listener to redirect") }
     for item in items {
       guard let bare = domain(item, example: "example.com") else { continue }
       if bare == name.alias {
@@ -146,6 +182,12 @@ extension Reader {
     let ports = open.map(\.element.port).filter { listener.tls?.ports.contains($0) ?? true }
     // Without the client's certificate, the other site would serve a stranger.
     guard let port = ports.first, listener.tls?.clients == nil else { return }
+    // The other site would choose its route by our name for it, and not by the client's.
+    if listener.tls != nil,
+      listener.routes.contains(where: { $0.match.serverNames != nil || $0.exception.serverNames != nil })
+    {
+      return
+    }
     for pool in configuration.pools where name.pools.contains(pool.name) && listener.pools.contains(pool.name) {
       let isShared = configuration.listeners.count { $0.pools.contains(pool.name) } > 1
       for site in dns.sites where site.name != dns.site {
@@ -160,7 +202,8 @@ extension Reader {
         )
         let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == nil
         if takesHTTP2 { detour.protocol = pool.protocol }
-        if listener.tls == nil, Set(ports).count > 1 { detour.portOffset = 0 }
+        let keepsPort = listener.tls.map { $0.redirects && listener.mode == .http || ports.count == open.count } ?? true
+        if keepsPort, Set(ports).count > 1 { detour.portOffset = 0 }
         configuration.pools.append(detour)
         dns.detours.append(.init(listener: listener.name, pool: pool.name, site: site.name, via: via))
       }

@@ -34,7 +34,20 @@ extension Reader {
     dns.update = fields["update"].flatMap { update($0, zone: zone) }
     ports(fields, &dns, configuration.listeners)
     place(fields, &dns, configuration)
-    if !dns.isWitness { siteNames(fields, &dns, &configuration, references) }
+    if configuration.cluster?.adopt != nil {
+      add(
+        field.keyPosition, "dns cannot be used while VIPs are adopted",
+        "adopt first; then remove cluster.adopt and add dns")
+    }
+    if !dns.isWitness {
+      // Clients get the site's IPv6 addresses, so `*` has to mean them too.
+      if dns.localAddresses.contains(where: { $0.family == .v6 }) { addIPv6(to: &configuration.listeners) }
+      let binds = configuration.listeners.flatMap(\.bind)
+      for address in dns.localAddresses where !binds.isEmpty && !binds.contains(where: { $0.takes(address) }) {
+        remarks.append("no listener binds \(address), to which DNS sends the clients of \(site)")
+      }
+      siteNames(fields, &dns, &configuration, references)
+    }
     configuration.dns = dns
   }
 
@@ -169,6 +182,12 @@ extension Reader {
       add(
         position, "\(first), the address of \(dns.site), is no VIP of this cluster",
         "add it under vips; behind NAT, write dns.address with the VIP's address")
+    }
+    let takeover = max(cluster.heartbeat * Int64(cluster.deadAfter), (vip?.lease ?? .zero) * 5 / 4)
+    if cluster.members.count > 1, takeover * 2 > dns.deadAfter {
+      remarks.append(
+        "a VIP takes up to \(Quantities.text(takeover)) to move, so the death of its holder may cost this site its names "
+          + "(raise dns.dead_after to twice that)")
     }
     if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
       remarks.append(

@@ -19,7 +19,7 @@ package struct NameReport: Equatable, Sendable {
   var wants = false
   package var isActive = false
   /// Its wait for the failback is over, so the active site lets go.
-  var isDue = false
+  package var isDue = false
   /// The site has just started and has seen no other active, so a better one need not wait.
   var isProvisional = false
   /// It became active during the latest split.

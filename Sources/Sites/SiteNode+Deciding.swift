@@ -34,8 +34,8 @@ extension SiteNode {
 
   private func viewTime(_ now: Instant) -> Instant { isSpeaker ? now : contacts[terms.own]?.heardAt ?? now }
 
-  func silentSites(_ now: Instant) -> Set<SiteID> {
-    Set(terms.others.filter { presence(of: $0, now: now) == .silent })
+  func missingSites(_ now: Instant) -> Set<SiteID> {
+    Set(terms.others.filter { [.suspect, .silent].contains(presence(of: $0, now: now)) })
   }
 
   /// In the order of `prefer`.
@@ -86,10 +86,35 @@ extension SiteNode {
     return vote.age + (viewTime(now) - contact.heardAt)
   }
 
-  func isOutvoted(_ now: Instant) -> Bool { terms.needsMajority && silentSites(now).count == terms.others.count }
+  /// The site that gets a vacant name. A failback goes to the site that has waited for it, not to a still better one.
+  static func next(of all: [Candidate]) -> Candidate? {
+    all.first { $0.isFit && $0.report.isDue } ?? all.first(where: \.isFit)
+  }
+
+  /// A vacant name waits for sites that have not been heard yet. At a common start it also waits briefly for the first
+  /// checks of a better site, which would take it a moment later.
+  func awaitsHealth(_ all: [Candidate], _ claim: Claim, _ now: Instant) -> Bool {
+    if all.contains(where: { $0.presence == .unknown }) { return true }
+    guard now < claim.provisionalUntil, now - (claim.vacantSince ?? now) < SiteTerms.longestWait else { return false }
+    return all.prefix { !$0.isFit }.contains { $0.presence.isHeard && $0.report.health == .unknown }
+  }
+
+  /// The latest moment at which `site` is known to have lived.
+  func provenAt(_ site: SiteID, _ name: NameID) -> Instant? {
+    let backed = terms.others.compactMap { voter -> Instant? in
+      guard voter != site, let contact = contacts[voter], let vote = contact.report?.votes[name], vote.site == site
+      else { return nil }
+      return contact.asked - vote.age
+    }
+    return (backed + [contacts[site]?.asked].compactMap { $0 }).max()
+  }
+
+  func isOutvoted(_ now: Instant) -> Bool {
+    terms.needsMajority && terms.others.allSatisfy { presence(of: $0, now: now) == .silent }
+  }
 
   mutating func decide(_ now: Instant) {
-    if isSpeaker, split.update(silent: silentSites(now), deadAfter: terms.deadAfter, now: now) {
+    if isSpeaker, split.update(missing: missingSites(now), terms: terms, now: now) {
       for name in claims.keys { claims[name]?.isNewcomer = false }
     }
     for name in terms.names {
@@ -119,9 +144,13 @@ extension SiteNode {
     let all = candidates(name, now)
     let better = all.prefix(name.rank(of: terms.own))
     let active = incumbent(name, all, now)?.site
-    let (wanted, waitingSince) = (claim.wants, claim.waitingSince ?? now)
+    let (wanted, wasDue, waitingSince) = (claim.wants, claim.isDue, claim.waitingSince ?? now)
     (claim.isDue, claim.waitingSince) = (false, nil)
-    if claim.health != .fit {
+    if let leader = name.leader.flatMap({ claims[$0] }) {
+      // Its own lease is taken too, for a site whose file has another leader.
+      claim.want(leader.wants)
+      claim.isDue = leader.isDue
+    } else if claim.health != .fit {
       claim.want(false)
     } else if let active, active.site == terms.own {
       claim.want(!better.contains { $0.isFit && $0.report.isDue })
@@ -132,9 +161,10 @@ extension SiteNode {
         claim.isDue = active.report.isProvisional || name.failback.map { now - waitingSince >= $0 } == true
       }
     } else {
-      claim.want(!better.contains(where: \.isFit) && !all.contains { $0.presence == .unknown })
+      claim.isDue = wasDue
+      claim.want(Self.next(of: all)?.site == terms.own && !awaitsHealth(all, claim, now))
     }
-    if claim.wants, !wanted { claim.isNewcomer = !split.silent.isEmpty }
+    if claim.wants, !wanted { claim.isNewcomer = !split.missing.isEmpty }
     if claim.wants, terms.needsMajority, voter.grant(name.id, to: terms.own, lease: terms.deadAfter, now: now) {
       claim.count(terms.own, until: now + terms.deadAfter)
     }

@@ -29,6 +29,8 @@ package struct NameStanding: Sendable {
   package var candidates: [Candidate]
   package var servesHere = false
   package var forwardTo: SiteID?
+  /// The answer names another site, which lived at this moment.
+  package var provenAt: Instant?
   /// The standing may be acted on until then.
   package var until: Instant
 }
@@ -53,24 +55,30 @@ extension SiteNode {
   }
 
   package func standing(of name: SiteTerms.Name, now: Instant) -> NameStanding {
+    let name = terms.names.first { $0.id == name.leader } ?? name
     let all = candidates(name, now)
     var standing = NameStanding(answer: .unknown(.noSpeaker), candidates: all, until: now + terms.deadAfter)
     guard let claim = claims[name.id], presence(of: terms.own, now: now).isHeard else { return standing }
     let active = incumbent(name, all, now)
     standing.answer =
       active.map { answer(active: $0.site, isDoubted: $0.isDoubted, all) }
-      ?? answer(vacantFor: now - (claim.vacantSince ?? now), all, now)
+      ?? answer(vacant: claim, all, now)
     // The site keeps its claim through a short gap in its health, but sends no client to itself meanwhile.
     if isSpeaker, claim.measured != .fit, standing.answer == .active(terms.own) || standing.answer == .likely(terms.own)
     {
       standing.answer = .waiting(.health)
     }
+    if isSpeaker, case .active(let site) = standing.answer, site != terms.own {
+      standing.provenAt = provenAt(site, name.id)
+    }
     if terms.needsMajority {
-      standing.servesHere = active?.site.site == terms.own
-      if standing.servesHere { standing.until = claim.leaseEnd } else { standing.forwardTo = active?.site.site }
+      let followers = terms.names.filter { $0.leader == name.id }.map { incumbent($0, candidates($0, now), now) }
+      standing.forwardTo = ([active] + followers).compactMap { $0?.site.site }.first { $0 != terms.own }
+      standing.servesHere = active != nil && standing.forwardTo == nil
+      if standing.servesHere { standing.until = claim.leaseEnd }
     } else {
       standing.servesHere = all.contains { $0.site == terms.own && $0.isFit }
-      if !standing.servesHere { standing.forwardTo = (active?.site ?? all.first(where: \.isFit))?.site }
+      if !standing.servesHere { standing.forwardTo = (active?.site ?? Self.next(of: all))?.site }
     }
     return standing
   }
@@ -81,13 +89,14 @@ extension SiteNode {
     return .likely((all.first { $0.isFit && $0.presence == .heard } ?? active).site)
   }
 
-  private func answer(vacantFor vacancy: TimeSpan, _ all: [Candidate], _ now: Instant) -> NameStanding.Answer {
+  private func answer(vacant claim: Claim, _ all: [Candidate], _ now: Instant) -> NameStanding.Answer {
+    let vacancy = now - (claim.vacantSince ?? now)
     func undecided(_ doubt: NameStanding.Doubt) -> NameStanding.Answer {
-      vacancy < max(terms.deadAfter * 2, .seconds(2)) ? .waiting(doubt) : .unknown(doubt)
+      vacancy < max(terms.deadAfter * 2, SiteTerms.longestWait) ? .waiting(doubt) : .unknown(doubt)
     }
     if isOutvoted(now) { return .unknown(.outvoted) }
-    if all.contains(where: { $0.presence == .unknown }) { return undecided(.health) }
-    if let best = all.first(where: \.isFit) { return terms.needsMajority ? undecided(.lease) : .likely(best.site) }
+    if awaitsHealth(all, claim, now) { return undecided(.health) }
+    if let best = Self.next(of: all) { return terms.needsMajority ? undecided(.lease) : .likely(best.site) }
     if all.contains(where: { $0.presence.isHeard && $0.report.health == .unknown }) { return undecided(.health) }
     guard terms.needsMajority else { return .noneFit((all.first { $0.presence.isHeard } ?? all[0]).site) }
     // A site behind a cut may be about to get the lease.

@@ -58,12 +58,12 @@ package struct SiteNode: Sendable {
       return
     }
     let mirror = contacts[terms.own]
-    voter.succeed(mirror?.report?.votes ?? [:], asked: mirror?.asked ?? now, lease: terms.deadAfter, now: now)
+    voter.succeed(mirror?.report?.votes ?? [:], as: terms.own, asked: mirror?.asked ?? now, now: now)
     if let mirror, let report = mirror.report, now - mirror.heardAt < terms.deadAfter {
       for name in claims.keys { claims[name]?.adopt(report.names[name] ?? NameReport(), now: now) }
       // The time without a speaker counts against no other site.
       for site in terms.others where presence(of: site, now: now) != .silent { contacts[site]?.heardAt = now }
-      split.adopt(isReached: report.isReached, silent: silentSites(now), now: now)
+      split.adopt(isReached: report.isReached, missing: missingSites(now), now: now)
     } else {
       forget(now)
     }

@@ -19,6 +19,8 @@ package struct SiteTerms: Equatable, Sendable {
   package static let maximumNameCount = 32
   /// A voter refuses longer leases, so a restart needs no record of its promises.
   package static let longestLease = TimeSpan.seconds(4)
+  /// Resolvers give a question up after about this time.
+  static let longestWait = TimeSpan.seconds(2)
   /// Sites that start within this time of each other do not wait for a failback.
   static let startWindow = TimeSpan.seconds(30)
 
@@ -28,6 +30,8 @@ package struct SiteTerms: Equatable, Sendable {
     package var prefer: [SiteID]
     /// Nil: never.
     package var failback: TimeSpan?
+    /// An earlier name with the same pools. This one goes wherever that goes, or the pools would serve at two sites.
+    package var leader: NameID?
 
     package init(id: NameID, prefer: [SiteID], failback: TimeSpan?) {
       self.id = id

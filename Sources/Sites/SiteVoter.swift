@@ -12,7 +12,7 @@ struct SiteVoter: Sendable {
 
   private var promises: [NameID: Promise] = [:]
   /// No new promise is made before, since an earlier life or an earlier speaker may have made others.
-  private(set) var quietUntil: Instant
+  private let quietUntil: Instant
 
   init(now: Instant) { quietUntil = now + LeaseLimits.promise(for: SiteTerms.longestLease) }
 
@@ -29,13 +29,13 @@ struct SiteVoter: Sendable {
     return true
   }
 
-  /// This node becomes the speaker. `votes` are its predecessor's, as they stood at `asked` or later.
-  /// A promise that still binds the predecessor proves that it has promised that name to no other site.
-  mutating func succeed(_ votes: [NameID: Vote], asked: Instant, lease: TimeSpan, now: Instant) {
-    let end = now + LeaseLimits.promise(for: lease)
-    quietUntil = max(quietUntil, end)
-    promises = votes.filter { now < asked + $1.left * 4 / 5 }.mapValues {
-      Promise(site: $0.site, renewed: asked - $0.age, until: end)
+  /// This node becomes the speaker of `site`. `votes` are its predecessor's, as they stood at `asked` or later.
+  /// A promise that still binds the predecessor proves that it has promised that name to no other site. Only those to
+  /// `site` itself go on, since a predecessor that has not noticed the change may still vote for its own site.
+  mutating func succeed(_ votes: [NameID: Vote], as site: SiteID, asked: Instant, now: Instant) {
+    self = SiteVoter(now: now)
+    promises = votes.filter { $1.site == site && now < asked + $1.left * 4 / 5 }.mapValues {
+      Promise(site: site, renewed: asked - $0.age, until: now + $0.left)
     }
   }
 

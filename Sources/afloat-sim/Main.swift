@@ -27,6 +27,7 @@ struct Main {
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
       case _ where arguments.contains("--alerts"): argument == "--alerts" || !argument.hasPrefix("-")
+      case _ where arguments.contains("--sites"): argument == "--sites" || !argument.hasPrefix("-")
       case "--zone": ZoneSimulation.serverCounts.contains(zone ?? 0)
       case "--plant" where zone != nil: zoneFault != nil
       case _ where zone != nil: !argument.hasPrefix("-")
@@ -49,7 +50,7 @@ struct Main {
                           [--quorum yes|no] [--plant FAULT]
                afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
                afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
-               afloat-sim --alerts [--seeds N] [--seed FIRST]
+               afloat-sim --alerts|--sites [--seeds N] [--seed FIRST]
           --seeds      histories to run: 100, or 1 with --seed
           --seed       the first of them: 1
           --nodes      members of the cluster, else drawn from each seed
@@ -60,6 +61,7 @@ struct Main {
           --service    a service with copies of its data, or one without, instead of the election
           --zone       so many servers and their core, instead of the election
           --alerts     the sending of alerts, instead of the election
+          --sites      failover between sites, instead of the election
           --plant      a known fault
         """)
       print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
@@ -70,6 +72,7 @@ struct Main {
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
     if arguments.contains("--alerts") { return search(AlertsWorld(), seeds, from: first) }
+    if arguments.contains("--sites") { return search(SitesWorld(), seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(

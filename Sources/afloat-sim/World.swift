@@ -85,3 +85,20 @@ struct AlertsWorld: World {
     ["seeds               \(seedCount)", "events told         \(eventCount)"]
   }
 }
+
+/// Two or three sites, with or without a majority.
+struct SitesWorld: World {
+  var seedCount = 0
+  var faultCount = 0
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    let outcome = SiteSimulation(seed: seed)
+    seedCount += 1
+    faultCount += outcome.faultCount
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] {
+    ["seeds               \(seedCount)", "faults              \(faultCount)"]
+  }
+}

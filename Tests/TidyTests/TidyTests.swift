@@ -77,6 +77,7 @@ enum Repository {
     "Settings": ["Primitives", "Control", "Quorum", "Patterns", "Alerts"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
+      "Sites",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],

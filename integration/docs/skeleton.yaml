@@ -12,6 +12,8 @@ listeners:
   NAME: {bind: [{address: "*:443"}, "*:80"], pool: NAME, routes: [{pool: NAME}]}
 pools:
   NAME: {servers: {NAME: {address: "192.0.2.21:8080"}}}
+sites: {zone-a: 192.0.2.100, zone-b: 192.0.2.101}
+dns: {zone: ha.example.com, key: "file:cluster.key", names: {NAME: {}}}
 ---
 # Variants, for keys that need a neighbour or exclude one. Each value replaces the skeleton's at that path.
 log.access: [{to: stdout}]

@@ -30,7 +30,8 @@ def completed(example):
     """Adds the cluster and the pools that a fragment takes for granted. The example's own text stays as it is."""
     written = yaml.safe_load(example)
     pools = dict.fromkeys(re.findall(r"\bpool: ([\w.-]+)", example), "{servers: {s1: 192.0.2.21:8080}}")
-    for section, usual in (("cluster", CLUSTER), ("pools", pools)):
+    # The examples of sites are whole files of lone servers.
+    for section, usual in () if "sites" in written else (("cluster", CLUSTER), ("pools", pools)):
         missing = [f"{key}: {value}" for key, value in usual.items() if key not in written.get(section, {})]
         if section not in written:
             example += f"{section}:\n"

@@ -103,6 +103,7 @@ extension APIRoutes {
       throw Refusal(
         404, "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (there are \(known))")")
     }
+    try refuseDetour(request.pool, configuration)
     var change: RouteSwitch?
     if let pool = request.pool, pool != configured {
       let listener = configuration.listeners.first { $0.poolsByRoute[request.route] != nil }
@@ -132,7 +133,13 @@ extension APIRoutes {
     }
   }
 
+  private static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
+    guard let detour = configuration.dns?.detours.first(where: { $0.via == pool }) else { return }
+    throw Refusal(409, "\(detour.via) is the way to site \(detour.site), and takes no orders (see afloat dns)")
+  }
+
   static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
+    try refuseDetour(request.pool, configuration)
     guard let pool = configuration.pools.first(where: { $0.name == request.pool }) else {
       let known = configuration.pools.map(\.name).joined(separator: ", ")
       throw Refusal(404, "there is no pool \(request.pool)\(known.isEmpty ? "" : " (pools are \(known))")")

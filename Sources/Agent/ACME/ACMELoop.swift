@@ -138,7 +138,7 @@ struct ACMELoop: Sendable {
 
   private mutating func makeAccounts() throws {
     guard accounts.isEmpty, !plan.names.isEmpty else { return }
-    accounts = try (plan.clusterKeys ?? [store.loneSecret()]).map(AccountKey.seed).map {
+    accounts = try (plan.sharedKeys ?? [store.loneSecret()]).map(AccountKey.seed).map {
       Account(seed: $0, thumbprint: AccountKey(seed: $0).thumbprint)
     }
     for listener in plan.listeners { outlets.certificates.setThumbprint(accounts[0].thumbprint, listener: listener) }

@@ -25,8 +25,8 @@ struct ACMEPlan: Sendable {
   let node: NodeName
   let user: String
   let voters: Set<NodeName>
-  /// Nil for a lone balancer.
-  let clusterKeys: [[UInt8]]?
+  /// The seeds of the accounts: the sites' keys, then the cluster's. Nil for a lone balancer without sites.
+  let sharedKeys: [[UInt8]]?
   let vips: [VIPConfiguration]
   private(set) var listeners: [String] = []
   private(set) var names: [String: Name] = [:]
@@ -35,7 +35,7 @@ struct ACMEPlan: Sendable {
     node = plan.node
     user = plan.user
     voters = Set(plan.elector?.members.filter { $0.role == .voter }.map(\.name) ?? [plan.node])
-    clusterKeys = plan.elector?.keys
+    sharedKeys = plan.siteKeys.isEmpty ? plan.elector?.keys : plan.siteKeys + (plan.elector?.keys ?? [])
     vips = plan.elector?.vips ?? []
     for listener in plan.balancer?.listeners ?? [] {
       guard let settings = listener.tls?.acme else { continue }

@@ -8,6 +8,10 @@ struct NameFitness {
   let plan: SitePlan
   let view: NodeView
   let outside: [Requirement.Kind: RequirementAnswer]
+  /// The balancer has been away for too long to be merely unknown.
+  let lacksBalancer: Bool
+  /// By name: these count as met until their first result.
+  var trusted: [String: Set<Requirement.Kind>] = [:]
 
   /// The cause is empty for a fit node.
   func judge(_ name: DNSConfiguration.Name) -> (health: SiteHealth, cause: String) {
@@ -15,6 +19,7 @@ struct NameFitness {
     var open: String?
     for (place, requirement) in name.requires.enumerated() {
       guard let answer = answer(to: requirement.kind) else {
+        if trusted[name.name]?.contains(requirement.kind) == true { continue }
         open = open ?? "\(requirement.words): not known yet"
         continue
       }
@@ -24,8 +29,9 @@ struct NameFitness {
   }
 
   /// Nil while it is not known.
-  private func answer(to kind: Requirement.Kind) -> RequirementAnswer? {
+  func answer(to kind: Requirement.Kind) -> RequirementAnswer? {
     if kind.isOutside { return outside[kind] }
+    if lacksBalancer { return RequirementAnswer(met: false, cause: "the balancer does not run") }
     guard view.balancerReady, let status = view.balancer else { return nil }
     guard case .pool(let name, let atLeast) = kind else { return RequirementAnswer(met: true, cause: "") }
     let names = view.switches.destinations(of: name, plan.listeners, plan.pools)

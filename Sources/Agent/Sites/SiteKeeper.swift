@@ -15,6 +15,8 @@ final class SiteKeeper: Sendable {
 
   let supervisor: Supervisor
   let wakeUp: WakeUp
+  /// Signalled when the other sites should be asked ahead of time.
+  let hurry: WakeUp
   let updater: ZoneUpdater
   private let setup = Mutex<Setup?>(nil)
   private let hasThread = Atomic(false)
@@ -24,7 +26,9 @@ final class SiteKeeper: Sendable {
   init(supervisor: Supervisor) throws {
     self.supervisor = supervisor
     wakeUp = try WakeUp()
+    hurry = try WakeUp()
     updater = ZoneUpdater(user: supervisor.plan.user, events: supervisor.events)
+    supervisor.watchQuestions { [weak self] in self?.hurry.signal() }
   }
 
   /// Nil without `dns`.
@@ -43,7 +47,8 @@ final class SiteKeeper: Sendable {
 
   func take(_ next: Setup?) {
     let before = setup.withLock { exchange(&$0, with: next) }
-    if before?.sockets.ofNameServer != next?.sockets.ofNameServer { supervisor.post(.nameServer(next?.sockets)) }
+    let served = next?.sockets.ofNameServer
+    if before?.sockets.ofNameServer.raws != served?.raws { supervisor.post(.nameServer(served)) }
     wakeUp.signal()
     guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
     let fail: @Sendable (any Error) -> Void = { [self] in

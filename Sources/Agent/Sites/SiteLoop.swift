@@ -9,6 +9,9 @@ internal import Primitives
 internal import Sites
 
 final class SiteLoop {
+  /// Between two asks, however many questions wait for one.
+  private static let shortestPause = TimeSpan.milliseconds(20)
+
   private struct Running {
     var setup: SiteKeeper.Setup
     var node: SiteNode
@@ -21,31 +24,46 @@ final class SiteLoop {
   private var watch: RequirementWatch?
   private var news = SiteNews()
   private var faults = LinkFaults()
+  private var patience = HealthPatience()
+  private var fitness: NameFitness?
+  private var updateCount = 0
   private var lookups: UInt64 = 0
   private var lastOrders: [NameOrder] = []
-  private var nextStep = Instant(nanoseconds: 0)
+  private var lastAsk = Instant(nanoseconds: 0)
+  private var nextAsk = Instant(nanoseconds: 0)
+  private var nextPicture = Instant(nanoseconds: 0)
 
   init(keeper: SiteKeeper) throws {
     self.keeper = keeper
-    poller = try Poller(capacity: 4)
-    try poller.add(keeper.wakeUp.descriptor.raw, .read, token: UInt64(keeper.wakeUp.descriptor.raw))
+    poller = try Poller(capacity: 8)
+    for raw in [keeper.wakeUp.descriptor.raw, keeper.hurry.descriptor.raw] {
+      try poller.add(raw, .read, token: UInt64(raw))
+    }
   }
 
   /// Runs as long as the process, so the other sites hear of a stop while the balancer finishes.
   func run() throws {
     while true {
-      let count = poller.wait(timeout: running == nil ? nil : nextStep - Clock.boot)
-      let ready = (0..<count).map { Int32(poller.event($0).token) }
+      let count = poller.wait(timeout: running == nil ? nil : min(nextAsk, nextPicture) - Clock.boot)
       let view = keeper.supervisor.view
       observe(view)
-      for raw in ready where raw != keeper.wakeUp.descriptor.raw { receive(raw) }
-      if ready.contains(keeper.wakeUp.descriptor.raw) {
+      var hasPlan = false
+      for raw in (0..<count).map({ Int32(poller.event($0).token) }) {
+        if raw == keeper.wakeUp.descriptor.raw {
+          hasPlan = true
+        } else if raw == keeper.hurry.descriptor.raw {
+          keeper.hurry.clear()
+          nextAsk = min(nextAsk, lastAsk + Self.shortestPause)
+        } else {
+          receive(raw)
+        }
+      }
+      if hasPlan {
         try reconfigure()
         observe(view)
       }
-      let isStep = Clock.boot >= nextStep
-      if isStep { step(view) }
-      publish(view, isStep: isStep)
+      if Clock.boot >= nextAsk { step(view) }
+      publish()
     }
   }
 
@@ -63,9 +81,10 @@ final class SiteLoop {
     }
     watch?.watch(kinds)
     keeper.keepAnswers(of: kinds)
-    nextStep = now
+    patience.reload(from: running?.setup.plan, to: next?.plan)
+    (nextAsk, nextPicture) = (now, now)
     guard let next else {
-      (running, news, keeper.shown) = (nil, SiteNews(), nil)
+      (running, fitness, news, keeper.shown) = (nil, nil, SiteNews(), nil)
       return keeper.updater.want([], at: nil, epoch: [])
     }
     var random = SecureRandom()
@@ -76,14 +95,20 @@ final class SiteLoop {
 
   private func observe(_ view: NodeView) {
     guard let plan = running?.setup.plan else { return }
-    let fitness = NameFitness(plan: plan, view: view, outside: keeper.outside)
+    let now = Clock.boot
+    let judged = patience.fitness(plan, view, keeper.outside, now: now)
+    fitness = judged
     for (name, rule) in zip(plan.dns.names, plan.terms.names) {
-      running?.node.note(fitness.judge(name).health, of: rule.id)
+      let health = patience.health(of: name, judged, now: now)
+      running?.node.note(health, of: rule.id)
     }
+    // Scripts must not outlive the agent.
+    if view.isStopping { watch.take()?.stop() }
     running?.node.setSpeaker(plan.speaker(in: view) == plan.node, now: Clock.boot)
-    guard let counted = view.balancer?.dns?.lookups else { return }
-    if counted > lookups { running?.node.noteLookup(now: Clock.boot) }
-    lookups = counted
+    // An update that has reached the other name server proves as much as a resolver's question.
+    let (counted, updated) = (view.balancer?.dns?.lookups ?? 0, keeper.updater.shown?.sent ?? 0)
+    if counted > lookups || updated > updateCount { running?.node.noteLookup(now: now) }
+    (lookups, updateCount) = (counted, updated)
   }
 
   private func receive(_ raw: Int32) {
@@ -107,7 +132,7 @@ final class SiteLoop {
   private func step(_ view: NodeView) {
     guard let setup = running?.setup else { return }
     let (plan, now) = (setup.plan, Clock.boot)
-    nextStep = now + plan.terms.interval
+    (lastAsk, nextAsk) = (now, now + plan.terms.interval)
     for ask in running?.node.step(now: now) ?? [] {
       if let peer = plan.peers[ask.to] {
         let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
@@ -119,24 +144,28 @@ final class SiteLoop {
     }
   }
 
-  private func publish(_ view: NodeView, isStep: Bool) {
-    guard let running else { return }
+  private func publish() {
+    guard let running, let fitness else { return }
     let (plan, now) = (running.setup.plan, Clock.boot)
     let standings = plan.terms.names.map { running.node.standing(of: $0, now: now) }
     let orders = zip(plan.dns.names, standings).map { plan.order(for: $0, $1) }
     let isNews = !orders.elementsEqual(lastOrders) {
       ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo) == ($1.answer, $1.isBrief, $1.servesHere, $1.forwardTo)
     }
-    guard isStep || isNews else { return }
+    let isDue = isNews || now >= nextPicture
+    guard isDue || orders.map(\.provenAt) != lastOrders.map(\.provenAt) else { return }
     lastOrders = orders
     if !orders.isEmpty { keeper.supervisor.post(.names(orders)) }
+    guard isDue else { return }
+    nextPicture = now + plan.terms.interval
     var shown = SitePicture(
-      plan: plan, node: running.node, fitness: NameFitness(plan: plan, view: view, outside: keeper.outside),
+      plan: plan, node: running.node, fitness: fitness,
       faults: faults, now: now
     ).shown(standings, orders)
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
-      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update, epoch: silent)
+      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,
+      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" })
     shown.updates = keeper.updater.shown
     keeper.shown = shown
     for event in news.take(shown) {

@@ -112,7 +112,9 @@ struct SitePicture {
       if let own, own.health == site.report.health { shown.cause = own.cause }
     }
     if let waited = site.report.waited {
-      shown.failbackMilliseconds = name.failbackTime.map { APISources.milliseconds(max($0 - waited, .zero)) }
+      shown.failbackMilliseconds = name.failbackTime.map {
+        site.report.isDue ? 0 : APISources.milliseconds(max($0 - waited, .zero))
+      }
     }
     return shown
   }

@@ -22,7 +22,7 @@ extension SitePlan {
     case .unknown: order.answer = .unknown
     }
     (order.servesHere, order.forwardTo) = (standing.servesHere, standing.forwardTo.map(self.name))
-    order.until = standing.until
+    (order.provenAt, order.until) = (standing.provenAt, standing.until)
     return order
   }
 

@@ -16,7 +16,8 @@ struct SitePlan: Sendable {
   let peers: [SiteID: Endpoint]
   let listeners: [ListenerConfiguration]
   let pools: [PoolConfiguration]
-  let secrets: [[UInt8]]
+  /// The lack of one of these moves the site's VIP to another member.
+  let movesVIP: Set<Requirement.Kind>
   private let names: [SiteID: String]
   /// The first signs, and all are accepted.
   private let keys: [AuthenticationKey]
@@ -29,7 +30,7 @@ struct SitePlan: Sendable {
     self.dns = dns
     (listeners, pools) = (configuration.listeners, configuration.pools)
     members = Dictionary(uniqueKeysWithValues: (configuration.cluster?.members ?? []).map { ($0.name, $0.address) })
-    secrets = loaded.siteKeys
+    movesVIP = Set(configuration.vips.filter { $0.name == dns.vip }.flatMap(\.requires).map(\.kind))
     keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
     let places =
       dns.sites.map { ($0.name, $0.addresses[0]) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
@@ -42,6 +43,7 @@ struct SitePlan: Sendable {
       names: dns.names.map {
         .init(id: NameID($0.fullName), prefer: $0.prefer.map(SiteID.init), failback: $0.failbackTime)
       })
+    for (place, name) in dns.names.enumerated() { terms.names[place].leader = name.leader.map(NameID.init) }
     terms.digest = Self.digest(dns)
     self.terms = terms
   }

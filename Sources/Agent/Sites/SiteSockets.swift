@@ -5,9 +5,17 @@ internal import Kernel
 internal import Primitives
 
 final class SiteSockets: Sendable {
-  private final class Socket: Sendable {
+  fileprivate final class Socket: Sendable {
     let descriptor: FileDescriptor
     init(_ descriptor: consuming FileDescriptor) { self.descriptor = descriptor }
+  }
+
+  /// Keeps its sockets open for the next balancer, and none of the link's.
+  final class OfNameServer: Sendable {
+    private let sockets: [Socket]
+    fileprivate init(_ sockets: [Socket]) { self.sockets = sockets }
+    /// For each address a UDP socket, and then a TCP listener.
+    var raws: [Int32] { sockets.map { $0.descriptor.raw } }
   }
 
   private struct Place: Hashable {
@@ -16,8 +24,7 @@ final class SiteSockets: Sendable {
   }
 
   private let sockets: [Place: Socket]
-  /// For each of the name server's addresses, a UDP socket and then a TCP listener.
-  let ofNameServer: [Int32]
+  let ofNameServer: OfNameServer
   /// On the site's address.
   let link: Int32
   /// On this member's own address, for the other members of its cluster.
@@ -26,18 +33,20 @@ final class SiteSockets: Sendable {
   /// Keeps those of `before` that are still needed.
   init(_ plan: SitePlan, before: SiteSockets?) throws(SystemError) {
     var sockets: [Place: Socket] = [:]
-    func open(_ endpoint: Endpoint, isStream: Bool = false) throws(SystemError) -> Int32 {
+    func open(_ endpoint: Endpoint, isStream: Bool = false) throws(SystemError) -> Socket {
       let place = Place(endpoint: endpoint, isStream: isStream)
       let socket = if let known = before?.sockets[place] { known } else { try Self.open(place) }
       sockets[place] = socket
-      return socket.descriptor.raw
+      return socket
     }
-    var raws: [Int32] = []
-    for endpoint in plan.dns.endpoints { raws += [try open(endpoint), try open(endpoint, isStream: true)] }
-    ofNameServer = raws
-    link = try open(Endpoint(address: plan.dns.localAddresses[0], port: plan.dns.linkPort))
+    var served: [Socket] = []
+    for endpoint in plan.dns.endpoints { served += [try open(endpoint), try open(endpoint, isStream: true)] }
+    ofNameServer = OfNameServer(served)
+    link = try open(Endpoint(address: plan.dns.localAddresses[0], port: plan.dns.linkPort)).descriptor.raw
     member =
-      if let own = plan.members[plan.node] { try open(Endpoint(address: own, port: plan.dns.linkPort)) } else { nil }
+      if let own = plan.members[plan.node] {
+        try open(Endpoint(address: own, port: plan.dns.linkPort)).descriptor.raw
+      } else { nil }
     self.sockets = sockets
   }
 

@@ -15,13 +15,17 @@ final class ZoneUpdater: Sendable {
 
   /// A late update of the previous writer may have landed after ours, so each is sent once more after this time.
   private static let repeatAfter = TimeSpan.seconds(10)
+  /// Later repetitions mend a server that has lost its journal.
+  private static let refreshAfter = TimeSpan.seconds(300)
   private static let longestPause = TimeSpan.seconds(8)
 
   private struct Job: Sendable {
     let record: Record
-    let number: UInt64
+    var number: UInt64
     var due: Instant
     var isRepeat = false
+    /// Its first success, and the first after a failure, are events.
+    var isTold = false
     var pause = TimeSpan.seconds(1)
     var fault: String?
   }
@@ -59,8 +63,12 @@ final class ZoneUpdater: Sendable {
   func want(_ records: [Record], at update: DNSConfiguration.Update?, epoch: [String]) {
     let now = Clock.boot
     let next = state.withLock { state -> Job? in
-      if update != state.update || epoch != state.epoch {
-        (state.update, state.epoch, state.jobs) = (update, epoch, [])
+      if update != state.update { (state.update, state.jobs) = (update, []) }
+      if exchange(&state.epoch, with: epoch) != epoch {
+        for place in state.jobs.indices where state.jobs[place].fault == nil {
+          state.lastNumber += 1
+          (state.jobs[place].number, state.jobs[place].due, state.jobs[place].isRepeat) = (state.lastNumber, now, false)
+        }
       }
       state.jobs.removeAll { !records.contains($0.record) }
       for record in records where update != nil && !state.jobs.contains(where: { $0.record == record }) {
@@ -83,11 +91,11 @@ final class ZoneUpdater: Sendable {
 
   private func finish(_ job: Job, _ update: DNSConfiguration.Update, _ fault: String?) {
     var after = job
-    after.fault = fault
+    (after.fault, after.isTold) = (fault, fault == nil)
     if fault != nil {
       (after.due, after.pause) = (Clock.boot + job.pause, min(job.pause * 2, Self.longestPause))
     } else {
-      (after.due, after.isRepeat) = (job.isRepeat ? .distantFuture : Clock.boot + Self.repeatAfter, true)
+      (after.due, after.isRepeat) = (Clock.boot + (job.isRepeat ? Self.refreshAfter : Self.repeatAfter), true)
     }
     state.withLock { state in
       state.isBusy = false
@@ -97,7 +105,7 @@ final class ZoneUpdater: Sendable {
     let name = job.record.name
     if let fault, job.fault == nil {
       events.record("dns_update_failed", subject: name.name, cause: fault, level: .warning)
-    } else if fault == nil, !job.isRepeat {
+    } else if fault == nil, !job.isTold {
       let words = job.record.target.words.joined(separator: ", ")
       events.record("dns_updated", subject: name.name, cause: "\(update.server) has \(name.fullName) at \(words)")
     }

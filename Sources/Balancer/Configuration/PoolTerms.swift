@@ -41,6 +41,8 @@ struct PoolTerms {
   var cookieIsSetByServer = false
   var portOffset: Int?
   var speaksHTTP2 = false
+  /// No server is chosen after the pool's entry in `SharedState.leaseEnds`.
+  var isLeased = false
   var queueFull = Text.empty
   var queueLate = Text.empty
 
@@ -56,6 +58,7 @@ struct PoolTerms {
     isWatched = pool.passive != nil && pool.portOffset == nil
     cookieIsSetByServer = pool.cookieSetByServer == true
     portOffset = pool.portOffset
+    isLeased = pool.isLeased == true
     speaksHTTP2 = pool.protocol == .h2
     if case .hash(let subject) = pool.balance {
       switch subject {

@@ -4,6 +4,7 @@ internal import Control
 internal import DNS
 internal import Kernel
 internal import Primitives
+internal import Synchronization
 
 struct SiteState {
   var server: NameServer?
@@ -18,7 +19,7 @@ struct SiteState {
 extension Housekeeper {
   mutating func serveNames(on sockets: [Int32], _ now: Instant) {
     do throws(SystemError) {
-      if sites.server == nil, !sockets.isEmpty { sites.server = try NameServer() }
+      if sites.server == nil, !sockets.isEmpty { sites.server = try NameServer(reports: plane.reports) }
     } catch {
       for raw in sockets { StreamSocket.close(raw) }
       return warnings.append("the name server does not run: \(error)")
@@ -37,6 +38,7 @@ extension Housekeeper {
     let bootNow = Clock.boot
     sites.orders.removeAll { $0.until <= bootNow }
     sites.nextLook = sites.orders.map(\.until).min().map { now + ($0 - bootNow) } ?? .distantFuture
+    publishLeases()
     // Routes depend on these two fields alone, and a new snapshot is costly.
     let ways = sites.orders.map { order in
       var way = NameOrder(name: order.name)
@@ -50,6 +52,21 @@ extension Housekeeper {
     }
     guard let dns = plane.base.dns, let server = sites.server else { return }
     server.serve(table(of: dns), rateLimit: dns.rateLimit)
+  }
+
+  private func publishLeases() {
+    var ends: [String: Int64] = [:]
+    for order in sites.orders where order.servesHere {
+      for pool in plane.base.dns?.names.first(where: { $0.name == order.name })?.pools ?? [] {
+        ends[pool] = order.until.nanoseconds
+      }
+    }
+    for (pool, slot) in zip(plane.configuration.pools, plane.layout.pools) {
+      // A pool that needs no lease any more keeps its entry, which workers may read until their next snapshot.
+      if let end = ends[pool.name] ?? (pool.isLeased == true ? 0 : nil) {
+        plane.shared.leaseEnds[slot].store(end, ordering: .relaxed)
+      }
+    }
   }
 
   private func table(of dns: DNSConfiguration) -> ZoneTable {
@@ -67,7 +84,7 @@ extension Housekeeper {
         case .host(let host): .alias(ZoneTable.encode(host), ttl: ttl)
         case nil: order.answer == .waiting ? .waiting : .unknown
         }
-      table.set(name.fullName, to: content, until: order.until)
+      table.set(name.fullName, to: content, until: order.until, provenAt: order.provenAt)
     }
     return table
   }

@@ -28,10 +28,12 @@ final class NameServer: Sendable {
   }
 
   let wakeUp: WakeUp
+  let reports: ReportBox
   private let mail = Mutex(Mail())
   private let tally = Mutex(Tally())
 
-  init() throws(SystemError) {
+  init(reports: ReportBox) throws(SystemError) {
+    self.reports = reports
     wakeUp = try WakeUp()
     // The new thread is the only one that touches the loop.
     nonisolated(unsafe) let loop = try NameServerLoop(server: self)

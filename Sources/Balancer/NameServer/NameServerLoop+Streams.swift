@@ -5,15 +5,18 @@ internal import Kernel
 internal import Primitives
 
 struct QuestionStream {
+  let network: UInt64
   var input: [UInt8] = []
   /// Nothing is read while responses wait here, so a client that does not read costs little memory.
   var output: [UInt8] = []
   /// The time of the accept, or of the last whole question.
   var lastUse: Instant
+  /// Since then its next question has waited for a decision.
+  var heldSince: Instant?
 }
 
 extension NameServerLoop {
-  /// A further connection replaces the longest idle one.
+  /// A further connection replaces the longest idle one of the network that has the most.
   private static let mostStreams = 256
   /// A longer question ends its connection.
   private static let longestQuestion = 4_096
@@ -25,25 +28,31 @@ extension NameServerLoop {
     guard raw >= 0 else {
       guard StreamSocket.isOutOfDescriptors(raw) else { return }
       poller.remove(listener)
-      return resting.append(listener)
+      return resting.append((listener, .listener))
     }
-    if streams.count >= Self.mostStreams, let oldest = streams.min(by: { $0.value.lastUse < $1.value.lastUse }) {
-      close(stream: oldest.key)
+    if streams.count >= Self.mostStreams {
+      let crowd = Dictionary(grouping: streams, by: \.value.network).values.max { $0.count < $1.count } ?? []
+      if let oldest = crowd.min(by: { $0.value.lastUse < $1.value.lastUse }) { close(stream: oldest.key) }
     }
+    StreamSocket.limitUnsent(raw, to: Int32(Response.largestByteCount))
     do { try poller.add(raw, .read, token: Source.stream.token(raw)) } catch { return StreamSocket.close(raw) }
-    streams[raw] = QuestionStream(lastUse: Clock.boot)
+    streams[raw] = QuestionStream(network: ResponseLimiter.network(of: peer.address), lastUse: Clock.boot)
   }
 
   func serve(stream raw: Int32) {
     guard var stream = streams[raw] else { return }
-    let waited = !stream.output.isEmpty
-    if !waited {
+    if stream.output.isEmpty {
       let count = StreamSocket.receive(raw, scratch.baseAddress!, scratch.count)
       if count == StreamSocket.wouldBlock { return }
       guard count > 0 else { return close(stream: raw) }
       stream.input += scratch.prefix(count)
-      guard answer(&stream) else { return close(stream: raw) }
     }
+    advance(stream, raw)
+  }
+
+  private func advance(_ stream: consuming QuestionStream, _ raw: Int32) {
+    let waited = !stream.output.isEmpty
+    guard answer(&stream) else { return close(stream: raw) }
     if !stream.output.isEmpty {
       let sent = StreamSocket.send(raw, stream.output, stream.output.count)
       guard sent >= 0 || sent == StreamSocket.wouldBlock else { return close(stream: raw) }
@@ -72,6 +81,14 @@ extension NameServerLoop {
         tally.ignored += 1
         return false
       }
+      // A long pipeline is not held, so the input stays short.
+      let came = stream.heldSince ?? now
+      if rest.count <= Self.longestQuestion, now - came < Self.holdTime,
+        response.isUndecided || awaitsProof(response, since: came)
+      {
+        stream.heldSince = came
+        break
+      }
       tally.count(response)
       stream.output += [UInt8(response.byteCount >> 8), UInt8(response.byteCount & 255)]
       stream.output += scratch.prefix(response.byteCount)
@@ -79,17 +96,24 @@ extension NameServerLoop {
       rest = rest.dropFirst(2 + length)
     }
     stream.input = Array(rest)
+    if rest.isEmpty { stream.heldSince = nil }
     return true
   }
 
   func sweepStreams(_ now: Instant) {
-    for (raw, stream) in streams where now - stream.lastUse >= Self.idleTime { close(stream: raw) }
-    for listener in exchange(&resting, with: []) { watch(listener, as: .listener) }
+    for (raw, stream) in streams {
+      if now - stream.lastUse >= Self.idleTime {
+        close(stream: raw)
+      } else if stream.heldSince != nil {
+        advance(stream, raw)
+      }
+    }
+    for (raw, source) in exchange(&resting, with: []) { watch(raw, as: source) }
   }
 
   func close(stream raw: Int32) {
-    streams[raw] = nil
+    let isStuck = streams.removeValue(forKey: raw)?.output.isEmpty == false
     poller.remove(raw)
-    StreamSocket.close(raw)
+    if isStuck { StreamSocket.closeAbortively(raw) } else { StreamSocket.close(raw) }
   }
 }

@@ -1,13 +1,13 @@
-// The name server's thread: questions over UDP in batches, and those that wait for a decision.
+// The name server's thread: questions over UDP in batches, and those that wait for a sign of life of the site that they get.
 
 internal import DNS
 internal import Kernel
 internal import Primitives
 
 final class NameServerLoop {
-  /// Further questions get SERVFAIL at once.
-  private static let mostHeld = 1_024
-  private static let holdTime = TimeSpan.seconds(2)
+  /// Further questions are answered at once, so that waiting never limits the rate.
+  private static let mostHeld = 64
+  static let holdTime = TimeSpan.seconds(2)
   private static let sweepInterval = TimeSpan.milliseconds(250)
 
   enum Source: UInt64 {
@@ -19,7 +19,7 @@ final class NameServerLoop {
     let query: [UInt8]
     let socket: Int32
     let source: SocketAddress
-    let deadline: Instant
+    let came: Instant
   }
 
   private let server: NameServer
@@ -29,11 +29,13 @@ final class NameServerLoop {
   private var rateLimit: Int?
   private var sockets: [Int32] = []
   private var held: [Held] = []
+  /// The agent has been asked for proof since the last table.
+  private var wantsProof = false
   private(set) var table: ZoneTable?
   var tally = NameServer.Tally()
   var streams: [Int32: QuestionStream] = [:]
-  /// Listeners that are not watched until the next sweep, because no descriptor was left.
-  var resting: [Int32] = []
+  /// Sockets that are not watched until the next sweep, for lack of descriptors or memory.
+  var resting: [(raw: Int32, source: Source)] = []
   let scratch = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: Response.largestByteCount)
 
   init(server: NameServer) throws(SystemError) {
@@ -71,7 +73,7 @@ final class NameServerLoop {
   }
 
   private func take(_ mail: NameServer.Mail) {
-    if let next = mail.table { (table, rateLimit) = (next, mail.rateLimit) }
+    if let next = mail.table { (table, rateLimit, wantsProof) = (next, mail.rateLimit, false) }
     guard let next = mail.sockets else { return }
     for raw in sockets {
       // The agent holds the same sockets, so closing alone would leave them in the poller.
@@ -84,9 +86,7 @@ final class NameServerLoop {
   }
 
   func watch(_ raw: Int32, as source: Source) {
-    do { try poller.add(raw, .read, token: source.token(raw)) } catch {
-      preconditionFailure("the name server cannot watch its socket: \(error)")
-    }
+    do { try poller.add(raw, .read, token: source.token(raw)) } catch { resting.append((raw, source)) }
   }
 
   private func answerBatch(_ raw: Int32) {
@@ -96,6 +96,11 @@ final class NameServerLoop {
     let now = Clock.boot
     for index in 0..<count {
       let (query, source) = batch[index]
+      // Echo, daytime, quote, chargen and time answer every datagram, so one forged question would start an endless exchange.
+      if source.port <= 37, [0, 7, 13, 17, 19, 37].contains(source.port) {
+        tally.ignored += 1
+        continue
+      }
       let verdict = rateLimit.map { limiter.judge(source.address, perSecond: $0, now: now) } ?? .answer
       if verdict != .answer { tally.limited += 1 }
       if verdict == .drop { continue }
@@ -104,8 +109,8 @@ final class NameServerLoop {
         tally.ignored += 1
         continue
       }
-      if response.isWorthWaiting, verdict == .answer, held.count < Self.mostHeld {
-        held.append(Held(query: Array(query), socket: raw, source: source, deadline: now + Self.holdTime))
+      if verdict == .answer, held.count < Self.mostHeld, awaitsProof(response, since: now) {
+        held.append(Held(query: Array(query), socket: raw, source: source, came: now))
         continue
       }
       if verdict == .answer { tally.count(response) }
@@ -114,18 +119,25 @@ final class NameServerLoop {
     batch.send(from: raw)
   }
 
+  /// A site that has died just before the question must not be the answer, which would be cached for the whole TTL.
+  func awaitsProof(_ response: Response, since came: Instant) -> Bool {
+    guard let provenAt = response.provenAt, provenAt < came else { return false }
+    if !exchange(&wantsProof, with: true) { server.reports.post(.proofWanted, from: 0) }
+    return true
+  }
+
   private func answerHeld(_ now: Instant) {
     guard let table else { return }
-    held.removeAll { question in
+    held = held.filter { question in
       guard
         let response = question.query.withUnsafeBufferPointer({
           table.respond(to: $0, by: .datagram, now: now, into: scratch)
         })
-      else { return true }
-      if response.isWorthWaiting, now < question.deadline { return false }
+      else { return false }
+      if now - question.came < Self.holdTime, awaitsProof(response, since: question.came) { return true }
       tally.count(response)
       DatagramSocket.send(scratch.prefix(response.byteCount), from: question.socket, to: question.source)
-      return true
+      return false
     }
   }
 }

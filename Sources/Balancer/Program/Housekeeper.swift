@@ -318,6 +318,7 @@ struct Housekeeper: ~Copyable {
       case .inUse(let use, let token): plane.noteUse(use, token: token, worker: worker)
       case .quietened(let token): quietened(token, by: worker)
       case .filterRefused(let addresses, let error): askForFilter(addresses, error)
+      case .proofWanted: self.report(.proofWanted)
       case .ended: endedWorkers.insert(worker)
       case .failed(let words):
         if !warnings.contains(words) && warnings.count < 32 { warnings.append(words) }

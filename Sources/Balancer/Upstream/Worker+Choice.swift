@@ -18,8 +18,9 @@ extension Worker {
   /// `isWaiting`: it is the client's turn; others who wait do not matter.
   mutating func chooseServer(_ client: Client, isWaiting: Bool = false) -> (server: ServerSlot, cause: ChoiceCause) {
     let slot = client.pointee.exchange.pool
-    if client.pointee.pinned.exists, let own = pinnedServer(client, in: slot) { return own }
     let pool = snapshot.pools.at(slot)
+    if pool.pointee.terms.isLeased, hasLostLease(slot) { return (.nobody, .noneUp) }
+    if client.pointee.pinned.exists, let own = pinnedServer(client, in: slot) { return own }
     var tried = client.pointee.exchange.tried
     if tried.count > 0 { tried = tried.renumbered { place(of: ServerSlot($0), in: slot) } }
     // A client that is kept by its source stays with a draining server as long as its connection lives and there is room.
@@ -50,6 +51,12 @@ extension Worker {
       })
     if !isWaiting && choice.server >= 0 && !choice.cause.isCookie && othersWait(slot) { return (.nobody, .allFull) }
     return (choice.server < 0 ? .nobody : pool.pointee.servers[Int(choice.server)], choice.cause)
+  }
+
+  /// Routes change a moment after the lease's end, and do not cover queues, retries and stand-ins. So the clock is read here.
+  @inline(never)
+  private func hasLostLease(_ pool: PoolSlot) -> Bool {
+    Clock.boot.nanoseconds >= shared.leaseEnds[pool].load(ordering: .relaxed)
   }
 
   /// Whether the server has not reached `max_connections`.

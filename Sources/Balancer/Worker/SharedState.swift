@@ -137,6 +137,8 @@ struct SharedState: @unchecked Sendable {
   let serverLoads: UnsafeMutablePointer<ServerLoad>
   /// Open client connections by listener.
   let listenerConnections: UnsafeMutablePointer<Atomic<Int>>
+  /// By pool: the end of this site's lease, in nanoseconds of the boot clock.
+  let leaseEnds: UnsafeMutablePointer<Atomic<Int64>>
   let poolQueues: UnsafeMutablePointer<PoolQueue>
   /// Since when the first in each worker's queues has waited, in nanoseconds: by pool for those who wait for any server,
   /// by server for those who wait for this one, `threads` in a row each. Int64.max: nobody waits.
@@ -153,6 +155,7 @@ struct SharedState: @unchecked Sendable {
   init(threads: Int, vault: TLSVault = TLSVault()) {
     self.vault = vault
     self.threads = threads
+    leaseEnds = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolQueues = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolHeads = .allocate(capacity: SnapshotMaker.poolCapacity * threads)
     serverHeads = .allocate(capacity: SnapshotMaker.serverCapacity * threads)
@@ -171,6 +174,7 @@ struct SharedState: @unchecked Sendable {
     for worker in 0..<threads { (serverHeads + (server * threads + worker)).initialize(to: Atomic(Int64.max)) }
   }
   func zero(pool: Int) {
+    (leaseEnds + pool).initialize(to: Atomic(0))
     (poolQueues + pool).initialize(to: PoolQueue())
     for worker in 0..<threads { (poolHeads + (pool * threads + worker)).initialize(to: Atomic(Int64.max)) }
   }
@@ -235,6 +239,8 @@ enum WorkerCommand: Sendable {
 }
 
 enum WorkerReport: Sendable {
+  /// From the name server.
+  case proofWanted
   case tookOver(generation: UInt64)
   case inUse(SlotUse, token: UInt64)
   case quietened(token: UInt64)

@@ -1,0 +1,86 @@
+// `sites:` and `dns:` – their errors, their defaults, and the routes that follow from them.
+
+import Control
+import Settings
+import Testing
+
+private func file(sites: String = "a: 203.0.113.10, b: 198.51.100.10", dns: String = "", name: String = "www: {}")
+  -> String
+{
+  """
+  sites: {\(sites)}
+  dns: {site: a, zone: HA.example.com., key: "file:k", names: {\(name)}, \(dns)}
+  listeners:
+    web: {bind: "*:80", pool: app, routes: [{match: {path_prefix: /a/}, rewrite: {prefix: {from: /a/, to: /}}, pool: app}]}
+    db: {mode: tcp, bind: "127.0.0.1:5432", pool: app}
+  pools:
+    app: {servers: {s1: "192.0.2.21:8080"}}
+
+  """
+}
+
+@Suite struct SitesTests {
+  @Test(
+    "errors name the cause",
+    arguments: [
+      (file(sites: "a: 203.0.113.10"), "one site"), (file(sites: "a: 203.0.113.10, b: 203.0.113.10"), "its own"),
+      (file(sites: "a: 203.0.113.10/24, b: 192.0.2.1"), "without prefix"),
+      (file(sites: "a: 203.0.113.10, b: '2001:db8::1'"), "same family"),
+      (file(sites: "c: 203.0.113.10, b: 192.0.2.1"), "none of the sites"),
+      (file(dns: "when_split: majority"), "three voters"), (file(dns: "witness: 192.0.2.30"), "no meaning"),
+      (file(dns: "when_split: majority, witness: 192.0.2.30, dead_after: 5s"), "500ms to 4s"),
+      (file(dns: "port: 80"), "both listen"), (file(name: "www.example.com: {}"), "only the part before"),
+      (file(name: "ns-a: {}"), "name server"), (file(name: "www: {}, WWW: {}"), "twice"),
+      (file(name: "www: {prefer: [x]}"), "no site"), (file(name: "www: {ttl: 1500ms}"), "whole seconds"),
+      (file(name: "'@': {last_resort: copy.example.net}"), "cannot be a CNAME"),
+      (file(name: "www: {last_resort: www.example.com}"), "leads back"),
+      (file(name: "www: {bare: www.example.com}"), "to itself"),
+      (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
+      (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same forward"),
+    ])
+  func refusals(_ text: String, _ words: String) {
+    #expect(errors(text).count == 1 && errors(text).joined().contains(words), "\(errors(text))")
+  }
+
+  @Test("names get their alias and all sites, and only public listeners get a way elsewhere") func defaults() throws {
+    let dns = try #require(try parse(file(name: "www: {prefer: b, requires: [{pool: app}]}, '@': {}")).dns)
+    #expect(dns.names.map(\.alias) == ["www.example.com", "ha.example.com"])
+    #expect(dns.names.map(\.prefer) == [["b", "a"], ["a", "b"]])
+    #expect(dns.detours.map(\.via) == ["app@b@web"])
+  }
+
+  @Test("with a majority all pools need the lease unless some are required, and names that share them have one leader")
+  func leases() throws {
+    let configuration = try parse(file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {}"))
+    #expect(configuration.pools.map(\.isLeased) == [true, nil])
+    #expect(configuration.dns?.names.map(\.leader) == [nil, "www.ha.example.com"])
+  }
+
+  @Test("`*` takes the clients of a site's IPv6 address too") func families() throws {
+    let configuration = try parse(file(sites: "a: [203.0.113.10, '2001:db8::1'], b: 198.51.100.10"))
+    #expect(configuration.listeners[0].bind.count == 2 && configuration.warnings.isEmpty)
+  }
+
+  private func routes(dns extra: String, _ change: (inout NameOrder) -> Void) throws -> [[RouteConfiguration]] {
+    let configuration = try parse(file(dns: extra, name: "www: {requires: [{pool: app}]}"))
+    var order = NameOrder(name: "www")
+    change(&order)
+    let listeners = configuration.listeners
+    return try #require(configuration.dns).routing(listeners, configured: listeners, orders: [order])
+      .map { $0.routes.filter { !$0.name.hasPrefix("@health") } }
+  }
+
+  @Test("a forwarded request is not rewritten, and not forwarded again") func forwarding() throws {
+    let web = try routes(dns: "") { $0.forwardTo = "b" }[0]
+    #expect(web[0].action == .pool("app") && web[0].match.fields.map(\.name) == [DNSConfiguration.forwardedField])
+    #expect(web[1].action == .pool("app@b@web") && web[1].rewrite == nil)
+    #expect(try routes(dns: "") { $0.servesHere = true }.map(\.count) == [1, 0])
+  }
+
+  @Test("without its lease a site sends no client to its own pool", arguments: ["b", nil])
+  func fence(_ site: String?) throws {
+    for routes in try routes(dns: "when_split: majority, witness: 192.0.2.30", { $0.forwardTo = site }) {
+      #expect(routes.allSatisfy { $0.action != .pool("app") } && routes.last?.match.isEmpty == true)
+    }
+  }
+}

@@ -1,0 +1,30 @@
+# Two lone servers at two places. Both run this file, and only `dns.site` differs. docs/SITES.md has the steps.
+
+sites:
+  berlin: 203.0.113.10
+  helsinki: 198.51.100.10
+
+dns:
+  site: berlin                     # in a cluster this defaults to cluster.name
+  zone: ha.example.com             # `afloat dns setup` prints the records that delegate it
+  key: file:sites.key              # from `afloat keygen`, the same on all sites
+  when_split: serve                # majority, with witness: ADDRESS, never has two active sites
+  names:
+    www:                           # www.example.com is a CNAME of www.ha.example.com
+      prefer: [berlin, helsinki]
+      requires: [{pool: app, at_least: 1}]
+      ttl: 30s
+      failback: 10m
+      bare: example.com            # redirects to www.example.com
+      last_resort: static.example.net
+
+listeners:
+  web: {bind: "*:80", pool: app}
+
+pools:
+  app:
+    servers: {s1: 127.0.0.1:8080}
+    check: {http: /healthz, every: 1s}
+
+alerts:
+  - {mail: ops@example.com, on: [critical, site_down, site_changed]}
