@@ -112,7 +112,7 @@ import Testing
       ("lisseners: {}", "1:1: unknown key \"lisseners\" at the top level (did you mean \"listeners\"?)"),
       (
         "frontend: {}",
-        "1:1: unknown key \"frontend\" at the top level (known here: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts)"
+        "1:1: unknown key \"frontend\" at the top level (known here: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts, sites, dns)"
       ),
       (
         "vips: {web: {addresses: [192.0.2.1/24]}}\n" + web,

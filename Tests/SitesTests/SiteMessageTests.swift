@@ -23,8 +23,12 @@ import Testing
     var (first, second) = (node("berlin", boot: 1), node("helsinki", boot: 2))
     let ask = first.step(now: at(100))[0]
     let reply = second.receive(ask, now: at(110))[0]
-    #expect(hex(ask.bytes) == "GOLDENASK")
-    #expect(hex(reply.bytes) == "GOLDENREPLY")
+    #expect(
+      hex(ask.bytes)
+        == "416653016b75a05db0ba24b400000000000000010000000005f5e100000000000000000000000000000000000003e800")
+    #expect(
+      hex(reply.bytes) == "41665301b0ba24b46b75a05d000000000000000200000000068e778000000000000000010000000005f5e100"
+        + "02b0ba24b400000000ffffffff00000000000000000001f0a254fad2e0eaaf0108ffffffff000000")
     for bytes in [ask.bytes, reply.bytes] {
       #expect(SiteMessage(bytes[...])?.bytes == bytes && SiteMessage((bytes + [7])[...])?.bytes == bytes)
       #expect(bytes.indices.allSatisfy { SiteMessage(bytes[..<$0]) == nil })

@@ -16,16 +16,16 @@ struct NameFitness {
   /// The cause is empty for a fit node.
   func judge(_ name: DNSConfiguration.Name) -> (health: SiteHealth, cause: String) {
     if view.isStopping { return (.stopping, "its agent is stopping") }
-    var open: String?
+    var doubt: String?
     for (place, requirement) in name.requires.enumerated() {
       guard let answer = answer(to: requirement.kind) else {
         if trusted[name.name]?.contains(requirement.kind) == true { continue }
-        open = open ?? "\(requirement.words): not known yet"
+        doubt = doubt ?? "\(requirement.words): not known yet"
         continue
       }
       if !answer.met { return (.lacks(requirement: UInt8(place)), "\(requirement.words): \(answer.cause)") }
     }
-    return open.map { (.unknown, $0) } ?? (.fit, "")
+    return doubt.map { (.unknown, $0) } ?? (.fit, "")
   }
 
   /// Nil while it is not known.
