@@ -68,7 +68,8 @@ package struct SiteMessage: Equatable, Sendable {
     var report: SiteReport?
   }
 
-  enum Body: Equatable, Sendable {
+  /// Without `indirect`, release builds of Swift 6.3 give this enum one size here and another in importing rooms.
+  indirect enum Body: Equatable, Sendable {
     case ask(Ask)
     case reply(Reply)
   }

@@ -42,6 +42,19 @@ import Testing
     #expect(first.link(to: SiteID("helsinki"), now: at(1_200)).presence == .silent)
   }
 
+  @Test("a lease counts from the ask, however late its grant comes") func lateGrant() {
+    var (first, second) = (node("berlin", boot: 1), node("helsinki", boot: 2))
+    for time in stride(from: Int64(100), through: 6_000, by: 100) {
+      for reply in second.receive(first.step(now: at(time))[0], now: at(time)) {
+        _ = first.receive(reply, now: at(time))
+      }
+    }
+    let reply = second.receive(first.step(now: at(6_100))[0], now: at(6_100))[0]
+    _ = first.receive(reply, now: at(6_900))
+    let standing = first.standing(of: first.terms.names[0], now: at(6_900))
+    #expect(standing.servesHere && standing.until == at(7_100))
+  }
+
   @Test("the largest message fits a datagram of 1,232 bytes with its tag") func largest() {
     var (first, second) = (node("berlin", names: 32, boot: 1), node("helsinki", names: 32, boot: 2))
     var longest = 0
