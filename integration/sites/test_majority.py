@@ -1,0 +1,175 @@
+"""With `when_split: majority` no fault gives two active sites. `ActiveWatch` samples name servers, health paths and applications."""
+
+import contextlib
+import itertools
+import os
+import random
+import signal
+import time
+
+import pytest
+
+from lab import wait_until
+from lab.site_watch import ActiveWatch
+from lab.sites import SiteLab
+
+# Longer than a lease and the pause after it, so that a wrong move has had its time.
+HOLD = 1.8
+
+
+def both_ways(*pairs):
+    return [pair for one, other in pairs for pair in ((one, other), (other, one))]
+
+
+@pytest.fixture(scope="module")
+def standing():
+    with SiteLab(when_split="majority") as made:
+        yield made.start()
+
+
+@pytest.fixture
+def lab(standing):
+    standing.heal()
+    return standing.start()
+
+
+@contextlib.contextmanager
+def never_two(lab):
+    with ActiveWatch(lab) as watch:
+        wait_until(lambda: {claim.way for claim in watch.claims} == {"answer", "health", "application"}, 10, "a sample of each kind")
+        yield watch
+    assert not watch.overlap()
+
+
+def wait_for_only(watch, *names, timeout=15):
+    """Until just these sites have been active for half a second."""
+    time.sleep(0.5)
+    wait_until(lambda: watch.active(time.monotonic() - 0.5) == set(names), timeout, f"only {names} being active", 0.05)
+
+
+def is_out(site):
+    return (site.says(inside=True), site.health(inside=True), site.fetch(inside=True).status) == ("SERVFAIL", 503, 503)
+
+
+def test_the_inactive_site_names_the_active_one_and_forwards_to_it(lab):
+    assert [(site.says(), site.health(), site.fetch().site) for site in lab.sites] == [("berlin", 200, "berlin"), ("berlin", 503, "berlin")]
+    shown = lab.witness.agent.query("dns")
+    assert (shown["site"], shown["names"], [site["state"] for site in shown["sites"]]) == ("witness", [], ["heard", "heard", "here"])
+
+
+HARMLESS = {
+    "between the sites": both_ways(("berlin", "helsinki")),
+    "from berlin to helsinki": [("berlin", "helsinki")],
+    "from helsinki to berlin": [("helsinki", "berlin")],
+    "berlin and the witness": both_ways(("berlin", "witness")),
+    "round the witness": both_ways(("berlin", "witness"), ("helsinki", "witness")),
+    "round helsinki": both_ways(("berlin", "helsinki"), ("helsinki", "witness")),
+}
+
+
+@pytest.mark.parametrize("cut", HARMLESS)
+def test_the_active_site_stays_while_it_has_a_second_voter(lab, cut):
+    with never_two(lab) as watch:
+        lab.block(HARMLESS[cut])
+        time.sleep(HOLD)
+        assert (lab.berlin.says(), lab.berlin.health(), lab.berlin.fetch().site) == ("berlin", 200, "berlin")
+        lab.heal()
+        time.sleep(0.3)
+    assert watch.active() == {"berlin"}
+
+
+@pytest.mark.parametrize("cut", ["both ways", "outwards", "inwards"])
+def test_the_name_leaves_a_site_without_a_second_voter(lab, cut):
+    outwards, inwards = [("berlin", "helsinki"), ("berlin", "witness")], [("helsinki", "berlin"), ("witness", "berlin")]
+    with never_two(lab) as watch:
+        lab.block({"both ways": outwards + inwards, "outwards": outwards, "inwards": inwards}[cut])
+        wait_for_only(watch, "helsinki")
+        if cut != "outwards":
+            wait_until(lambda: is_out(lab.berlin), 10, "berlin's refusal")
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_no_site_is_active_when_nobody_hears_anybody(lab):
+    with never_two(lab) as watch:
+        lab.block(itertools.permutations(["berlin", "helsinki", "witness"], 2))
+        wait_for_only(watch)
+        wait_until(lambda: all(map(is_out, lab.sites)), 10, "the refusal of both")
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_a_failed_application_moves_the_name_also_across_a_cut(lab):
+    with never_two(lab) as watch:
+        lab.cut_between("berlin", "helsinki")
+        lab.berlin.application.stop()
+        wait_for_only(watch, "helsinki")
+        lab.berlin.application.start()
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_the_balancer_of_a_frozen_agent_gives_up_in_time(lab):
+    with never_two(lab) as watch:
+        os.kill(lab.berlin.agent.pid, signal.SIGSTOP)
+        try:
+            wait_for_only(watch, "helsinki")
+            assert lab.berlin.health() == 503 and lab.berlin.fetch().site != "berlin"
+            # The woken agent finds old grants in its socket, and gets no new ones.
+            lab.isolate("berlin")
+        finally:
+            os.kill(lab.berlin.agent.pid, signal.SIGCONT)
+        woken = time.monotonic()
+        time.sleep(1)
+        assert watch.active(woken) == {"helsinki"}
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_cuts_that_keep_changing(lab):
+    chance, links = random.Random(20), list(itertools.permutations(["berlin", "helsinki", "witness"], 2))
+    with never_two(lab) as watch:
+        for _ in range(10):
+            lab.block([link for link in links if chance.random() < (0.6 if "berlin" in link else 0.1)], replace=True)
+            time.sleep(chance.uniform(0.2, 1.4))
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_a_restarted_witness_does_not_vote_against_its_old_promise(lab):
+    with never_two(lab) as watch:
+        lab.cut_between("berlin", "helsinki")
+        time.sleep(HOLD)
+        lab.witness.agent.kill()
+        lab.cut_between("berlin", "witness")
+        restarted = time.monotonic()
+        lab.witness.start()
+        wait_for_only(watch, "helsinki")
+        assert min(claim.ended for claim in watch.claims if claim.site == "helsinki") - restarted >= 5
+        lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_a_cluster_is_one_voter_through_moves_of_its_vip_and_three_sites_need_no_witness(sites):
+    lab = sites({"berlin": 3, "helsinki": 1, "lisbon": 1}, when_split="majority").start()
+    with never_two(lab) as watch:
+        first = lab.berlin.holder()
+        lab.cut_between("berlin", "helsinki")
+        # The old holder keeps its way to the other sites, and loses only its cluster.
+        lab.partition([first.host], [host for host in lab.berlin.hosts if host is not first.host])
+        wait_until(lambda: lab.berlin.holder() not in (None, first), 10, "the move of the VIP")
+        time.sleep(HOLD)
+        lab.heal()
+        wait_for_only(watch, "berlin")
+        lab.isolate("berlin")
+        wait_for_only(watch, "helsinki")
+        lab.wait_for("helsinki", at=lab.sites[1:])
+        second = lab.berlin.holder()
+        moved = time.monotonic()
+        lab.pull_cable(second.host)
+        wait_until(lambda: any(host.has(lab.berlin.address) for host in lab.berlin.hosts if host is not second.host), 10, "the move")
+        time.sleep(1)
+        assert watch.active(moved) == {"helsinki"}
+        lab.plug_cable(second.host)
+        lab.heal()
+        wait_for_only(watch, "berlin")
