@@ -9,7 +9,7 @@ RELEASE_FLAGS = -c release --static-swift-stdlib
 PROGRAMS = afloat afloat-elector afloat-balancer
 
 .DEFAULT_GOAL := help
-.PHONY: help dependencies build debug test unit integration conformance lint format demo bench bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
+.PHONY: help dependencies build debug test unit integration conformance lint format demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,6 +73,9 @@ format:  ## format the Swift sources in place
 demo: build  ## three nodes, three backends, one client, real faults; KEEP=1 leaves the cluster up
 	@KEEP=$(KEEP) $(PYTHON) cluster/lab/demo.py
 
+demo-sites: build  ## two sites and real resolvers: one site is killed, and clients find the other
+	@$(PYTHON) cluster/lab/demo_sites.py
+
 test-upgrade: build  ## a rolling upgrade from an older commit and back, under load: OLD=c00399a
 	@$(PYTHON) integration/upgrade/rolling.py $(or $(OLD),c00399a)
 
@@ -94,6 +97,10 @@ bench-tls: build  ## CPU of https requests and handshakes, memory, a storm: agai
 bench-http2: build  ## CPU per request over HTTP/2 against HAProxy and nginx, and an upload against HTTP/1.1: ARGS="--only upload"
 	@mkdir -p .build/results
 	@$(PYTHON) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
+
+bench-dns: build  ## DNS answers per second against Debian's gdnsd, and a killed site behind real resolvers: ARGS="--only killed"
+	@mkdir -p .build/results
+	@$(PYTHON) integration/benchmarks/bench_dns.py --json .build/results/dns.json $(ARGS)
 
 bench-failover: build  ## what a client misses at each kind of failover, Afloat against Debian's keepalived: ROUNDS=10
 	@$(PYTHON) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)
