@@ -48,12 +48,12 @@ class Demo:
         lab.start()
         story.see(True, f"both name servers answer with berlin, {took(time.monotonic() - began)} after the agents were started")
         agent = lab.berlin.agent
-        printed = agent.afloat("dns", "setup", agent.configuration, "--no-check").stdout
+        printed = agent.afloat("dns", "setup", "--config", agent.configuration, "--no-check").stdout
         records = re.findall(r"(?m)^.*\sIN\s.*$", printed)
         self.show("\n".join(records))
         lab.publish([record.strip() for record in records])
         self.resolvers = lab.resolvers()
-        done = agent.afloat("dns", "setup", agent.configuration, "--resolver", self.resolvers[0].address)
+        done = agent.afloat("dns", "setup", "--config", agent.configuration, "--resolver", self.resolvers[0].address)
         story.see(done.returncode == 0, f"{PARENT} has these lines of `afloat dns setup`, whose check exits with {done.returncode}")
         for resolver in self.resolvers:
             site = self.visit(resolver)

@@ -13,6 +13,8 @@ from .sites import Site, SiteLab
 
 # A name cannot leave a site and return within this many seconds, because each move pauses for about 0.4 s.
 SHORTEST_ROUND_TRIP = 0.6
+# Unbound drops a question that it has not resolved in 1.9 s, so a client must repeat it. The C library's default would be 5 s.
+ASK_AGAIN_AFTER = 1
 SAMPLE_EVERY = 0.02
 LONGEST_WATCH = 120
 
@@ -34,7 +36,7 @@ def recover(lab: SiteLab, resolver: Resolver, dead: Site, since: float, *, name:
     time.sleep(max(0, since - time.monotonic()))
     misled = False
     while time.monotonic() < since + limit:
-        addresses = values(resolver.resolve(lab.client, name))
+        addresses = values(resolver.resolve(lab.client, name, timeout=ASK_AGAIN_AFTER))
         if dead.address in addresses:
             misled = True
         elif addresses and (site := fetch(lab.client, addresses[0], name=name, timeout=1).site):

@@ -5,13 +5,14 @@
         lab.berlin.kill()
         print(unbound.resolve(lab.client, "www.example.com"), lab.helsinki.agent.afloat("dns").stdout)
 
-`Internet` has the networks and the cuts between them. Files are dictionaries here, and are written as JSON, which is YAML too.
+`Internet` has the networks and the cuts between them. Files are dictionaries here, and are written in YAML's flow style.
 """
 
 import contextlib
 import copy
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -76,7 +77,8 @@ class Place:
 
     def write(self) -> None:
         for agent in self.agents:
-            agent.write(json.dumps(self.settings(), indent=2) + "\n")
+            # In quotes, words such as `none` and `no` would be text and no keywords.
+            agent.write(re.sub(r'"([a-z_]+)"', r"\1", json.dumps(self.settings(), indent=2)) + "\n")
 
     def start(self) -> None:
         self.write()
@@ -222,10 +224,10 @@ class SiteLab(Internet):
             self.wait_until_fit()
         return self
 
-    def wait_for(self, answer: str, name: str = "www", *, at: Sequence[Site] = (), timeout: float = 15, inside: bool = False) -> None:
+    def wait_for(self, answer: str, name: str = "www", *, at: Sequence[Site] = (), timeout: float = 15, **options: Any) -> None:
         """Until the name servers of all sites, or those of `at`, give this answer in the words of `Site.says`."""
         deadline = time.monotonic() + timeout
-        while set((said := {site.name: site.says(name, timeout=0.5, inside=inside) for site in at or self.sites}).values()) != {answer}:
+        while set((said := {site.name: site.says(name, timeout=0.5, **options) for site in at or self.sites}).values()) != {answer}:
             for agent in (agent for site in at or self.sites for agent in site.agents):
                 if agent.process and agent.process.poll() not in (None, 0, -signal.SIGKILL):
                     raise RuntimeError(f"{agent.name} has failed:\n{self.logs()}")

@@ -7,8 +7,8 @@ answers: each server has one thread on core 0, and dnsperf has core 1, on one na
 plugin. dnsperf may be the slower side, so the CPU per answer is the better comparison.
 
 killed: every client has a resolver of its own, which knows the delegation and has not yet met the dead site. A time runs from the
-client's first question to its first page, and leaves out a browser's patience with a dead address. The clients with a cached answer
-got it just before the kill. The exit status is 0 only if every bar is met.
+client's first question to its first page, and leaves out a browser's patience with a dead address. A client repeats its question
+each second. The clients with a cached answer got it just before the kill. The exit status is 0 only if every bar is met.
 """
 
 import argparse

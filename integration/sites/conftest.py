@@ -22,4 +22,4 @@ def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     if report.when == "call" and report.failed:
         labs = [*item.funcargs.values(), *getattr(item.funcargs.get("stage"), "lans", [])]
-        report.sections += [("sites", lab.logs()) for lab in labs if isinstance(lab, SiteLab)]
+        report.sections += [("sites", lab.logs()) for lab in {one for one in labs if isinstance(one, SiteLab)}]

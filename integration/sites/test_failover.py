@@ -37,12 +37,13 @@ def lab(standing):
     return standing
 
 
-def fails_over_and_back(lab, fault, repair):
+def fails_over_and_back(lab, fault, repair, linger=0):
     fault()
     for name in ("www", "eager", "sticky"):
         lab.wait_for("helsinki", name, at=[lab.helsinki])
     # With the full TTL, helsinki has taken the name and no longer merely stands in.
     wait_until(lambda: lab.helsinki.ask().answer[0].ttl == 5, 10, "the full TTL", 0.1)
+    time.sleep(linger)
     repaired = time.monotonic()
     repair()
     lab.wait_for("berlin", "eager")
@@ -56,8 +57,9 @@ def test_names_return_after_the_application_has_failed(lab):
     fails_over_and_back(lab, lab.berlin.application.stop, lab.berlin.application.start)
 
 
-def test_names_return_after_a_pulled_uplink(lab):
-    fails_over_and_back(lab, lambda: lab.pull_uplink("berlin"), lambda: lab.plug_uplink("berlin"))
+@pytest.mark.parametrize("linger", [0, 1.5], ids=["short", "long"])
+def test_names_return_after_a_pulled_uplink(lab, linger):
+    fails_over_and_back(lab, lambda: lab.pull_uplink("berlin"), lambda: lab.plug_uplink("berlin"), linger)
 
 
 def test_a_relapse_starts_the_wait_for_failback_again(lab):

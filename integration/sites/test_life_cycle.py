@@ -148,13 +148,13 @@ def test_the_key_is_replaced_in_steps_without_a_move(sites):
     lab = sites().start()
     old, new, key = "file:sites.key", "file:new.key", keygen()
     with answers_of(*lab.sites, timeout=3) as said:
-        for step in ([new, old], new):
+        for step in ([old, new], [new, old], new):
             for site in lab.sites:
                 site.put("new.key", key)
                 site.changes = {"dns": {"key": step}}
                 site.reload()
-                time.sleep(0.6)
-        time.sleep(0.6)
+                time.sleep(0.5)
+        time.sleep(0.7)
     assert said == {"berlin"}
     assert state_of(lab.berlin, "helsinki") == "heard"
 

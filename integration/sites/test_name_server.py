@@ -245,7 +245,7 @@ def test_a_long_answer_is_truncated_over_udp_and_whole_over_tcp(sites):
                               for row, letter in enumerate("abc", 1)}
     lab.settings["sites"]["berlin"] = [address6_in("berlin", 10), lab.berlin.address]
     lab.berlin.start(application=False)
-    lab.wait_for(f"{target}.", name, at=[lab.berlin])
+    lab.wait_for(f"{target}.", name, tcp=True)
     for full, kind, wanted in ((f"{name}.{zone}", "A", "CNAME"), (zone, "NS", "NS")):
         whole = values(send(lab, question(full, kind).to_wire(), tcp=True), wanted)
         assert len(whole) == (4 if kind == "NS" else 1)

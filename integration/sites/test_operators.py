@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import time
 from contextlib import closing
 
 from alert_receivers import Webhook
@@ -11,12 +12,12 @@ from lab.name_servers import values
 from lab.sites import PARENT, ZONE
 
 
-def setup(lab, *options):
+def run_setup(lab, *options):
     """Each check gets a new resolver, so that no cache remembers the parent's earlier records."""
     if "--no-check" not in options:
         resolver = lab.resolvers("unbound")[0]
         options = ("--resolver", resolver.address if resolver.port == 53 else f"{resolver.address}:{resolver.port}")
-    done = lab.berlin.agent.afloat("dns", "setup", lab.berlin.agent.configuration, *options)
+    done = lab.berlin.agent.afloat("dns", "setup", "--config", lab.berlin.agent.configuration, *options)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -27,15 +28,15 @@ def records_in(text):
 def test_setup_prints_records_that_work_and_checks_them(sites):
     lab = sites(names={"www": {"bare": PARENT}})
     lab.berlin.write()
-    code, text = setup(lab, "--no-check")
+    code, text = run_setup(lab, "--no-check")
     records = records_in(text)
     wanted = [*lab.delegation(), *(f"{PARENT}. A {site.address}" for site in lab.sites)]
     assert code == 0 and sorted(re.sub(r"\s+\d+\s+IN\s+(\S+)\s+", r" \1 ", record) for record in records) == sorted(wanted), text
     lab.start().publish([])
-    code, text = setup(lab)
+    code, text = run_setup(lab)
     assert code == 1 and records_in(text) == records, text
     lab.publish(records)
-    code, text = setup(lab)
+    code, text = run_setup(lab)
     assert code == 0, text
     assert values(lab.resolvers("bind")[0].resolve(lab.client, f"www.{PARENT}")) == [lab.berlin.address]
 
@@ -51,11 +52,11 @@ def test_setup_names_what_is_wrong(sites):
     }
     for word, records in mistakes.items():
         lab.publish(records)
-        code, text = setup(lab)
+        code, text = run_setup(lab)
         assert code == 1 and any(word in line for line in text.splitlines() if not records_in(line)), text
     lab.publish(right)
     lab.helsinki.agent.stop()
-    code, text = setup(lab)
+    code, text = run_setup(lab)
     assert code == 1 and any("helsinki" in line for line in text.splitlines() if not records_in(line)), text
 
 
@@ -66,7 +67,9 @@ def test_afloat_dns_gives_the_reason_of_each_answer(sites):
     def shown(state, site, *healths):
         def matches():
             (name,) = agent.query("dns")["names"]
-            return (name["state"], name["site"], tuple(one["health"] for one in name["candidates"])) == (state, site, healths) and name
+            active = next((one["site"] for one in name["candidates"] if one["active"]), None)
+            seen = (name["state"], name["site"], active, *(one["health"] for one in name["candidates"]))
+            return seen == (state, site, site, *healths) and name
 
         return wait_until(matches, 10, f"{state} by {site} with {healths}", 0.1)
 
@@ -80,7 +83,6 @@ def test_afloat_dns_gives_the_reason_of_each_answer(sites):
     lab.berlin.application.stop()
     name = shown("served", "helsinki", "unfit", "fit")
     assert name["forwarded_to"] == "helsinki" and "app" in name["candidates"][0]["cause"] and "berlin" in name["reason"]
-    assert [one["active"] for one in name["candidates"]] == [False, True]
     lab.berlin.application.start()
     name = shown("served", "helsinki", "fit", "fit")
     assert 500_000 < name["candidates"][0]["failback_ms"] <= 600_000
@@ -112,6 +114,8 @@ def test_the_survivor_tells_of_the_dead_site_by_alerts_events_and_metrics(sites)
             lab.helsinki.ask("absent")
         wait_until(lambda: [value for key, value in metrics(agent).items() if "nxdomain" in key] == [7], 10, "the count of answers", 0.2)
         before = metrics(agent)
+        # A move counts from the first site that the alerts have recorded, and a starting agent needs a moment for that.
+        time.sleep(3)
         lab.berlin.kill()
         wait_until(lambda: told("site_down", "firing") and told("site_changed", "moved"), 30, "the alerts")
         (moved,) = [event for message in hook.messages for event in message["events"] if event["kind"] == "site_changed"]
