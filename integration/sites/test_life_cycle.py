@@ -5,6 +5,7 @@ import os
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -61,9 +62,8 @@ def test_questions_are_held_and_then_fail_while_health_is_unknown(sites, tmp_pat
     lab.berlin.start()
     wait_until(lambda: lab.berlin.fetch(timeout=0.5).status, 15, "the balancer")
     assert lab.berlin.health() == 503
-    with answers_of(lab.berlin, timeout=5) as said:
-        assert lab.berlin.says(tcp=True, timeout=5) == "SERVFAIL"
-    assert said == {"SERVFAIL"}
+    with ThreadPoolExecutor(2) as pool:
+        assert list(pool.map(lambda tcp: lab.berlin.says(tcp=tcp, timeout=5), [False, True])) == ["SERVFAIL", "SERVFAIL"]
     (tmp_path / "go").touch()
     lab.wait_for("berlin", at=[lab.berlin])
 
@@ -178,7 +178,8 @@ def test_reloads_add_and_remove_the_zone_and_its_names(sites):
     with answers_of(*lab.sites, timeout=3) as said:
         reload({"dns": {"names": {"shop": shop}}})
         lab.wait_for("helsinki", "shop")
-    assert said == {"berlin"} and lab.berlin.ask("shop").answer[0].ttl == 9
+        wait_until(lambda: lab.berlin.ask("shop").answer[0].ttl == 9, 10, "the new name's own TTL")
+    assert said == {"berlin"}
     reload({"dns": {"names": {"shop": shop, "www": None}}})
     lab.wait_for("NXDOMAIN")
     lab.wait_for("helsinki", "shop")

@@ -1,6 +1,7 @@
 """With `when_split: majority` no fault gives two active sites. `ActiveWatch` samples name servers, health paths and applications."""
 
 import contextlib
+import http.client
 import itertools
 import os
 import random
@@ -23,7 +24,7 @@ def both_ways(*pairs):
 
 @pytest.fixture(scope="module")
 def standing():
-    with SiteLab(when_split="majority") as made:
+    with SiteLab(when_split="majority", changes={"listeners": {"raw": {"bind": ["*:7000"], "mode": "tcp", "pool": "app"}}}) as made:
         yield made.start()
 
 
@@ -48,11 +49,14 @@ def wait_for_only(watch, *names, timeout=15):
 
 
 def is_out(site):
-    return (site.says(inside=True), site.health(inside=True), site.fetch(inside=True).status) == ("SERVFAIL", 503, 503)
+    pages = [site.fetch(inside=True, port=port).status for port in (80, 7000)]
+    return (site.says(inside=True), site.health(inside=True), *pages) == ("SERVFAIL", 503, 503, 0)
 
 
 def test_the_inactive_site_names_the_active_one_and_forwards_to_it(lab):
     assert [(site.says(), site.health(), site.fetch().site) for site in lab.sites] == [("berlin", 200, "berlin"), ("berlin", 503, "berlin")]
+    assert lab.helsinki.fetch(port=7000).site == "berlin"
+    assert lab.helsinki.fetch(headers={"Afloat-Forwarded-By": "berlin"}).status == 503
     shown = lab.witness.agent.query("dns")
     assert (shown["site"], shown["names"], [site["state"] for site in shown["sites"]]) == ("witness", [], ["heard", "heard", "here"])
 
@@ -91,10 +95,19 @@ def test_the_name_leaves_a_site_without_a_second_voter(lab, cut):
 
 
 def test_no_site_is_active_when_nobody_hears_anybody(lab):
-    with never_two(lab) as watch:
+    def status_on(connection):
+        connection.request("GET", "/")
+        with connection.getresponse() as answer:
+            answer.read()
+            return answer.status
+
+    with never_two(lab) as watch, contextlib.closing(http.client.HTTPConnection("www.example.com")) as old:
+        old.auto_open, old.sock = False, lab.client.connect(lab.berlin.address, 80)
+        assert status_on(old) == 200
         lab.block(itertools.permutations(["berlin", "helsinki", "witness"], 2))
         wait_for_only(watch)
         wait_until(lambda: all(map(is_out, lab.sites)), 10, "the refusal of both")
+        assert status_on(old) == 503
         lab.heal()
         wait_for_only(watch, "berlin")
 
@@ -147,6 +160,15 @@ def test_a_restarted_witness_does_not_vote_against_its_old_promise(lab):
         wait_for_only(watch, "helsinki")
         assert min(claim.ended for claim in watch.claims if claim.site == "helsinki") - restarted >= 5
         lab.heal()
+        wait_for_only(watch, "berlin")
+
+
+def test_a_killed_site_loses_the_name_and_gets_it_back(lab):
+    with never_two(lab) as watch:
+        lab.berlin.kill()
+        wait_for_only(watch, "helsinki")
+        assert lab.helsinki.says() == "helsinki"
+        lab.berlin.revive()
         wait_for_only(watch, "berlin")
 
 

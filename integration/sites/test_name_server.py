@@ -25,8 +25,9 @@ WWW = f"www.{ZONE}"
 def lab():
     names = {"www": {"ttl": "30s"}, "api.eu": {"ttl": "7s", "prefer": ["helsinki", "berlin"]}, "@": {"ttl": "20s"}}
     with SiteLab(names=names, ipv6=True, changes={"dns": {"rate_limit": "none"}}) as made:
+        made.start()
         # This connection grows old while the other tests run.
-        with made.start().client.connect(made.helsinki.address, 53, timeout=20) as made.idle:
+        with made.client.connect(made.helsinki.address, 53, timeout=20) as made.idle:
             made.idle.sendall(b"\0")
             yield made
 

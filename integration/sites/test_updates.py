@@ -100,7 +100,11 @@ def test_the_record_is_right_again_after_a_cut_in_which_both_sites_wrote(sites):
     lab = prepare(sites, "knot", [])
     lab.start(wait=False).wait_until_fit()
     wait_for_records(lab, lab.berlin.address)
-    lab.cut_between("berlin", "helsinki")
+    # Berlin writes first, because helsinki reaches the name server only later.
+    before = updates(lab.berlin)["sent"]
+    lab.isolate("helsinki")
+    wait_until(lambda: updates(lab.berlin)["sent"] > before, 20, "berlin's update", 0.1)
+    lab.block([("berlin", "helsinki"), ("helsinki", "berlin")], replace=True)
     wait_for_records(lab, lab.helsinki.address)
     lab.heal()
     wait_for_records(lab, lab.berlin.address)
