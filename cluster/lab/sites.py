@@ -20,6 +20,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
+import dns.flags
+
 from .agent import Agent, keygen, wait_until
 from .internet import Internet, RoutedHost, address6_in, address_in, prefix_length
 from .name_servers import RESOLVERS, ROOT_NAME, NameServer, Resolver, ask, status, values
@@ -154,8 +156,10 @@ class Site(Place):
         return ask(self.inside if inside else self.lab.client, self.address, full, kind, **options)
 
     def says(self, name: str = "www", **options: Any) -> str:
-        """The site that this site's answer names; otherwise the answer's records, or its status."""
+        """The site that this site's answer names; otherwise the answer's records, or its status. Truncation leads to TCP."""
         answer = self.ask(name, **options)
+        if answer and answer.flags & dns.flags.TC:
+            answer = self.ask(name, **{**options, "tcp": True})
         found = " ".join(values(answer) or values(answer, "CNAME")) or status(answer)
         return next((site.name for site in self.lab.sites if site.address == found), found)
 
@@ -230,7 +234,7 @@ class SiteLab(Internet):
         while set((said := {site.name: site.says(name, timeout=0.5, **options) for site in at or self.sites}).values()) != {answer}:
             for agent in (agent for site in at or self.sites for agent in site.agents):
                 if agent.process and agent.process.poll() not in (None, 0, -signal.SIGKILL):
-                    raise RuntimeError(f"{agent.name} has failed:\n{self.logs()}")
+                    raise RuntimeError(f"{agent.name} has ended with status {agent.process.returncode}:\n{self.logs()}")
             assert time.monotonic() < deadline, f"{name} is not {answer} after {timeout} s: the sites say {said}"
             time.sleep(0.05)
 

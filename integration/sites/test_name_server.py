@@ -246,7 +246,7 @@ def test_a_long_answer_is_truncated_over_udp_and_whole_over_tcp(sites):
                               for row, letter in enumerate("abc", 1)}
     lab.settings["sites"]["berlin"] = [address6_in("berlin", 10), lab.berlin.address]
     lab.berlin.start(application=False)
-    lab.wait_for(f"{target}.", name, tcp=True)
+    lab.wait_for(f"{target}.", name)
     for full, kind, wanted in ((f"{name}.{zone}", "A", "CNAME"), (zone, "NS", "NS")):
         whole = values(send(lab, question(full, kind).to_wire(), tcp=True), wanted)
         assert len(whole) == (4 if kind == "NS" else 1)
@@ -278,7 +278,7 @@ def test_beyond_the_rate_limit_every_second_question_is_sent_to_tcp(sites):
                 seen["truncated" if answer.flags & dns.flags.TC and not answer.answer else "whole"] += 1
     assert 1 <= seen["whole"] <= 40 + refill and abs(seen["truncated"] - (160 - seen["whole"]) / 2) <= 2, seen
     assert sum(bool(values(answer)) for answer in neighbours) <= refill
-    wait_until(lambda: lab.berlin.says(timeout=0.2) == "berlin", 5, "whole answers")
+    wait_until(lambda: values(lab.berlin.ask(timeout=0.2)), 5, "whole answers")
 
 
 def test_a_connection_without_a_whole_question_is_closed(lab):
