@@ -52,6 +52,7 @@ prove: build  ## the long proofs, about four hours: simulated histories, models,
 	$(RELEASE)/afloat-sim --seeds 100 --zone 1000
 	$(RELEASE)/afloat-sim --seeds 3000 --zone 30
 	$(RELEASE)/afloat-sim --seeds 2000 --alerts
+	$(RELEASE)/afloat-sim --seeds 10000 --sites
 	@$(PYTHON) integration/models/voters.py --seconds 600
 	@$(PYTHON) integration/models/leases.py --seconds 600
 	@$(PYTHON) integration/models/record.py --seconds 600

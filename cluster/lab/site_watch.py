@@ -21,11 +21,12 @@ LONGEST_WATCH = 120
 
 @dataclass
 class Recovery:
-    """`seconds` is None if no page came. `misled` tells that an answer named the dead site before."""
+    """`seconds` is None if no page came. `misled` tells that an answer named the dead site before, the last one after `stale` seconds."""
 
     seconds: float | None
     misled: bool
     site: str | None = None
+    stale: float = 0.0
 
 
 def recover(lab: SiteLab, resolver: Resolver, dead: Site, since: float, *, name: str = "www.example.com", limit: float = 20) -> Recovery:
@@ -34,15 +35,15 @@ def recover(lab: SiteLab, resolver: Resolver, dead: Site, since: float, *, name:
     The dead site's address is not tried, so the result leaves out a browser's own patience with it.
     """
     time.sleep(max(0, since - time.monotonic()))
-    misled = False
+    misled, stale = False, 0.0
     while time.monotonic() < since + limit:
         addresses = values(resolver.resolve(lab.client, name, timeout=ASK_AGAIN_AFTER))
         if dead.address in addresses:
-            misled = True
+            misled, stale = True, time.monotonic() - since
         elif addresses and (site := fetch(lab.client, addresses[0], name=name, timeout=1).site):
-            return Recovery(time.monotonic() - since, misled, site)
+            return Recovery(time.monotonic() - since, misled, site, stale)
         time.sleep(0.05)
-    return Recovery(None, misled)
+    return Recovery(None, misled, None, stale)
 
 
 @dataclass(frozen=True, order=True)

@@ -8,7 +8,9 @@ plugin. dnsperf may be the slower side, so the CPU per answer is the better comp
 
 killed: every client has a resolver of its own, which knows the delegation and has not yet met the dead site. A time runs from the
 client's first question to its first page, and leaves out a browser's patience with a dead address. A client repeats its question
-each second. The clients with a cached answer got it just before the kill. The exit status is 0 only if every bar is met.
+each second. The clients with a cached answer got it just before the kill. They may get the dead address for the
+detection plus the TTL, and then have the 2 s of the others, since their resolver may ask the dead site first.
+The exit status is 0 only if every bar is met.
 """
 
 import argparse
@@ -122,6 +124,7 @@ class Sample:
     moment: float | None
     seconds: float
     misled: bool
+    stale: float
 
 
 def kill_once(mode: str) -> list[Sample]:
@@ -140,7 +143,7 @@ def kill_once(mode: str) -> list[Sample]:
         with ThreadPoolExecutor(len(clients)) as pool:
             visits = [pool.submit(recover, lab, resolver, lab.berlin, killed + (moment or 0), limit=LIMIT) for moment, resolver in clients]
             lab.berlin.kill()
-        return [Sample(mode, resolver.kind, moment, visit.result().seconds or LIMIT, visit.result().misled)
+        return [Sample(mode, resolver.kind, moment, visit.result().seconds or LIMIT, visit.result().misled, visit.result().stale)
                 for (moment, resolver), visit in zip(clients, visits, strict=True)]
 
 
@@ -152,13 +155,17 @@ def killed(rounds: int) -> tuple[bool, list[Sample]]:
         print(f"  {'client':28}" + "".join(f"{kind:>14}" for kind in RESOLVERS) + "   got the dead address   over the bar")
         for moment in (*MOMENTS, None):
             row = [one for one in samples if (one.mode, one.moment) == (mode, moment)]
-            bar = detection + TTL if moment is None else UNCACHED_BAR
-            over = sum(one.seconds > bar for one in row)
+            over = sum(one.stale > detection + TTL or one.seconds - one.stale > UNCACHED_BAR if moment is None
+                       else one.seconds > UNCACHED_BAR for one in row)
             met &= not over
             times = [[one.seconds for one in row if one.resolver == kind] for kind in RESOLVERS]
             print(f"  {'cached at the kill' if moment is None else f'asks {moment:.1f} s after the kill':28}"
                   + "".join(f"{statistics.median(own):8.2f}{max(own):6.2f}" for own in times)
-                  + f"{f'{sum(one.misled for one in row)} of {len(row)}':>23}   {over} over {bar:g} s{'  MISSED' if over else ''}")
+                  + f"{f'{sum(one.misled for one in row)} of {len(row)}':>23}   {over}{'  MISSED' if over else ''}")
+        cached = [one for one in samples if (one.mode, one.moment) == (mode, None)]
+        late = sum(one.seconds > detection + TTL for one in cached)
+        print(f"  caches gave the dead address for at most {max(one.stale for one in cached):.2f} s; "
+              f"{late} of {len(cached)} pages came later than detection plus TTL, {detection + TTL:g} s")
     return met, samples
 
 
