@@ -19,6 +19,7 @@ dns: {zone: ha.example.com, key: "file:cluster.key", names: {NAME: {}}}
 log.access: [{to: stdout}]
 vips.NAME: [{addresses: [192.0.2.100/24], quorum: majority}]
 vips.NAME.requires: [[{script: /bin/true}], [{pool: NAME}]]
+dns.names.NAME.requires: [[{script: /bin/true}]]
 listeners.NAME.tls:
   - {certificates: a.crt, client_ca: a.crt}
   - {certificates: acme, acme: {contact: admin@example.org, names: a.example}}

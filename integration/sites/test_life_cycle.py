@@ -68,6 +68,25 @@ def test_questions_are_held_and_then_fail_while_health_is_unknown(sites, tmp_pat
     lab.wait_for("berlin", at=[lab.berlin])
 
 
+def test_at_a_common_start_the_worse_site_waits_for_the_first_checks_of_the_better(sites, tmp_path):
+    slow = pki.replace(tmp_path / "slow", b"#!/bin/sh\nsleep 0.8\n", 0o755)
+    lab = sites()
+    lab.berlin.changes = {"dns": {"names": {"www": {"requires": [{"script": slow, "timeout": "5s"}]}}}}
+    lab.start()
+    answers = [event["cause"] for event in lab.helsinki.agent.query("events") if event["kind"] == "dns_answer"]
+    assert {cause.partition(":")[0] for cause in answers} == {"berlin"}
+
+
+def test_a_reload_that_adds_a_slow_requirement_moves_nothing(sites, tmp_path):
+    slow = pki.replace(tmp_path / "slow", b"#!/bin/sh\nsleep 2\n", 0o755)
+    lab = sites().start()
+    lab.berlin.changes = {"dns": {"names": {"www": {"requires": [{"pool": "app"}, {"script": slow, "timeout": "5s"}]}}}}
+    with answers_of(*lab.sites, timeout=3) as said:
+        lab.berlin.reload()
+        time.sleep(2.5)
+    assert said == {"berlin"}
+
+
 def test_a_hanging_agent_leaves_no_old_answer_behind(sites):
     lab = sites().start()
     os.kill(lab.berlin.agent.pid, signal.SIGSTOP)
