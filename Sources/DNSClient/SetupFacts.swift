@@ -119,6 +119,9 @@ package struct SetupFacts: Sendable {
       [DNSQuestion(dns.zone, .ns, at: $0, .udp), DNSQuestion(dns.zone, .ds, at: $0, .udp)]
     }
       + sites.flatMap { [DNSQuestion(dns.zone, .soa, at: $0, .udp), DNSQuestion(dns.zone, .soa, at: $0, .tcp)] }
+      + plan.siteServers.flatMap { site in
+        dns.names.flatMap { Self.addressQuestions($0.fullName, at: site.server, .udp) }
+      }
   }
 
   /// False only if a parent server has denied the delegation and none has shown it. A firewall may hide them all from us.

@@ -37,6 +37,29 @@ extension SetupJudge {
       }
   }
 
+  /// A resolver shows one site's answer only, so a split or a forgotten name would pass unseen.
+  func agreement() -> [SetupFinding] {
+    let serving = plan.siteServers.filter {
+      (try? facts[DNSQuestion(dns.zone, .soa, at: $0.server, .udp)]?.get())?.isAuthoritative == true
+    }
+    return dns.names.compactMap { name in
+      let said = serving.map { site, server in
+        (site: site, answer: records(of: name.fullName, at: server, .udp).map(Self.words))
+      }
+      for case (let site, .failure(let fault)) in said {
+        return .problem(
+          "site \(site) has no answer for \(name.fullName): \(fault)",
+          "give all sites the same names, and run afloat dns there")
+      }
+      let answers = said.compactMap { site, answer in (try? answer.get()).map { (site: site, words: $0) } }
+      guard Set(answers.map(\.words)).count > 1 else { return nil }
+      return .problem(
+        "the sites disagree on \(name.fullName): "
+          + answers.map { "\($0.site) says \($0.words)" }.joined(separator: ", "),
+        "open UDP port \(dns.linkPort) between the sites, and give them the same dns.key; afloat dns shows the link")
+    }
+  }
+
   func resolution() -> [SetupFinding] {
     let resolver: Endpoint
     do { resolver = try facts.resolver.get() } catch {

@@ -11,7 +11,7 @@ package struct SetupJudge {
   package static func findings(_ plan: SetupPlan, _ facts: SetupFacts) -> [SetupFinding] {
     let judge = SetupJudge(plan: plan, facts: facts)
     switch plan.mode {
-    case .delegation: return judge.delegation() + judge.sites() + judge.resolution()
+    case .delegation: return judge.delegation() + judge.sites() + judge.agreement() + judge.resolution()
     case .update: return judge.updateServer() + judge.resolution()
     case .healthChecks: return judge.resolution()
     }

@@ -35,5 +35,10 @@ package struct SetupPlan: Sendable {
       + dns.sites.flatMap { site in site.addresses.map { DNSRecord(dns.nameServer(of: site.name), $0) } }
   }
 
+  /// One name server of each site is enough to compare the sites' answers.
+  var siteServers: [(site: String, server: Endpoint)] {
+    dns.sites.map { ($0.name, SetupFacts.server($0.addresses[0])) }
+  }
+
   var bareDomains: [String] { dns.names.flatMap(\.bare) }
 }

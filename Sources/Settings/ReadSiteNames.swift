@@ -71,7 +71,7 @@ extension Reader {
     let label = key.lowercased()
     let fullName = label == "@" ? dns.zone : "\(label).\(dns.zone)"
     let parent = dns.zone.split(separator: ".").dropFirst().joined(separator: ".")
-    let isBelowParent = label != "@" && dns.update == nil && parent.contains(".")
+    let isBelowParent = label != "@" && dns.update == nil && !dns.isWholeDomain
     if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
       add(
         entry.keyPosition, "\(entry.path) would be \(fullName)",

@@ -34,6 +34,7 @@ extension Reader {
     dns.update = fields["update"].flatMap { update($0, zone: zone) }
     ports(fields, &dns, configuration.listeners)
     place(fields, &dns, configuration)
+    if let warning = dns.delegationWarning { remarks.append(warning) }
     if configuration.cluster?.adopt != nil {
       add(
         field.keyPosition, "dns cannot be used while VIPs are adopted",

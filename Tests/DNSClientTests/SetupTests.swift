@@ -65,7 +65,7 @@ import Testing
 
   @Test("without a delegation, the resolver is not asked for the names") func undelegated() {
     expectProblem("does not delegate") { question, reply in
-      #expect(!question.name.hasPrefix("www"))
+      #expect(question.way != .resolver || !question.name.hasPrefix("www"))
       if question.server == Self.parent { reply = DNSReply(.noSuchName, isAuthoritative: true) }
     }
   }
@@ -87,6 +87,12 @@ import Testing
     expectProblem("over UDP, without the SOA") {
       if $0.server.address == Self.berlin, $0.way == .udp { $1.isAuthoritative = false }
     }
+  }
+
+  @Test("the sites must have every name, and agree on it") func agreement() {
+    func isLookup(_ question: DNSQuestion) -> Bool { question.server.address == Self.helsinki && question.type == .a }
+    expectProblem("disagree") { if isLookup($0) { $1.answers = [DNSRecord($0.name, Self.helsinki)] } }
+    expectProblem("helsinki has no answer") { if isLookup($0) { $1 = DNSReply(.noSuchName, isAuthoritative: true) } }
   }
 
   @Test("a machine without IPv6 does not blame the site") mutating func withoutIPv6() {

@@ -4,12 +4,15 @@ import Control
 import Settings
 import Testing
 
-private func file(sites: String = "a: 203.0.113.10, b: 198.51.100.10", dns: String = "", name: String = "www: {}")
+private func file(
+  sites: String = "a: 203.0.113.10, b: 198.51.100.10", zone: String = "HA.example.com.", dns: String = "",
+  name: String = "www: {}"
+)
   -> String
 {
   """
   sites: {\(sites)}
-  dns: {site: a, zone: HA.example.com., key: "file:k", names: {\(name)}, \(dns)}
+  dns: {site: a, zone: \(zone), key: "file:k", names: {\(name)}, \(dns)}
   listeners:
     web: {bind: "*:80", pool: app, routes: [{match: {path_prefix: /a/}, rewrite: {prefix: {from: /a/, to: /}}, pool: app}]}
     db: {mode: tcp, bind: "127.0.0.1:5432", pool: app}
@@ -54,6 +57,14 @@ private func file(sites: String = "a: 203.0.113.10, b: 198.51.100.10", dns: Stri
     let configuration = try parse(file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {}"))
     #expect(configuration.pools.map(\.isLeased) == [true, nil])
     #expect(configuration.dns?.names.map(\.leader) == [nil, "www.ha.example.com"])
+  }
+
+  @Test(
+    "a whole domain as the zone gets a warning, and no alias at its registry",
+    arguments: ["example.com", "example.co.uk"])
+  func wholeDomain(_ zone: String) throws {
+    let configuration = try parse(file(zone: zone))
+    #expect(configuration.dns?.names[0].alias == "www.\(zone)" && configuration.warnings.joined().contains("MX"))
   }
 
   @Test("`*` takes the clients of a site's IPv6 address too") func families() throws {

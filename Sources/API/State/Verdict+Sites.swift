@@ -27,7 +27,7 @@ extension APIDNS.Site {
   package var title: String { isWitness ? "the witness of the sites" : "site \(name)" }
 
   package var absence: String? {
-    state == .silent ? "\(title) is silent: \(fault ?? "\(addresses[0]) does not answer on the link")" : nil
+    state == .silent ? "\(title) is silent\(fault.map { ": \($0)" } ?? "")" : nil
   }
 }
 

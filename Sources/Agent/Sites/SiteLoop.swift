@@ -136,7 +136,9 @@ final class SiteLoop {
     for ask in running?.node.step(now: now) ?? [] {
       if let peer = plan.peers[ask.to] {
         let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
-        if let refusal { faults.note("\(plan.dns.localAddresses[0]) \(refusal)", of: ask.to, now) }
+        guard let refusal else { continue }
+        let own = plan.dns.localAddresses[0]
+        faults.note("\(own) \(refusal) (check that this machine has \(own), and dns.site)", of: ask.to, now)
       } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
         let target = Endpoint(address: speaker, port: plan.dns.linkPort)
         DatagramSocket.send(plan.sealed(ask), from: raw, to: SocketAddress(target))

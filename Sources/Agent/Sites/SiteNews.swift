@@ -18,8 +18,7 @@ struct SiteNews {
     var events: [Event] = []
     for site in picture.sites {
       if site.state == .silent, silent.insert(site.name).inserted {
-        let cause = site.fault ?? "\(site.addresses[0]) does not answer on the link"
-        events.append(Event(kind: "site_lost", subject: site.name, cause: cause, isBad: true))
+        events.append(Event(kind: "site_lost", subject: site.name, cause: site.fault ?? "", isBad: true))
       } else if site.state == .heard, silent.remove(site.name) != nil {
         events.append(Event(kind: "site_back", subject: site.name, cause: "it answers on the link"))
       }

@@ -42,10 +42,14 @@ struct SitePicture {
     shown.lastHeardMilliseconds = link.silence.map(APISources.milliseconds)
     if let digest = link.digest {
       // The low half covers the names, of which a witness has none.
-      let differing = (digest ^ plan.terms.digest) >> (shown.isWitness || plan.dns.isWitness ? 32 : 0)
-      if differing != 0 { shown.fault = "its file has other sites or dns settings" }
-    } else {
-      shown.fault = faults.hint(of: SiteID(name), now)
+      if (digest ^ plan.terms.digest) >> 32 != 0 {
+        shown.fault = "its file has other sites, or another zone, when_split, witness or dead_after"
+      } else if digest != plan.terms.digest, !shown.isWitness, !plan.dns.isWitness {
+        shown.fault = "its file has other names, or another prefer, ttl, failback or last_resort for one"
+      }
+    } else if link.presence == .silent {
+      shown.fault =
+        faults.hint(of: SiteID(name), now) ?? "\(addresses[0]) does not answer on UDP port \(plan.dns.linkPort)"
     }
     return shown
   }

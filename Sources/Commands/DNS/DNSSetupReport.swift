@@ -3,6 +3,7 @@
 internal import Control
 internal import DNSClient
 internal import Primitives
+internal import Settings
 
 struct DNSSetupReport: Encodable {
   struct HealthCheck: Encodable {
@@ -48,6 +49,7 @@ struct DNSSetupReport: Encodable {
       if healthChecks.isEmpty { lines.append(";   none, since this file has no name or no HTTP listener") }
     }
     if plan.dns.isWitness { lines.append("; A witness knows no names. Run this on a site to get their records too.") }
+    if let warning = plan.dns.delegationWarning { lines.append("; Warning: \(warning).") }
     let records = plan.records
     if !records.isEmpty { lines.append("; Paste these records at your DNS host:") }
     let nameWidth = records.map(\.name.count).max() ?? 0

@@ -3,7 +3,7 @@
 package import Control
 
 extension Views {
-  /// The reasons for exit status 1: names that no fit site serves, and sites that are not heard.
+  /// The reasons for exit status 1: names that no fit site serves, sites that are not heard or differ, and failing updates.
   package static func troubles(of dns: APIDNS) -> [String] {
     let names = dns.names.compactMap { name -> String? in
       switch name.state {
@@ -17,6 +17,8 @@ extension Views {
     }
     let unheard = dns.sites.filter { $0.state != .here && $0.state != .heard }
     return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not heard yet" : $0.state.rawValue)" }
+      + dns.sites.filter { $0.state == .heard }.compactMap { site in site.fault.map { "\(site.name): \($0)" } }
+      + (dns.updates?.fault == nil ? [] : ["updates fail"])
   }
 
   /// The first line is the verdict.

@@ -14,7 +14,13 @@ extension Explainer {
         "node", name, state: "alive",
         "\(name) is " + (status.membership == nil ? "a lone balancer" : "a server of a zone"))
       result.why = ["its status is \(status.verdict.rawValue)"] + status.reasons
-      if status.membership == nil {
+      if let dns = status.dns {
+        result.changes = [
+          dns.names.isEmpty
+            ? "if it fails, the sites keep their majority while they hear each other"
+            : "if it fails, another site takes its names (see afloat dns)"
+        ]
+      } else if status.membership == nil {
         result.changes = ["if it fails, no node takes over; cluster: and vips: in the file would change that"]
       }
     } else {

@@ -15,6 +15,12 @@ extension Explainer {
     }
     var result = begin(
       "server", name, state: server.state.rawValue, "server \(name) (\(server.address)) is \(words(server.state))")
+    // Users cannot put "@" into the name of a pool.
+    if pool.name.contains("@") {
+      result.why = ["it is the way to site \(server.name), and is down while that site is silent"]
+      result.changes = ["it gets clients while this site may not serve them and that one does (see afloat dns)"]
+      return result
+    }
     let rule = rules.pools[pool.name]
     if rule?.checked == false { result.why.append("pool \(pool.name) has check: none") }
     if !server.lastCheck.isEmpty { result.why.append("last check: \(server.lastCheck)") }

@@ -1,0 +1,20 @@
+// Tells a domain that is bought from a registry from a zone below one.
+
+package import Control
+
+extension DNSConfiguration {
+  /// Registries of countries sell names below these, as in `example.co.uk`. The whole list of such suffixes changes weekly.
+  private static let registryLabels: Set<Substring> = ["ac", "co", "com", "edu", "gov", "ne", "net", "or", "org"]
+
+  /// The zone looks like a whole domain, whose parent belongs to a registry.
+  var isWholeDomain: Bool {
+    let labels = zone.split(separator: ".")
+    return labels.count <= 2 || labels.count == 3 && labels[2].count == 2 && Self.registryLabels.contains(labels[1])
+  }
+
+  package var delegationWarning: String? {
+    guard isWholeDomain, port != nil, update == nil else { return nil }
+    return "dns.zone \(zone) is a whole domain: once it is delegated, its MX, TXT and other records are gone "
+      + "(use a zone below it, such as ha.\(zone))"
+  }
+}
