@@ -58,6 +58,8 @@ package final class Supervisor: NodeControls, Service {
   private let isStopping = Mutex(false)
   private let leaseHandler = Mutex<(@Sendable (String, UInt64) -> Void)?>(nil)
   private let proofHandler = Mutex<(@Sendable () -> Void)?>(nil)
+  /// On the boot clock: the first orders about names that the balancer has not confirmed.
+  let namesWaitSince = Mutex<Instant?>(nil)
   /// For announcements. Kept open here, since closing the last descriptor of one would delay the end of a dead elector,
   /// and with it the guardian, by 5 to 15 ms.
   private let packets: PacketSocket?
@@ -164,6 +166,10 @@ package final class Supervisor: NodeControls, Service {
   func leaseIs(_ number: UInt64, of service: String) { leaseHandler.withLock { $0 }?(service, number) }
   /// `handler` is called when the name server waits for a sign of life of another site; it must not wait.
   func watchQuestions(_ handler: @escaping @Sendable () -> Void) { proofHandler.withLock { $0 = handler } }
+  func post(names orders: [NameOrder]) {
+    namesWaitSince.withLock { $0 = $0 ?? Clock.boot }
+    post(.names(orders))
+  }
   func askSites() { proofHandler.withLock { $0 }?() }
   package func record(_ kind: String, subject: String, cause: String) {
     events.record(kind, subject: subject, cause: cause)

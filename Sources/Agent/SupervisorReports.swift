@@ -101,6 +101,7 @@ extension SupervisorLoop {
         "server_\(state.rawValue)", subject: "\(pool)/\(server)", cause: cause,
         level: state == .down ? .warning : .info)
     case .poolChanged(let pool, let cause): events.record("pool_changed", subject: pool, cause: cause)
+    case .namesTaken: supervisor.namesWaitSince.withLock { $0 = nil }
     case .proofWanted: supervisor.askSites()
     case .figures(let figures, let token): figuresAre(figures, token)
     case .quietened(let token):

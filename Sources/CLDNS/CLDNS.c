@@ -246,9 +246,9 @@ afloat_dns_reply afloat_dns_replace(
   packet *message = question(zone, type_soa, 0);
   if (!message) return reply;
   ldns.pkt_set_opcode(message, opcode_update);
-  if (push_deletion(message, name, type_a) && push_deletion(message, name, type_aaaa) &&
-      push_deletion(message, name, type_cname) && push_additions(message, records) && sign(message, key))
-    reply = exchange(server, message, &key);
+  bool is_cleared = !name || (push_deletion(message, name, type_a) && push_deletion(message, name, type_aaaa) &&
+                              push_deletion(message, name, type_cname));
+  if (is_cleared && push_additions(message, records) && sign(message, key)) reply = exchange(server, message, &key);
   ldns.pkt_free(message);
   return reply;
 }

@@ -266,6 +266,8 @@ package enum BalancerReport: Codable, Sendable {
   case quietened(token: UInt64)
   /// Questions wait for a new sign of life of another site.
   case proofWanted
+  /// The answer to each `BalancerCommand.names`.
+  case namesTaken
   case figures(BalancerFigures, token: UInt64)
   /// Asks for SYNs to these addresses, and to no others, to be dropped on all listening sockets, because some kernels let
   /// only the privileged attach a socket filter. Comes before the `quietened` that counts on it. The balancer removes the

@@ -25,10 +25,11 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   }
 
   /// The value of a name: addresses, or a CNAME.
-  package enum Target: Codable, Equatable, Sendable {
+  package enum Target: Codable, Equatable, Sendable, CustomStringConvertible {
     case addresses([IPAddress])
     case host(String)
 
+    package var description: String { words.joined(separator: ", ") }
     package var words: [String] {
       switch self {
       case .addresses(let addresses): addresses.map(\.description)

@@ -51,9 +51,13 @@ package struct DNSLibrary: Sendable {
   func send(_ job: UpdateJob, until deadline: Instant) -> DNSOutcome {
     let lines = job.records.map { "\($0.name). \(job.ttlSeconds) IN \($0.type.rawValue) \($0.data)" }
     let server = Self.server(job.server, overTCP: true, deadline)
+    // RFC 2136, 2.5.4: class NONE deletes one record, and no name has this one.
+    let trial = "\(job.name). 0 NONE A 0.0.0.0"
     return Self.take(
       Self.with(job.key) {
-        afloat_dns_replace(server, $0, job.zone + ".", job.name + ".", lines.joined(separator: "\n"))
+        job.target == nil
+          ? afloat_dns_replace(server, $0, job.zone + ".", nil, trial)
+          : afloat_dns_replace(server, $0, job.zone + ".", job.name + ".", lines.joined(separator: "\n"))
       })
   }
 

@@ -6,14 +6,15 @@ package import Primitives
 package struct UpdateJob: Codable, Sendable {
   package var name: String
   package var ttlSeconds: Int
-  package var target: DNSConfiguration.Target
+  /// Nil: a trial of the key, which changes nothing.
+  package var target: DNSConfiguration.Target?
   package var server: Endpoint
   package var zone: String
   package var key: TSIGKey
   package var keyFile: String
 
   package init(
-    name: String, ttlSeconds: Int, target: DNSConfiguration.Target, server: Endpoint, zone: String, key: TSIGKey,
+    name: String, ttlSeconds: Int, target: DNSConfiguration.Target?, server: Endpoint, zone: String, key: TSIGKey,
     keyFile: String
   ) {
     self.name = name
@@ -29,6 +30,7 @@ package struct UpdateJob: Codable, Sendable {
     switch target {
     case .addresses(let addresses): addresses.map { DNSRecord(name, $0) }
     case .host(let host): [DNSRecord(name, .cname, DNSName.plain(host))]
+    case nil: []
     }
   }
 
@@ -36,7 +38,7 @@ package struct UpdateJob: Codable, Sendable {
   package var fault: String? {
     let hosts = [name, zone] + records.values(.cname, of: name)
     if let host = hosts.first(where: { !DNSName.isValid($0) }) { return "\(host.debugDescription) is no domain name" }
-    if records.isEmpty { return "there is no address for \(name)" }
+    if records.isEmpty, target != nil { return "there is no address for \(name)" }
     if !(0...Int(Int32.max)).contains(ttlSeconds) { return "\(ttlSeconds) s is no TTL" }
     // A server would delete the addresses and then ignore the CNAME.
     guard case .host = target, name == zone else { return nil }

@@ -11,9 +11,9 @@ package enum ZoneUpdate {
   private static let keptOutputByteCount = 1_024
 
   /// Replaces the A, AAAA and CNAME sets of the full name `name` in one update. The call blocks for at most about 5 s.
-  /// It returns nil, or a fault that holds no secret.
+  /// It returns nil, or a fault that holds no secret. Without `target` it only tries whether the key may change the name.
   package static func send(
-    name: String, ttlSeconds: Int, target: DNSConfiguration.Target, to update: DNSConfiguration.Update, user: String
+    name: String, ttlSeconds: Int, target: DNSConfiguration.Target?, to update: DNSConfiguration.Update, user: String
   ) -> String? {
     do {
       let job = UpdateJob(

@@ -208,6 +208,18 @@ package struct Doctor: Sendable {
         }
       }
     }
+    if let dns = configuration.dns {
+      for endpoint in dns.endpoints + [Endpoint(address: dns.localAddresses[0], port: dns.linkPort)] {
+        do throws(SystemError) {
+          _ = try DatagramSocket.open(endpoint)
+          if endpoint.port == dns.port { try ListeningSocket.checkIsFree(endpoint) }
+          good.append("\(endpoint) (dns)")
+        } catch {
+          let remedy = "free the port (ss -ltunp shows its program), and run as root for a port below 1024"
+          findings.append(Finding(.listeners, .failure, "dns: \(error)", remedy))
+        }
+      }
+    }
     if findings.isEmpty, !good.isEmpty {
       findings.append(Finding(.listeners, .ok, "\(Spoken.list(good)) can be listened on"))
     }

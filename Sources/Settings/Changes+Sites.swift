@@ -7,9 +7,13 @@ extension Configuration {
     guard var before = dns, var after = next.dns else {
       return dns == next.dns ? [] : [dns == nil ? "sites and dns are new" : "sites and dns are removed"]
     }
-    // These two follow from other keys.
-    for place in before.names.indices { (before.names[place].pools, before.names[place].leader) = ([], nil) }
-    for place in after.names.indices { (after.names[place].pools, after.names[place].leader) = ([], nil) }
+    // These follow from other keys.
+    func plain(_ name: DNSConfiguration.Name) -> DNSConfiguration.Name {
+      var name = name
+      (name.fullName, name.pools, name.leader) = ("", [], nil)
+      return name
+    }
+    (before.names, after.names) = (before.names.map(plain), after.names.map(plain))
     let lines =
       Changes.named("site", before.sites.map { ($0.name, $0) }, after.sites.map { ($0.name, $0) })
       + Changes.named("dns: name", before.names.map { ($0.name, $0) }, after.names.map { ($0.name, $0) })

@@ -76,6 +76,12 @@ extension Reader {
       }
       sites.append(.init(name: name, addresses: addresses))
     }
+    for family in [IPAddress.Family.v4, .v6] {
+      let lacking = sites.filter { !$0.addresses.contains { $0.family == family } }
+      guard let site = lacking.first, lacking.count < sites.count else { continue }
+      remarks.append(
+        "site \(site.name) has no \(family.words) address, so clients with only that family lose its names")
+    }
     if sites.count < 2, problems.count == before {
       add(field.position, "sites names \(sites.isEmpty ? "no site" : "one site")", "for instance \(Self.sitesShape)")
     }

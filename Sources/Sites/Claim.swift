@@ -31,6 +31,9 @@ struct Claim: Sendable {
     if !isWanted { (grants, leaseEnd, isNewcomer) = ([:], Self.never, false) }
   }
 
+  /// Stops asking, and serves until the lease ends. No other site could get it earlier.
+  mutating func letLapse() { (wants, grants, isNewcomer) = (false, [:], false) }
+
   /// The lease lasts as long as the grants of two voters do.
   mutating func count(_ voter: SiteID, until: Instant) {
     guard wants else { return }
@@ -40,8 +43,8 @@ struct Claim: Sendable {
 
   /// Copies the speaker's lease. It counts from the ask, so it ends here no later than there.
   mutating func follow(_ report: NameReport, asked: Instant) {
-    want(report.wants)
-    if wants, report.leaseLeft > .zero { leaseEnd = max(leaseEnd, asked + report.leaseLeft) }
+    (wants, grants) = (report.wants, [:])
+    leaseEnd = report.leaseLeft > .zero ? max(leaseEnd, asked + report.leaseLeft) : Self.never
     if !report.isProvisional { provisionalUntil = Self.never }
   }
 
@@ -59,7 +62,7 @@ struct Claim: Sendable {
 
   func report(needsLease: Bool, now: Instant) -> NameReport {
     NameReport(
-      health: health, wants: wants, isActive: wants && (!needsLease || now < leaseEnd), isDue: isDue,
+      health: health, wants: wants, isActive: needsLease ? now < leaseEnd : wants, isDue: isDue,
       isProvisional: now < provisionalUntil, isNewcomer: isNewcomer, waited: waitingSince.map { now - $0 },
       leaseLeft: now < leaseEnd ? leaseEnd - now : .zero)
   }

@@ -153,7 +153,7 @@ extension SiteNode {
     } else if claim.health != .fit {
       claim.want(false)
     } else if let active, active.site == terms.own {
-      claim.want(!better.contains { $0.isFit && $0.report.isDue })
+      if better.contains(where: { $0.isFit && $0.report.isDue }) { claim.letLapse() } else { claim.want(true) }
     } else if let active {
       claim.want(false)
       if active.presence.isHeard, name.rank(of: active.site) > better.count {

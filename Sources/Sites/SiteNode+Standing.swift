@@ -73,8 +73,10 @@ extension SiteNode {
     }
     if terms.needsMajority {
       let followers = terms.names.filter { $0.leader == name.id }.map { incumbent($0, candidates($0, now), now) }
-      standing.forwardTo = ([active] + followers).compactMap { $0?.site.site }.first { $0 != terms.own }
-      standing.servesHere = active != nil && standing.forwardTo == nil
+      let elsewhere = ([active] + followers).compactMap { $0?.site }.first { $0.site != terms.own }
+      standing.servesHere = active != nil && elsewhere == nil
+      // Across a cut, clients would wait for a connection that never comes.
+      if let elsewhere, elsewhere.presence.isHeard { standing.forwardTo = elsewhere.site }
       if standing.servesHere { standing.until = claim.leaseEnd }
     } else {
       standing.servesHere = all.contains { $0.site == terms.own && $0.isFit }

@@ -69,7 +69,8 @@ private func file(
 
   @Test("`*` takes the clients of a site's IPv6 address too") func families() throws {
     let configuration = try parse(file(sites: "a: [203.0.113.10, '2001:db8::1'], b: 198.51.100.10"))
-    #expect(configuration.listeners[0].bind.count == 2 && configuration.warnings.isEmpty)
+    #expect(configuration.listeners[0].bind.count == 2)
+    #expect(configuration.warnings.map { $0.prefix(26) } == ["site b has no IPv6 address"])
   }
 
   private func routes(dns extra: String, _ change: (inout NameOrder) -> Void) throws -> [[RouteConfiguration]] {

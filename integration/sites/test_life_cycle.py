@@ -98,6 +98,17 @@ def test_a_hanging_agent_leaves_no_old_answer_behind(sites):
     lab.wait_for("berlin")
 
 
+def test_a_hanging_balancer_loses_the_name_before_it_is_replaced(sites):
+    lab = sites().start()
+    balancer = lab.berlin.agent.balancer
+    os.kill(balancer, signal.SIGSTOP)
+    try:
+        lab.wait_for("helsinki", at=[lab.helsinki])
+        assert lab.berlin.agent.balancer == balancer
+    finally:
+        os.kill(balancer, signal.SIGCONT)
+
+
 def test_a_stopping_agent_hands_its_names_over_without_waiting_for_dead_after(sites):
     lab = sites(changes={"dns": {"dead_after": "4s"}}).start()
     assert lab.berlin.agent.stop() == 0

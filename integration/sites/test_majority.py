@@ -141,21 +141,22 @@ def test_the_balancer_of_a_frozen_agent_gives_up_in_time(lab):
 
 def test_a_stalled_balancer_serves_no_request_of_its_backlog_after_the_lease(lab):
     balancer = lab.berlin.agent.balancer
-    waiting = [lab.client.connect(lab.berlin.address, 80) for _ in range(5)]
+    waiting = [http.client.HTTPConnection("www.example.com") for _ in range(5)]
     for connection in waiting:
-        connection.sendall(b"GET / HTTP/1.1\r\nHost: www.example.com\r\n\r\n")
-        assert b"berlin" in connection.recv(65536)
+        connection.sock = lab.client.connect(lab.berlin.address, 80)
+        connection.request("GET", "/")
+        assert b"berlin" in connection.getresponse().read()
     os.kill(balancer, signal.SIGSTOP)
     try:
         lab.cut_between("berlin", "helsinki", "witness")
         lab.wait_for("helsinki", at=[lab.helsinki])
         for connection in waiting:
-            connection.sendall(b"GET / HTTP/1.1\r\nHost: www.example.com\r\n\r\n")
+            connection.request("GET", "/")
     finally:
         os.kill(balancer, signal.SIGCONT)
     for connection in waiting:
-        with connection:
-            assert connection.recv(65536).startswith(b"HTTP/1.1 503")
+        with contextlib.closing(connection):
+            assert connection.getresponse().status == 503
 
 
 def test_cuts_that_keep_changing(lab):

@@ -85,6 +85,21 @@ def test_a_wrong_key_is_shown_and_no_secret_is(sites, kind):
     wait_until(lambda: updates(lab.berlin)["fault"] is None, 10, "the end of the fault", 0.1)
 
 
+@pytest.mark.parametrize("kind", ["bind", "knot"])
+def test_a_wrong_key_at_the_standby_shows_before_the_failover(sites, kind):
+    lab = prepare(sites, kind, [], "line")
+    lab.helsinki.put("tsig.key", key_file("line", base64.b64encode(bytes(range(32))).decode()))
+    lab.start(wait=False)
+    wait_for_records(lab, lab.berlin.address)
+    agent = lab.helsinki.agent
+    wait_until(lambda: updates(lab.helsinki).get("fault") and agent.query("status")["verdict"] == "DEGRADED", 20, "the fault", 0.1)
+    assert agent.afloat("dns").returncode == 1
+    lab.helsinki.put("tsig.key", key_file("line", lab.parent.secret))
+    wait_until(lambda: updates(lab.helsinki)["fault"] is None, 20, "the end of the fault", 0.1)
+    wait_for_records(lab, lab.berlin.address)
+    assert updates(lab.helsinki)["sent"] == 0
+
+
 def test_an_update_is_repeated_until_the_server_is_back(sites):
     lab = prepare(sites, "knot", [])
     lab.start(wait=False).wait_until_fit()

@@ -6,7 +6,10 @@ internal import Settings
 extension Verdict {
   static func judgeSites(_ sources: APISources, _ critical: inout [String], _ degraded: inout [String]) {
     guard let dns = sources.dns else { return }
-    critical += dns.names.compactMap(\.outage) + [dns.updates?.failure].compactMap { $0 }
+    critical += dns.names.compactMap(\.outage)
+    if let failure = dns.updates?.failure {
+      if dns.isStandby { degraded.append(failure) } else { critical.append(failure) }
+    }
     for site in dns.sites {
       if let words = site.absence ?? site.fault.map({ "\(site.title): \($0)" }) { degraded.append(words) }
     }
@@ -21,6 +24,11 @@ extension Verdict {
     let names = (sources.configuration.dns?.names ?? []).filter { $0.pools.contains(pool) }.map(\.name)
     return sources.dns?.names.filter { names.contains($0.name) }.compactMap(\.forwardedTo).first
   }
+}
+
+extension APIDNS {
+  /// Other sites serve all names.
+  package var isStandby: Bool { names.allSatisfy { $0.state == .served && $0.site != site } }
 }
 
 extension APIDNS.Site {
@@ -47,5 +55,5 @@ extension APIDNS.Name {
 }
 
 extension APIDNS.Updates {
-  package var failure: String? { fault.map { "the name server \(server) is not updated: \($0)" } }
+  package var failure: String? { fault.map { "the name server \(server) takes no updates from here: \($0)" } }
 }

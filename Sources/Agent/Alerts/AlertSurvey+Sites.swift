@@ -20,7 +20,10 @@ extension APIDNS {
           } ?? .unknown(.siteDown, subject))
       }
       if name.state != .unknown, let answer = name.settledAnswer {
-        facts.append(.held(.siteChanged, name.fullName, by: answer, cause: name.reason))
+        // A site that is back already cannot tell why it lost the name.
+        let better = name.candidates.prefix { !$0.active }
+        let cause = !better.isEmpty && better.allSatisfy { $0.health == .fit } ? "" : name.reason
+        facts.append(.held(.siteChanged, name.fullName, by: answer, cause: cause))
       }
       if !mayJudgeOutages || name.state == .waiting {
         facts.append(.unknown(.critical, "name/\(name.name)"))
@@ -29,6 +32,9 @@ extension APIDNS {
       }
     }
     guard let failure = updates?.failure else { return facts }
-    return facts + [Fact(.critical, "dns/update", text: failure, recovery: "updates of DNS no longer fail here")]
+    return facts + [
+      Fact(
+        isStandby ? .siteDown : .critical, "dns/update", text: failure, recovery: "updates of DNS no longer fail here")
+    ]
   }
 }

@@ -7,6 +7,7 @@ internal import Kernel
 internal import Logging
 internal import Primitives
 internal import Sites
+internal import Synchronization
 
 final class SiteLoop {
   /// Between two asks, however many questions wait for one.
@@ -26,6 +27,8 @@ final class SiteLoop {
   private var faults = LinkFaults()
   private var patience = HealthPatience()
   private var fitness: NameFitness?
+  /// A reload may bring another TSIG key under the same path.
+  private var planCount = 0
   private var updateCount = 0
   private var lookups: UInt64 = 0
   private var lastOrders: [NameOrder] = []
@@ -69,6 +72,7 @@ final class SiteLoop {
 
   private func reconfigure() throws {
     keeper.wakeUp.clear()
+    planCount += 1
     func links(_ sockets: SiteSockets?) -> [Int32] { [sockets?.link, sockets?.member].compactMap { $0 } }
     let (next, now) = (keeper.current, Clock.boot)
     for raw in links(running?.setup.sockets) { poller.remove(raw) }
@@ -96,6 +100,10 @@ final class SiteLoop {
   private func observe(_ view: NodeView) {
     guard let plan = running?.setup.plan else { return }
     let now = Clock.boot
+    var view = view
+    // The supervisor gives a hanging balancer ten seconds. Clients cannot wait that long, but a large reload may take one.
+    let waited = now - (keeper.supervisor.namesWaitSince.withLock { $0 } ?? now)
+    if waited > max(plan.dns.deadAfter, .seconds(2)) { view.balancerReady = false }
     let judged = patience.fitness(plan, view, keeper.outside, now: now)
     fitness = judged
     for (name, rule) in zip(plan.dns.names, plan.terms.names) {
@@ -157,7 +165,7 @@ final class SiteLoop {
     let isDue = isNews || now >= nextPicture
     guard isDue || orders.map(\.provenAt) != lastOrders.map(\.provenAt) else { return }
     lastOrders = orders
-    if !orders.isEmpty { keeper.supervisor.post(.names(orders)) }
+    if !orders.isEmpty { keeper.supervisor.post(names: orders) }
     guard isDue else { return }
     nextPicture = now + plan.terms.interval
     var shown = SitePicture(
@@ -167,7 +175,7 @@ final class SiteLoop {
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
       running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,
-      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" })
+      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"])
     shown.updates = keeper.updater.shown
     keeper.shown = shown
     for event in news.take(shown) {

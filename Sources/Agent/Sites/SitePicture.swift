@@ -68,7 +68,11 @@ struct SitePicture {
     case .active(let site):
       let better = shown.candidates.prefix { $0.site != plan.name(of: site) }.map(Self.words)
       shown.state = .served
-      shown.reason = better.isEmpty ? "\(plan.name(of: site)) is preferred and fit" : better.joined(separator: "; ")
+      let isHeard = standing.candidates.contains { $0.site == site && $0.presence.isHeard }
+      shown.reason =
+        !isHeard
+        ? "the third voter backs \(plan.name(of: site))"
+        : better.isEmpty ? "\(plan.name(of: site)) is preferred and fit" : better.joined(separator: "; ")
     case .likely(let site):
       let doubted = standing.candidates.first { $0.report.isActive }.map { plan.name(of: $0.site) }
       shown.state = .served
@@ -106,13 +110,13 @@ struct SitePicture {
     case .fit: shown.health = .fit
     case .unknown:
       (shown.health, shown.cause) = (
-        .unknown, site.presence.isHeard ? "its checks have not finished" : "it has not been heard yet"
+        .unknown, site.presence.isHeard ? "its checks have not finished" : "there is no news of it"
       )
     case .stopping: shown.cause = "its agent is stopping"
     case .outvoted: shown.cause = "it hears no other voter"
     case .excluded: shown.cause = "its file does not have this name"
     case .lacks(let place):
-      shown.cause = "it lacks \(name.requires.dropFirst(Int(place)).first?.words ?? "a requirement")"
+      shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
       if let own, own.health == site.report.health { shown.cause = own.cause }
     }
     if let waited = site.report.waited {

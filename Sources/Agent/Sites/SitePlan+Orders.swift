@@ -28,13 +28,13 @@ extension SitePlan {
 
   /// Each name has one writer: the active site, or else the best site that is not silent.
   func updates(_ standings: [NameStanding], _ orders: [NameOrder], silent: [String]) -> [ZoneUpdater.Record] {
-    zip(dns.names, zip(standings, orders)).compactMap { name, outcome in
+    zip(dns.names, zip(standings, orders)).map { name, outcome in
       switch outcome.0.answer {
       case .active(terms.own): break
       case .noneFit where name.prefer.first(where: { !silent.contains($0) }) == dns.site: break
-      default: return nil
+      default: return .init(name: name, target: nil)
       }
-      return dns.target(of: outcome.1.answer, for: name).map { .init(name: name, target: $0) }
+      return .init(name: name, target: dns.target(of: outcome.1.answer, for: name))
     }
   }
 }

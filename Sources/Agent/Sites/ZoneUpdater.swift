@@ -10,7 +10,8 @@ internal import Synchronization
 final class ZoneUpdater: Sendable {
   struct Record: Equatable, Sendable {
     var name: DNSConfiguration.Name
-    var target: DNSConfiguration.Target
+    /// Nil: another site writes the name. This one only tries its key, or a wrong one would show at the failover.
+    var target: DNSConfiguration.Target?
   }
 
   /// A late update of the previous writer may have landed after ours, so each is sent once more after this time.
@@ -28,6 +29,9 @@ final class ZoneUpdater: Sendable {
     var isTold = false
     var pause = TimeSpan.seconds(1)
     var fault: String?
+
+    /// Trials never delay an update.
+    var urgency: (Int, Instant) { (record.target == nil ? 1 : 0, due) }
   }
 
   private struct State {
@@ -75,7 +79,9 @@ final class ZoneUpdater: Sendable {
         state.lastNumber += 1
         state.jobs.append(Job(record: record, number: state.lastNumber, due: now))
       }
-      guard !state.isBusy, let job = state.jobs.min(by: { $0.due < $1.due }), job.due <= now else { return nil }
+      guard !state.isBusy, let job = state.jobs.filter({ $0.due <= now }).min(by: { $0.urgency < $1.urgency }) else {
+        return nil
+      }
       state.isBusy = true
       return job
     }
@@ -99,14 +105,13 @@ final class ZoneUpdater: Sendable {
     }
     state.withLock { state in
       state.isBusy = false
-      if fault == nil { state.sent += 1 } else { state.failed += 1 }
+      if fault != nil { state.failed += 1 } else if job.record.target != nil { state.sent += 1 }
       if let place = state.jobs.firstIndex(where: { $0.number == job.number }) { state.jobs[place] = after }
     }
     let name = job.record.name
     if let fault, job.fault == nil {
       events.record("dns_update_failed", subject: name.name, cause: fault, level: .warning)
-    } else if fault == nil, !job.isTold {
-      let words = job.record.target.words.joined(separator: ", ")
+    } else if fault == nil, !job.isTold, let words = job.record.target {
       events.record("dns_updated", subject: name.name, cause: "\(update.server) has \(name.fullName) at \(words)")
     }
   }

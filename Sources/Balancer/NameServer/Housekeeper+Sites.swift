@@ -31,6 +31,7 @@ extension Housekeeper {
   mutating func take(_ orders: [NameOrder], _ now: Instant) {
     (sites.orders, sites.firstOrdersDue) = (orders, nil)
     followSites(now)
+    report(.namesTaken)
   }
 
   /// Call it after new orders, after a new configuration, and at `sites.nextLook`.

@@ -82,17 +82,25 @@ struct DNSSetupCommand: ParsableCommand {
   private func check(_ plan: SetupPlan) throws -> [SetupFinding] {
     let library: DNSLibrary
     do { library = try DNSLibrary() } catch { return [.problem(error.description, nil)] }
-    let key = plan.dns.update.map { [Self.finding(ofKey: $0.keyFile)] } ?? []
+    let deadline = Clock.monotonic + Self.timeLimit
+    let key = plan.dns.update.map { [Self.finding(ofKeyOf: $0, plan.dns.names)] } ?? []
     let resolvers = try resolvers()
     // The replies come from strangers, so root gives up its powers first. A container may forbid that; the check goes on then.
     if Privileges.isRoot { _ = try? Privileges.drop(to: Privileges.serviceUser(), keeping: []) }
-    let deadline = Clock.monotonic + Self.timeLimit
     return key + SetupJudge.findings(plan, SetupFacts(plan, resolvers: resolvers) { library.ask($0, until: deadline) })
   }
 
   /// As in `afloat check`, an absent key is no fault, so a file can be checked away from its nodes.
-  private static func finding(ofKey path: String) -> SetupFinding {
+  private static func finding(ofKeyOf update: DNSConfiguration.Update, _ names: [DNSConfiguration.Name]) -> SetupFinding
+  {
+    let path = update.keyFile
     guard Files.exists(path) else { return .note("the TSIG key \(path) is not here") }
-    return ZoneUpdate.faultOfKey(at: path).map { .problem($0, nil) } ?? .ok("\(path) holds a TSIG key")
+    if let fault = ZoneUpdate.faultOfKey(at: path) { return .problem(fault, nil) }
+    for name in names {
+      let fault = ZoneUpdate.send(
+        name: name.fullName, ttlSeconds: 0, target: nil, to: update, user: Privileges.serviceUser())
+      if let fault { return .problem("an update of \(name.fullName) would fail: \(fault)", nil) }
+    }
+    return .ok("\(update.server) takes updates with the key \(path)")
   }
 }

@@ -3,7 +3,7 @@
 package import Control
 
 extension Views {
-  /// The reasons for exit status 1: names that no fit site serves, sites that are not heard or differ, and failing updates.
+  /// The reasons for exit status 1: names that no fit site serves, sites that are not heard, unfit or differ, and failing updates.
   package static func troubles(of dns: APIDNS) -> [String] {
     let names = dns.names.compactMap { name -> String? in
       switch name.state {
@@ -18,6 +18,9 @@ extension Views {
     let unheard = dns.sites.filter { $0.state != .here && $0.state != .heard }
     return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not heard yet" : $0.state.rawValue)" }
       + dns.sites.filter { $0.state == .heard }.compactMap { site in site.fault.map { "\(site.name): \($0)" } }
+      + Set(dns.names.flatMap(\.candidates).filter { $0.health == .unfit }.map(\.site)).sorted().map {
+        "\($0) is unfit"
+      }
       + (dns.updates?.fault == nil ? [] : ["updates fail"])
   }
 
