@@ -5,6 +5,7 @@ internal import Control
 internal import Kernel
 internal import Logging
 internal import Primitives
+internal import Synchronization
 internal import Zone
 
 struct ServerEvent: Hashable {

@@ -30,8 +30,9 @@ extension SiteWorld {
     world.start(0)
     world.moveVIP(of: 0, to: 0)
     world.run(for: .seconds(9)) { #expect(!$0.answers.contains(.active(berlin))) }
-    world.run(for: .seconds(3))
-    #expect(world.answers == [.active(berlin), .active(berlin)])
+    var unserved = 0
+    world.run(for: .seconds(3)) { if $0.serving.isEmpty { unserved += 10 } }
+    #expect(world.answers == [.active(berlin), .active(berlin)] && unserved <= 400)
   }
 
   @Test(

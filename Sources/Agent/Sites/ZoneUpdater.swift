@@ -30,7 +30,7 @@ final class ZoneUpdater: Sendable {
     var pause = TimeSpan.seconds(1)
     var fault: String?
 
-    /// Trials never delay an update.
+    /// Updates go before trials.
     var urgency: (Int, Instant) { (record.target == nil ? 1 : 0, due) }
   }
 
