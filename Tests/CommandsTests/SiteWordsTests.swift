@@ -31,7 +31,7 @@ import Testing
   @Test("the tables show the answer, the candidates and the sites") func tables() {
     #expect(
       views.dns(dns) == """
-        OK
+        DEGRADED: berlin is unfit
         zone ha.example.com, when_split serve, seen from berlin (n1 speaks for it)
 
         NAME                SITE      ANSWER          TTL  REASON
@@ -54,7 +54,7 @@ import Testing
     "a name without a fit site is a trouble", arguments: [APIDNS.Name.State.waiting, .unknown, .lastResort, .allDown])
   mutating func unserved(_ state: APIDNS.Name.State) {
     dns.names[0].state = state
-    #expect(Views.troubles(of: dns).count == 1)
+    #expect(Views.troubles(of: dns).count { $0.hasPrefix("www.ha.example.com") } == 1)
   }
 
   @Test("waits, silence and failed updates are shown") mutating func details() {
@@ -63,7 +63,7 @@ import Testing
     dns.updates = APIDNS.Updates(server: "192.0.2.53:53")
     dns.updates?.fault = "REFUSED\u{1b}"
     let text = views.dns(dns)
-    #expect(text.hasPrefix("DEGRADED: helsinki is silent\n"))
+    #expect(text.hasPrefix("DEGRADED: helsinki is silent; berlin is unfit; updates fail\n"))
     for words in ["in 9 m", "silent, heard 12 s ago", "failing: REFUSED\u{fffd}"] { #expect(text.contains(words)) }
     #expect(views.siteSummary(dns).contains("updates fail"))
   }
