@@ -8,8 +8,7 @@ plugin. dnsperf may be the slower side, so the CPU per answer is the better comp
 
 killed: every client has a resolver of its own, which knows the delegation and has not yet met the dead site. A time runs from the
 client's first question to its first page, and leaves out a browser's patience with a dead address. A client repeats its question
-each second. The clients with a cached answer got it just before the kill. They may get the dead address for the
-detection plus the TTL, and then have the 2 s of the others, since their resolver may ask the dead site first.
+each second. The clients with a cached answer got it just before the kill.
 The exit status is 0 only if every bar is met.
 """
 
@@ -155,8 +154,7 @@ def killed(rounds: int) -> tuple[bool, list[Sample]]:
         print(f"  {'client':28}" + "".join(f"{kind:>14}" for kind in RESOLVERS) + "   got the dead address   over the bar")
         for moment in (*MOMENTS, None):
             row = [one for one in samples if (one.mode, one.moment) == (mode, moment)]
-            over = sum(one.stale > detection + TTL or one.seconds - one.stale > UNCACHED_BAR if moment is None
-                       else one.seconds > UNCACHED_BAR for one in row)
+            over = sum(one.seconds > (detection + TTL if moment is None else UNCACHED_BAR) for one in row)
             met &= not over
             times = [[one.seconds for one in row if one.resolver == kind] for kind in RESOLVERS]
             print(f"  {'cached at the kill' if moment is None else f'asks {moment:.1f} s after the kill':28}"
