@@ -3,7 +3,6 @@
 // one that has been full for long. A flood of more keys than there are slots so forgives some of them a part of what they
 // have taken; it never locks anybody out and never costs more memory.
 
-internal import Glibc
 internal import Primitives
 internal import Routing
 internal import Synchronization
@@ -29,10 +28,7 @@ struct RateTable: @unchecked Sendable {
   /// `seed` is random, so that nobody can choose keys that meet in one group.
   init(seed: (UInt64, UInt64)) {
     // Zeroes are free slots, and a table that is never used takes no memory.
-    guard let memory = calloc(Self.slotCount, MemoryLayout<RateSlot>.stride) else {
-      preconditionFailure("no memory for the table of rate limits")
-    }
-    slots = memory.bindMemory(to: RateSlot.self, capacity: Self.slotCount)
+    slots = ZeroPages.allocate(Self.slotCount)
     self.seed = seed
   }
 

@@ -2,7 +2,6 @@
 // it wants to. A slot's figures are words in a row, the ones that every request touches first.
 
 internal import Control
-internal import Glibc
 internal import Synchronization
 
 /// One slot's figures in one worker's book.
@@ -73,10 +72,7 @@ struct TrafficBook: @unchecked Sendable {
     let place = blocks + slot / Self.blockSlotCount
     if place.pointee == nil {
       // Zeroes from the kernel are counters at zero.
-      guard let memory = calloc(Self.blockSlotCount, TrafficLines.wordCount * MemoryLayout<Counter>.stride) else {
-        preconditionFailure("no memory for figures")
-      }
-      place.pointee = memory.bindMemory(to: Counter.self, capacity: Self.blockSlotCount * TrafficLines.wordCount)
+      place.pointee = ZeroPages.allocate(Self.blockSlotCount * TrafficLines.wordCount)
       return
     }
     let lines = self[slot]

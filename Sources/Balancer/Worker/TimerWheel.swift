@@ -1,7 +1,6 @@
 // Deadlines of connections, many set and few reached. A wheel of slots with lists through an array of nodes; putting a
 // deadline off is a single store: the node stays where it is, and is put in its right place when that slot comes up.
 
-internal import Glibc
 internal import Primitives
 
 /// Time since the worker's start in ticks of `TimerWheel.tickNanoseconds`. It never wraps: 32 bits would after 795 days.
@@ -43,7 +42,7 @@ struct TimerWheel {
   /// Timers are numbered from 0 up to `capacity`.
   init(capacity: Int) {
     self.capacity = capacity
-    nodes = calloc(max(1, capacity), MemoryLayout<Node>.stride).bindMemory(to: Node.self, capacity: capacity)
+    nodes = ZeroPages.allocate(capacity)
     slots = .allocate(capacity: Self.slotCount)
     slots.initialize(repeating: -1, count: Self.slotCount)
     occupied = .allocate(capacity: Self.slotCount / 64)
@@ -51,7 +50,7 @@ struct TimerWheel {
   }
 
   func deallocate() {
-    free(nodes)
+    ZeroPages.free(nodes, count: capacity)
     slots.deallocate()
     occupied.deallocate()
   }

@@ -110,6 +110,7 @@ struct Worker: ~Copyable {
 
   /// What is read lands here, after `headroom`; one for all connections.
   private(set) var receiveArea: UnsafeMutablePointer<UInt8>
+  private var areaByteCount = 0
   private(set) var receiveByteCount = 0
   /// Heads and re-framed bodies are put together here.
   private(set) var scratch: UnsafeMutablePointer<UInt8>
@@ -182,8 +183,8 @@ struct Worker: ~Copyable {
     pathArea = .allocate(capacity: Self.pathByteCount)
     targetArea = .allocate(capacity: Self.targetByteCount)
     // All of these get their size with the first snapshot.
-    receiveArea = .allocate(capacity: 1)
-    scratch = .allocate(capacity: 1)
+    receiveArea = ZeroPages.allocate(0)
+    scratch = ZeroPages.allocate(0)
     headScratch = HeadScratch(fieldCount: 1)
     idleHeads = .allocate(capacity: 1)
     tables = .allocate(capacity: 1)
@@ -204,16 +205,14 @@ struct Worker: ~Copyable {
 
   /// Nothing is in these areas between two events.
   mutating func makeAreas(_ largestHeadByteCount: Int) {
-    receiveArea.deallocate()
-    scratch.deallocate()
+    ZeroPages.free(receiveArea, count: areaByteCount)
+    ZeroPages.free(scratch, count: scratchByteCount)
     receiveByteCount = largestHeadByteCount + Int(Self.largestWindow)
-    let areaByteCount = Self.headroom + receiveByteCount + Transport.surplusByteCount + 64
-    receiveArea = .allocate(capacity: areaByteCount)
-    receiveArea.initialize(repeating: 0, count: areaByteCount)
+    areaByteCount = Self.headroom + receiveByteCount + Transport.surplusByteCount + 64
+    receiveArea = ZeroPages.allocate(areaByteCount)
     // A head with what is added to it, and a body that is re-framed beside it.
     scratchByteCount = (receiveByteCount + Transport.surplusByteCount) * 2 + 64 * 1024
-    scratch = .allocate(capacity: scratchByteCount)
-    scratch.initialize(repeating: 0, count: scratchByteCount)
+    scratch = ZeroPages.allocate(scratchByteCount)
   }
 
   mutating func makeHeadScratch(_ fieldCount: Int) {

@@ -1,0 +1,19 @@
+// Zeroed memory from the kernel, whose pages cost nothing until they are written. calloc may clear used heap instead.
+
+internal import Glibc
+
+enum ZeroPages {
+  /// Zero bytes must be a valid `Value`.
+  static func allocate<Value: ~Copyable>(_ count: Int) -> UnsafeMutablePointer<Value> {
+    let byteCount = max(1, count) * MemoryLayout<Value>.stride
+    guard let pages = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
+      pages != MAP_FAILED
+    else { preconditionFailure("no memory for \(byteCount) bytes") }
+    return pages.bindMemory(to: Value.self, capacity: count)
+  }
+
+  /// `count` is that of the allocation.
+  static func free<Value: ~Copyable>(_ pages: UnsafeMutablePointer<Value>, count: Int) {
+    munmap(pages, max(1, count) * MemoryLayout<Value>.stride)
+  }
+}
