@@ -71,8 +71,8 @@ struct Main {
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
-    if arguments.contains("--alerts") { return search(AlertsWorld(), seeds, from: first) }
-    if arguments.contains("--sites") { return search(SitesWorld(), seeds, from: first) }
+    if arguments.contains("--alerts") { return search(PlainWorld.alerts, seeds, from: first) }
+    if arguments.contains("--sites") { return search(PlainWorld.sites, seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(

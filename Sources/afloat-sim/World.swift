@@ -65,40 +65,43 @@ struct ZoneWorld: World {
   }
 
   func summary(after seconds: Double) -> [String] {
-    totals.sorted { $0.key < $1.key }.map { "\($0)\(String(repeating: " ", count: max(1, 20 - $0.count)))\($1)" }
+    totals.sorted { $0.key < $1.key }.map(line)
   }
 }
 
-/// The alert desks of a cluster, and one receiver.
-struct AlertsWorld: World {
+/// A simulation without options, which counts one kind of thing.
+struct PlainWorld: World {
+  let label: String
+  let run: (_ seed: UInt64) -> (violation: String?, log: [String], count: Int)
   var seedCount = 0
-  var eventCount = 0
+  var count = 0
+
+  /// The alert desks of a cluster, and one receiver.
+  static var alerts: PlainWorld {
+    PlainWorld(label: "events told") { seed in
+      let outcome = AlertSimulation(seed: seed)
+      return (outcome.violation, outcome.log, outcome.eventCount)
+    }
+  }
+
+  /// Two or three sites, with or without a majority.
+  static var sites: PlainWorld {
+    PlainWorld(label: "faults") { seed in
+      let outcome = SiteSimulation(seed: seed)
+      return (outcome.violation, outcome.log, outcome.faultCount)
+    }
+  }
 
   mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
-    let outcome = AlertSimulation(seed: seed)
+    let outcome = run(seed)
     seedCount += 1
-    eventCount += outcome.eventCount
+    count += outcome.count
     return (outcome.violation, outcome.log)
   }
 
-  func summary(after seconds: Double) -> [String] {
-    ["seeds               \(seedCount)", "events told         \(eventCount)"]
-  }
+  func summary(after seconds: Double) -> [String] { [line("seeds", seedCount), line(label, count)] }
 }
 
-/// Two or three sites, with or without a majority.
-struct SitesWorld: World {
-  var seedCount = 0
-  var faultCount = 0
-
-  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
-    let outcome = SiteSimulation(seed: seed)
-    seedCount += 1
-    faultCount += outcome.faultCount
-    return (outcome.violation, outcome.log)
-  }
-
-  func summary(after seconds: Double) -> [String] {
-    ["seeds               \(seedCount)", "faults              \(faultCount)"]
-  }
+private func line(_ label: String, _ count: Int) -> String {
+  "\(label)\(String(repeating: " ", count: max(1, 20 - label.count)))\(count)"
 }
