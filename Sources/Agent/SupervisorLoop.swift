@@ -71,6 +71,7 @@ final class SupervisorLoop {
   /// What every balancer gets.
   var accessLog: OpenedLog?
   var siteSockets: SiteSockets.OfNameServer?
+  var nameOrders: [NameOrder] = []
   /// Every balancer gets these before its `start`.
   var tls: [TLSUpdate]
   private var earliestEnd = Instant(nanoseconds: 0)
@@ -186,8 +187,10 @@ final class SupervisorLoop {
     case .nameServer(let sockets):
       siteSockets = sockets
       handNameServer()
-    // Orders are repeated, so a slow balancer is spared a backlog of old ones.
-    case .names(let orders): if balancer.isReady, !balancer.hasWaiting { tellBalancer(.names(orders)) }
+    case .names(let orders):
+      nameOrders = orders
+      // Orders are repeated, so a slow balancer is spared a backlog of old ones.
+      if balancer.isReady, !balancer.hasWaiting { tellBalancer(.names(orders)) }
     case .tls(let changes, let whole):
       Privileges.atNormalPriority { tls = whole }
       for update in changes { balancer.queue(large: BalancerCommand.tls(update)) }

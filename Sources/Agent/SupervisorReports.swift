@@ -30,6 +30,9 @@ extension SupervisorLoop {
       var before = tls.map(BalancerCommand.tls)
       if !orders.isEmpty { before.append(.orders(orders)) }
       if !switches.isEmpty { before.append(.switches(switches)) }
+      // Waiting clients need the leases at once. Answers wait for the new balancer's own checks.
+      for name in nameOrders.indices { nameOrders[name].answer = .waiting }
+      if !nameOrders.isEmpty, configuration.dns != nil { before.append(.names(nameOrders)) }
       let isAlone = before.isEmpty && sockets.raws.count <= Self.socketsPerMessage
       try balancer.start(
         user: plan.user, descriptors: [], first: isAlone ? first : nil, firstDescriptors: sockets.raws,

@@ -80,6 +80,8 @@ package enum ChoiceCause: UInt8, Sendable {
   case allFull
   /// The cookie's server takes its clients, but has reached `max_connections`.
   case cookieFull
+  /// This site has lost the pool's lease, so no other pool stands in either.
+  case notActive
 }
 
 package struct Choice: Equatable, Sendable {

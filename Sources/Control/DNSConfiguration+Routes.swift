@@ -28,6 +28,29 @@ extension DNSConfiguration {
     }
   }
 
+  /// By pool: the names whose leases open it. A switch's target or a stand-in is among them unless other clients go there too.
+  package func leases(
+    _ switched: [ListenerConfiguration], configured: [ListenerConfiguration], _ pools: [PoolConfiguration]
+  ) -> [String: [String]] {
+    guard whenSplit == .majority else { return [:] }
+    var own: [String: Set<String>] = [:]
+    for name in names { for pool in name.pools { own[pool, default: []].insert(name.name) } }
+    var (reached, free): ([String: Set<String>], Set<String>) = ([:], [])
+    for (listener, original) in zip(switched, configured) {
+      let goesTo = listener.poolsByRoute
+      for (route, written) in original.poolsByRoute {
+        for pool in pools.standIns(behind: goesTo[route] ?? written) {
+          if let names = own[written] {
+            reached[pool.name, default: []].formUnion(names)
+          } else {
+            free.insert(pool.name)
+          }
+        }
+      }
+    }
+    return own.merging(reached.filter { !free.contains($0.key) }) { own, _ in own }.mapValues { $0.sorted() }
+  }
+
   private func diverting(
     _ listener: ListenerConfiguration, _ original: ListenerConfiguration, _ closed: [String: String?]
   ) -> ListenerConfiguration {

@@ -15,7 +15,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
 
   package struct Site: Codable, Equatable, Sendable {
     package var name: String
-    /// Clients get all of them. The link and forwarded traffic use the first.
+    /// Clients get all of them. The link uses the first.
     package var addresses: [IPAddress]
 
     package init(name: String, addresses: [IPAddress]) {

@@ -22,6 +22,8 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var forwardTo: String?
   /// The answer names another site, which lived at this moment of the boot clock. Later questions wait for newer proof.
   package var provenAt: Instant?
+  /// Newer proof from a living site takes no longer than this.
+  package var proofTime = TimeSpan.zero
   /// On the boot clock. From then on the name is unknown, so that a hanging agent leaves no old answer behind.
   package var until = Instant(nanoseconds: 0)
 

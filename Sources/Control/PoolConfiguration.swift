@@ -227,8 +227,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var onDown: OnDown?
   /// Servers get the port that the client connected to, plus this. Nil: they get their own.
   package var portOffset: Int?
-  /// True: its servers get clients only while this site has a lease.
-  package var isLeased: Bool?
+  /// Its servers get clients only while this site has the lease of one of these names. Only the balancer sets it.
+  package var leasedTo: [String]?
   package var servers: [ServerConfiguration]
   /// With it the file names no servers.
   package var discovery: Discovery?

@@ -43,7 +43,7 @@ extension Configuration {
         "pool \(pool.name): server", written[0].map { ($0.name, $0) }, written[1].map { ($0.name, $0) })
       lines += Changes.labelled(pool.labelled, other.labelled).map { "pool \(pool.name): \($0)" }
       var (before, after) = (pool, other)
-      (after.labelled, after.isLeased) = (before.labelled, before.isLeased)
+      after.labelled = before.labelled
       before.servers = []
       after.servers = []
       if before.discovery != nil, after.discovery != nil {

@@ -21,7 +21,7 @@ extension Reader {
     if pairs.count > limit {
       add(pairs[limit].keyPosition, "\(field.path) has \(pairs.count) entries", "at most \(limit) are supported")
     }
-    var forwarded: Set<String> = []
+    var forwarded: [String: ServerTLS] = [:]
     for pair in pairs.prefix(limit) {
       let entry = Field(path: "\(field.path).\(pair.key)", keyPosition: pair.keyPosition, value: pair.value)
       guard var name = newName(pair.key, entry, dns),
@@ -30,16 +30,17 @@ extension Reader {
       fill(&name, keys, dns, references)
       let way = forwarding(keys["forward"], alias: name.alias)
       name.pools = name.requires.compactMap { if case .pool(let pool, _) = $0.kind { pool } else { nil } }
-      if dns.whenSplit == .majority { fence(&name, entry, dns, &configuration) }
+      if dns.whenSplit == .majority { fence(&name, entry, dns, configuration) }
       let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }
-      if let other = sharers.first(where: { forwarded.contains($0.name) != (way != nil) }), problems.isEmpty {
+      if let other = sharers.first(where: { (forwarded[$0.name] == nil) != (way == nil) }), problems.isEmpty {
         add(
           entry.keyPosition, "\(entry.path) shares a pool with \(other.name), but only one forwards",
           "give both the same forward")
       }
       dns.names.append(name)
       guard let way else { continue }
-      forwarded.insert(name.name)
+      if let other = sharers.first { noteSharedWay(name, way, with: other, forwarded[other.name], configuration) }
+      forwarded[name.name] = way
       for listener in configuration.listeners { addDetours(name, listener, way, &dns, &configuration) }
     }
     if dns.names.contains(where: { !$0.bare.isEmpty }), !configuration.listeners.contains(where: { $0.mode == .http }) {
@@ -50,12 +51,9 @@ extension Reader {
 
   /// With a majority, a pool serves only at the active site of its names.
   private func fence(
-    _ name: inout DNSConfiguration.Name, _ entry: Field, _ dns: DNSConfiguration, _ configuration: inout Configuration
+    _ name: inout DNSConfiguration.Name, _ entry: Field, _ dns: DNSConfiguration, _ configuration: Configuration
   ) {
     if name.pools.isEmpty { name.pools = Set(configuration.listeners.flatMap(\.pools)).sorted() }
-    for place in configuration.pools.indices where name.pools.contains(configuration.pools[place].name) {
-      configuration.pools[place].isLeased = true
-    }
     guard let leader = dns.names.first(where: { $0.pools.contains(where: name.pools.contains) }) else { return }
     name.leader = leader.fullName
     if (leader.prefer, Set(leader.requires), leader.failback) == (name.prefer, Set(name.requires), name.failback) {
@@ -149,7 +147,7 @@ extension Reader {
   ) -> DNSConfiguration.Target? {
     guard let text = field.text, IPAddress(text) == nil else { return hostAddresses(field).map { .addresses($0) } }
     guard let host = domain(field, example: "static.example.net or 192.0.2.80") else { return nil }
-    if name.fullName == (dns.update?.zone ?? dns.zone) {
+    if name.fullName == (dns.update?.zone ?? dns.zone) || name.fullName == dns.zone && dns.port != nil {
       add(field.position, "\(field.path): the zone's own name cannot be a CNAME", "write the copy's addresses")
     } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
       add(field.position, "\(field.path): \(host) leads back into this zone", "name a host elsewhere, or its addresses")
@@ -171,15 +169,29 @@ extension Reader {
     return serverTLS(own, inherited: tls)
   }
 
+  /// Names that share a pool share its way to the other site, and that has the first name's `forward`.
+  private func noteSharedWay(
+    _ name: DNSConfiguration.Name, _ way: ServerTLS, with other: DNSConfiguration.Name, _ first: ServerTLS?,
+    _ configuration: Configuration
+  ) {
+    let shared = name.pools.filter(other.pools.contains)
+    let secure = configuration.listeners.count { $0.tls != nil && $0.pools.contains(where: shared.contains) }
+    var expected = way
+    // One listener has the certificates of both names.
+    if secure == 1, way.name == name.alias { expected.name = first?.name }
+    guard secure > 0, let first, expected != first else { return }
+    remarks.append(
+      "name \(name.name) shares a pool with \(other.name), so its clients are forwarded with the TLS settings of "
+        + "\(other.name), which verify \(first.name ?? other.alias) (give both the same forward.tls, or a pool each)")
+  }
+
   /// The other site is expected to have the same listener on its public address.
   private func addDetours(
     _ name: DNSConfiguration.Name, _ listener: ListenerConfiguration, _ tls: ServerTLS, _ dns: inout DNSConfiguration,
     _ configuration: inout Configuration
   ) {
-    let open = listener.bind.enumerated().filter { place, bind in
-      !listener.proxyBinds.contains(place) && dns.localAddresses.contains(where: bind.takes)
-    }
-    let ports = open.map(\.element.port).filter { listener.tls?.ports.contains($0) ?? true }
+    guard let (local, open) = dns.door(of: listener) else { return }
+    let ports = open.map(\.port).filter { listener.tls?.ports.contains($0) ?? true }
     // Without the client's certificate, the other site would serve a stranger.
     guard let port = ports.first, listener.tls?.clients == nil else { return }
     // The other site would choose its route by our name for it, and not by the client's.
@@ -192,8 +204,10 @@ extension Reader {
       let isShared = configuration.listeners.count { $0.pools.contains(pool.name) } > 1
       for site in dns.sites where site.name != dns.site {
         let via = "\(pool.name)@\(site.name)" + (isShared ? "@\(listener.name)" : "")
-        guard !dns.detours.contains(where: { $0.via == via }) else { continue }
-        var server = ServerConfiguration(name: site.name, endpoint: Endpoint(address: site.addresses[0], port: port))
+        guard !dns.detours.contains(where: { $0.via == via }), let address = dns.counterpart(of: local, at: site) else {
+          continue
+        }
+        var server = ServerConfiguration(name: site.name, endpoint: Endpoint(address: address, port: port))
         server.tls = listener.tls == nil ? nil : tls
         var detour = PoolConfiguration(
           name: via, balance: .roundRobin, affinity: .none, servers: [server], check: .init(kind: .none))

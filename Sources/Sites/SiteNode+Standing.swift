@@ -31,6 +31,8 @@ package struct NameStanding: Sendable {
   package var forwardTo: SiteID?
   /// The answer names another site, which lived at this moment.
   package var provenAt: Instant?
+  /// The usual time from an ask to newer proof.
+  package var proofTime = TimeSpan.zero
   /// The standing may be acted on until then.
   package var until: Instant
 }
@@ -70,6 +72,9 @@ extension SiteNode {
     }
     if isSpeaker, case .active(let site) = standing.answer, site != terms.own {
       standing.provenAt = provenAt(site, name.id)
+      // Across a cut, the proof is that site's next ask to the third voter.
+      let slowest = contacts.values.compactMap(\.roundTrip).max() ?? .zero
+      standing.proofTime = presence(of: site, now: now) == .heard ? slowest : slowest + terms.interval
     }
     if terms.needsMajority {
       let followers = terms.names.filter { $0.leader == name.id }.map { incumbent($0, candidates($0, now), now) }

@@ -1,6 +1,7 @@
 // `sites:` and `dns:` – their errors, their defaults, and the routes that follow from them.
 
 import Control
+import Primitives
 import Settings
 import Testing
 
@@ -36,6 +37,12 @@ private func file(
       (file(name: "ns-a: {}"), "name server"), (file(name: "www: {}, WWW: {}"), "twice"),
       (file(name: "www: {prefer: [x]}"), "no site"), (file(name: "www: {ttl: 1500ms}"), "whole seconds"),
       (file(name: "'@': {last_resort: copy.example.net}"), "cannot be a CNAME"),
+      (
+        file(
+          dns: "port: 53, update: {server: 192.0.2.53, zone: example.com, key: 'file:t'}",
+          name: "'@': {last_resort: a.example.net}"),
+        "cannot be a CNAME"
+      ),
       (file(name: "www: {last_resort: www.example.com}"), "leads back"),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
@@ -55,8 +62,42 @@ private func file(
   @Test("with a majority all pools need the lease unless some are required, and names that share them have one leader")
   func leases() throws {
     let configuration = try parse(file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {}"))
-    #expect(configuration.pools.map(\.isLeased) == [true, nil])
+    let listeners = configuration.listeners
+    #expect(
+      configuration.dns?.leases(listeners, configured: listeners, configuration.pools) == ["app": ["api", "www"]])
     #expect(configuration.dns?.names.map(\.leader) == [nil, "www.ha.example.com"])
+  }
+
+  @Test("a lease covers the target of a switch and its stand-in, unless other clients go there too")
+  func reachOfLeases() throws {
+    let text = file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {requires: [{pool: app}]}")
+    let pools = [("green", "spare"), ("spare", "tools")].map {
+      "  \($0): {servers: {s: '192.0.2.22:80'}, when_all_down: {pool: \($1)}}\n"
+    }
+    let whole = (text + pools.joined() + "  tools: {servers: {s: '192.0.2.23:80'}}\n")
+      .replacing("5432\", pool: app", with: "5432\", pool: tools")
+    let configuration = try parse(whole)
+    let listeners = configuration.listeners
+    let switched = [RouteSwitch(route: "web/default", pool: "green")].applied(to: listeners, configuration.pools)
+    let leases = configuration.dns?.leases(switched, configured: listeners, configuration.pools)
+    #expect(leases == ["app": ["www"], "green": ["www"], "spare": ["www"]])
+  }
+
+  @Test("a listener on a site's second address forwards to the other site's second address")
+  func secondAddress() throws {
+    for (other, expected) in [("[198.51.100.10, 198.51.100.11]", ["198.51.100.11:80"]), ("198.51.100.10", [])] {
+      let text = file(sites: "a: [203.0.113.10, 203.0.113.11], b: \(other)", name: "www: {requires: [{pool: app}]}")
+      let pools = try parse(text.replacing("*:80", with: "203.0.113.11:80")).pools
+      #expect(pools.dropFirst().map { "\($0.servers[0].endpoint)" } == expected)
+    }
+  }
+
+  @Test("names that share a pool are warned where its one way cannot suit both") func sharedWay() throws {
+    for (own, isWarned) in [("", false), ("forward: {tls: {name: api.example.net}}", true)] {
+      let text = file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], \(own)}")
+      let configuration = try parse(text.replacing("\"*:80\"", with: "\"*:443\", tls: {certificates: [a.pem]}"))
+      #expect(configuration.warnings.joined().contains("TLS settings of www") == isWarned)
+    }
   }
 
   @Test(

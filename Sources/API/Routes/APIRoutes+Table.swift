@@ -24,7 +24,12 @@ extension APIRoutes {
       .get("/v1/listeners") { _ in await e.sources().listeners },
       .get("/v1/certificates") { _ in e.certificates.rows },
       .get("/v1/dns") { _ in
-        guard let dns = e.dns() else { throw Refusal(404, "the configuration has no sites and dns (see SITES.md)") }
+        guard let dns = e.dns() else {
+          if e.configuration.dns != nil {
+            throw Refusal(503, "the link to the other sites does not run (see afloat status)")
+          }
+          throw Refusal(404, "the configuration has no sites and dns (see SITES.md)")
+        }
         return dns
       },
       .get("/v1/activity") { _ in await e.activity.collect(e) },

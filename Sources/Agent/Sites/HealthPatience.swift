@@ -39,7 +39,8 @@ struct HealthPatience {
   /// A lack that also moves the site's VIP counts as unknown for a moment, since the next holder may be fit.
   mutating func health(of name: DNSConfiguration.Name, _ fitness: NameFitness, now: Instant) -> SiteHealth {
     let health = fitness.judge(name).health
-    if health == .fit { fit.insert(name.name) } else { fit.remove(name.name) }
+    // During a reload the balancer may report the new pools before the new plan is here, which makes the old ones unknown.
+    if health == .fit { fit.insert(name.name) } else if health != .unknown { fit.remove(name.name) }
     guard case .lacks(let place) = health, fitness.plan.movesVIP.contains(name.requires[Int(place)].kind) else {
       lackingSince[name.name] = nil
       return health

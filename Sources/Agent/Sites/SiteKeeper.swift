@@ -52,7 +52,9 @@ final class SiteKeeper: Sendable {
     wakeUp.signal()
     guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
     let fail: @Sendable (any Error) -> Void = { [self] in
-      supervisor.post(.warning("the link to the other sites does not run: \($0)"))
+      supervisor.post(.warning("the link to the other sites has ended: \($0); a reload starts it again"))
+      shown = nil
+      hasThread.store(false, ordering: .relaxed)
     }
     do {
       try Threads.start("sites") { [self] in

@@ -11,7 +11,7 @@ internal import Synchronization
 
 final class SiteLoop {
   /// Between two asks, however many questions wait for one.
-  private static let shortestPause = TimeSpan.milliseconds(20)
+  static let shortestPause = TimeSpan.milliseconds(20)
 
   private struct Running {
     var setup: SiteKeeper.Setup

@@ -23,6 +23,7 @@ extension SitePlan {
     }
     (order.servesHere, order.forwardTo) = (standing.servesHere, standing.forwardTo.map(self.name))
     (order.provenAt, order.until) = (standing.provenAt, standing.until)
+    order.proofTime = (standing.proofTime + SiteLoop.shortestPause) * 2
     return order
   }
 

@@ -37,6 +37,8 @@ struct Adjustments: Equatable {
     }
     result.listeners = switches.applied(to: result.listeners, result.pools)
     if let dns = configuration.dns {
+      let leases = dns.leases(result.listeners, configured: configuration.listeners, result.pools)
+      for pool in result.pools.indices { result.pools[pool].leasedTo = leases[result.pools[pool].name] }
       result.listeners = dns.routing(result.listeners, configured: configuration.listeners, orders: names)
     }
     return result

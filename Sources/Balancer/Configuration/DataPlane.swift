@@ -5,6 +5,7 @@ internal import Balancing
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Synchronization
 internal import TLS
 
 struct DataPlane {
@@ -114,6 +115,21 @@ struct DataPlane {
 
   var nameOrders: [NameOrder] { adjustments.names }
 
+  /// Workers read the ends of leases directly, so a renewal needs no new snapshot.
+  mutating func renewLeases(_ orders: [NameOrder]) {
+    adjustments.names = orders
+    publishLeases()
+  }
+
+  private func publishLeases() {
+    // A pool that needs no lease any more keeps its entry, which workers may read until their next snapshot.
+    for (pool, slot) in zip(configuration.pools, layout.pools) {
+      guard let names = pool.leasedTo else { continue }
+      let end = adjustments.names.filter { $0.servesHere && names.contains($0.name) }.map(\.until.nanoseconds).max()
+      shared.leaseEnds[slot].store(end ?? 0, ordering: .relaxed)
+    }
+  }
+
   /// Has the workers take over what operators changed. Throws, and changes nothing, if that cannot be.
   mutating func adjust(
     registry: inout ServerRegistry, now: Instant, _ change: (inout Adjustments) -> Void
@@ -152,6 +168,7 @@ struct DataPlane {
     // What the workers say of the slots that were retired before may not hold any more.
     sweep = nil
     zeroNewSlots()
+    publishLeases()
     configureLog()
     let changes = registry.configure(next, layout, failures: shared.failures, now: now)
     let availabilities = registry.availabilities

@@ -58,7 +58,7 @@ struct PoolTerms {
     isWatched = pool.passive != nil && pool.portOffset == nil
     cookieIsSetByServer = pool.cookieSetByServer == true
     portOffset = pool.portOffset
-    isLeased = pool.isLeased == true
+    isLeased = pool.leasedTo != nil
     speaksHTTP2 = pool.protocol == .h2
     if case .hash(let subject) = pool.balance {
       switch subject {

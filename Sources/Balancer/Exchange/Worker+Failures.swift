@@ -150,6 +150,7 @@ extension Worker {
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, after event: RetryState.Event
   ) -> Bool {
     let pool = snapshot.servers[server].pool
+    if snapshot.pools[pool].terms.isLeased, hasLostLease(pool) { return false }
     switch decideRetry(event, client, pool) {
     case .giveUp, .move: return false
     case .otherServer(let isFree): return tryElsewhere(place, client, server, pool, isFree: isFree)

@@ -1,5 +1,6 @@
 // The part of HTTP that a listener's `tls` brings: ACME challenges, the redirect to https, the comparison of Host and SNI, and HSTS.
 
+internal import Control
 internal import HTTP1
 internal import Routing
 internal import TLS
@@ -22,7 +23,7 @@ extension Worker {
     if let session = secureSession(of: client) {
       let isStrict = tls.pointee.requiresCertificates
       guard isStrict || client.pointee.carrier.exists, namesAnotherHost(head, than: session),
-        isStrict || !session.covers(hostName(head))
+        isStrict || !session.covers(hostName(head)) && !isFromAnotherSite(head, tls)
       else { return false }
       refuseMisdirected(index, client, head, count)
       return true
@@ -60,6 +61,15 @@ extension Worker {
     let letters = Text(start: receiveStart + host.offset, count: host.count)
     var name = session.name
     return name.withUTF8 { !$0.isEmpty && !$0.elementsEqual(letters) { $0 == ($1 &- 65 < 26 ? $1 | 0x20 : $1) } }
+  }
+
+  /// Another site sends the requests for all hosts over one connection, so its clients could not follow a 421.
+  private func isFromAnotherSite(_ head: RequestHead, _ tls: UnsafePointer<TLSRecord>) -> Bool {
+    if tls.pointee.healthPath.isEmpty { return false }
+    return Array(DNSConfiguration.forwardedField.lowercased().utf8).withUnsafeBufferPointer { name in
+      var values = FieldValues(named: name, in: head)
+      return values.next(receiveStart) != nil
+    }
   }
 
   /// The client then tries a connection of that host's own.

@@ -6,6 +6,9 @@ internal import HTTP1
 extension Worker {
   @inline(never)
   mutating func noServer(_ place: ClientIndex, _ client: Client, _ cause: ChoiceCause) {
+    if cause == .notActive {
+      return answer(place, client, status: 503, "this site is not active", retryAfterSeconds: 1)
+    }
     let pool = snapshot.pools[client.pointee.exchange.pool]
     let reason =
       switch cause {

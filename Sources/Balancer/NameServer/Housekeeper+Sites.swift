@@ -4,16 +4,17 @@ internal import Control
 internal import DNS
 internal import Kernel
 internal import Primitives
-internal import Synchronization
 
 struct SiteState {
   var server: NameServer?
   /// Those that have not ended.
-  var orders: [NameOrder] = []
+  var orders: [NameOrder]
+  /// The parts of the orders that the workers' routes follow; nil where that is not sure.
+  var ways: [NameOrder]?
   /// A new balancer holds questions until its first orders, or until this moment of the boot clock.
   var firstOrdersDue: Instant? = Clock.boot + .seconds(2)
   /// On the monotonic clock, as the main thread's other deadlines.
-  var nextLook = Instant.distantFuture
+  var nextLook = Instant(nanoseconds: 0)
 }
 
 extension Housekeeper {
@@ -39,35 +40,19 @@ extension Housekeeper {
     let bootNow = Clock.boot
     sites.orders.removeAll { $0.until <= bootNow }
     sites.nextLook = sites.orders.map(\.until).min().map { now + ($0 - bootNow) } ?? .distantFuture
-    publishLeases()
+    plane.renewLeases(sites.orders)
+    guard let dns = plane.base.dns else { return sites.ways = nil }
     // Routes depend on these two fields alone, and a new snapshot is costly.
     let ways = sites.orders.map { order in
       var way = NameOrder(name: order.name)
       (way.servesHere, way.forwardTo) = (order.servesHere, order.forwardTo)
       return way
     }
-    if ways != plane.nameOrders {
-      adjust(now) { $0.names = ways }
-      // A stuck worker has made the change fail.
-      if ways != plane.nameOrders { sites.nextLook = now + .milliseconds(100) }
-    }
-    guard let dns = plane.base.dns, let server = sites.server else { return }
-    server.serve(table(of: dns), rateLimit: dns.rateLimit)
-  }
-
-  private func publishLeases() {
-    var ends: [String: Int64] = [:]
-    for order in sites.orders where order.servesHere {
-      for pool in plane.base.dns?.names.first(where: { $0.name == order.name })?.pools ?? [] {
-        ends[pool] = order.until.nanoseconds
-      }
-    }
-    for (pool, slot) in zip(plane.configuration.pools, plane.layout.pools) {
-      // A pool that needs no lease any more keeps its entry, which workers may read until their next snapshot.
-      if let end = ends[pool.name] ?? (pool.isLeased == true ? 0 : nil) {
-        plane.shared.leaseEnds[slot].store(end, ordering: .relaxed)
-      }
-    }
+    if ways != sites.ways { sites.ways = adjust(now) { _ in } ? ways : nil }
+    // A stuck worker has made the change fail.
+    if sites.ways == nil { sites.nextLook = now + .milliseconds(100) }
+    sites.server?.serve(
+      table(of: dns), rateLimit: dns.rateLimit, proofTime: sites.orders.map(\.proofTime).max() ?? .zero)
   }
 
   private func table(of dns: DNSConfiguration) -> ZoneTable {

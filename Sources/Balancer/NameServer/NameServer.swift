@@ -10,6 +10,7 @@ final class NameServer: Sendable {
   struct Mail {
     var table: ZoneTable?
     var rateLimit: Int?
+    var proofTime = TimeSpan.zero
     /// A UDP socket and a TCP listener in turn. The thread owns them, and closes the ones before.
     var sockets: [Int32]?
   }
@@ -45,8 +46,8 @@ final class NameServer: Sendable {
     wakeUp.signal()
   }
 
-  func serve(_ table: ZoneTable, rateLimit: Int?) {
-    mail.withLock { ($0.table, $0.rateLimit) = (table, rateLimit) }
+  func serve(_ table: ZoneTable, rateLimit: Int?, proofTime: TimeSpan) {
+    mail.withLock { ($0.table, $0.rateLimit, $0.proofTime) = (table, rateLimit, proofTime) }
     wakeUp.signal()
   }
 

@@ -13,6 +13,8 @@ struct QuestionStream {
   var lastUse: Instant
   /// Since then its next question has waited for a decision.
   var heldSince: Instant?
+  /// The client has closed its side while a question was held, and the socket is not watched any more.
+  var hasEnded = false
 }
 
 extension NameServerLoop {
@@ -20,6 +22,7 @@ extension NameServerLoop {
   private static let mostStreams = 256
   /// A longer question ends its connection.
   private static let longestQuestion = 4_096
+  private static let holdTime = TimeSpan.seconds(2)
   private static let idleTime = TimeSpan.seconds(10)
 
   func accept(_ listener: Int32) {
@@ -44,7 +47,11 @@ extension NameServerLoop {
     if stream.output.isEmpty {
       let count = StreamSocket.receive(raw, scratch.baseAddress!, scratch.count)
       if count == StreamSocket.wouldBlock { return }
-      guard count > 0 else { return close(stream: raw) }
+      guard count > 0 || count == 0 && stream.heldSince != nil else { return close(stream: raw) }
+      if count == 0 {
+        poller.remove(raw)
+        stream.hasEnded = true
+      }
       stream.input += scratch.prefix(count)
     }
     advance(stream, raw)
@@ -58,7 +65,9 @@ extension NameServerLoop {
       guard sent >= 0 || sent == StreamSocket.wouldBlock else { return close(stream: raw) }
       stream.output.removeFirst(max(0, sent))
     }
-    if waited == stream.output.isEmpty {
+    if stream.hasEnded {
+      if stream.heldSince == nil { return close(stream: raw) }
+    } else if waited == stream.output.isEmpty {
       do { try poller.modify(raw, waited ? .read : .write, token: Source.stream.token(raw)) } catch {
         return close(stream: raw)
       }

@@ -7,7 +7,6 @@ internal import Primitives
 final class NameServerLoop {
   /// Further questions are answered at once, so that waiting never limits the rate.
   private static let mostHeld = 64
-  static let holdTime = TimeSpan.seconds(2)
   private static let sweepInterval = TimeSpan.milliseconds(250)
 
   enum Source: UInt64 {
@@ -31,6 +30,10 @@ final class NameServerLoop {
   private var held: [Held] = []
   /// The agent has been asked for proof since the last table.
   private var wantsProof = false
+  /// A datagram waits no longer, since its resolver would count a time-out and turn to the dead site. It is sent to TCP instead.
+  private var proofTime = TimeSpan.zero
+  /// A question of this moment has waited in vain, so older proof sends every further datagram to TCP at once.
+  private var unprovenSince = Instant(nanoseconds: .min)
   private(set) var table: ZoneTable?
   var tally = NameServer.Tally()
   var streams: [Int32: QuestionStream] = [:]
@@ -48,7 +51,9 @@ final class NameServerLoop {
   func run() {
     var nextSweep = Clock.boot
     while true {
-      let count = poller.wait(timeout: held.isEmpty && streams.isEmpty && resting.isEmpty ? nil : Self.sweepInterval)
+      let untilSweep = streams.isEmpty && resting.isEmpty ? nil : Self.sweepInterval
+      let untilLate = held.first.map { max(min($0.came + proofTime - Clock.boot, Self.sweepInterval), .zero) }
+      let count = poller.wait(timeout: untilLate ?? untilSweep)
       var hasMail = false
       for index in 0..<count {
         let token = poller.event(index).token
@@ -63,9 +68,9 @@ final class NameServerLoop {
       // Mail may close sockets, so it comes after their events.
       if hasMail { take(server.takeMail()) }
       let now = Clock.boot
+      if let oldest = held.first, hasMail || now - oldest.came >= proofTime { answerHeld(now) }
       if hasMail || now >= nextSweep {
         nextSweep = now + Self.sweepInterval
-        answerHeld(now)
         sweepStreams(now)
       }
       server.publish(tally)
@@ -73,7 +78,9 @@ final class NameServerLoop {
   }
 
   private func take(_ mail: NameServer.Mail) {
-    if let next = mail.table { (table, rateLimit, wantsProof) = (next, mail.rateLimit, false) }
+    if let next = mail.table {
+      (table, rateLimit, proofTime, wantsProof) = (next, mail.rateLimit, mail.proofTime, false)
+    }
     guard let next = mail.sockets else { return }
     for raw in sockets {
       // The agent holds the same sockets, so closing alone would leave them in the poller.
@@ -105,7 +112,7 @@ final class NameServerLoop {
       if verdict != .answer { tally.limited += 1 }
       if verdict == .drop { continue }
       let way = verdict == .answer ? Response.Way.datagram : .truncated
-      guard let response = table.respond(to: query, by: way, now: now, into: batch.room(index)) else {
+      guard let response = respond(table, to: query, by: way, now: now, into: batch.room(index)) else {
         tally.ignored += 1
         continue
       }
@@ -119,6 +126,17 @@ final class NameServerLoop {
     batch.send(from: raw)
   }
 
+  private func respond(
+    _ table: ZoneTable, to query: UnsafeBufferPointer<UInt8>, by way: Response.Way, now: Instant,
+    into out: UnsafeMutableBufferPointer<UInt8>
+  ) -> Response? {
+    let response = table.respond(to: query, by: way, now: now, into: out)
+    guard let provenAt = response?.provenAt, provenAt < unprovenSince else { return response }
+    var truncated = table.respond(to: query, by: .truncated, now: now, into: out)
+    truncated?.provenAt = nil
+    return truncated
+  }
+
   /// A site that has died just before the question must not be the answer, which would be cached for the whole TTL.
   func awaitsProof(_ response: Response, since came: Instant) -> Bool {
     guard let provenAt = response.provenAt, provenAt < came else { return false }
@@ -129,12 +147,13 @@ final class NameServerLoop {
   private func answerHeld(_ now: Instant) {
     guard let table else { return }
     held = held.filter { question in
+      if now - question.came >= proofTime { unprovenSince = max(unprovenSince, question.came) }
       guard
         let response = question.query.withUnsafeBufferPointer({
-          table.respond(to: $0, by: .datagram, now: now, into: scratch)
+          respond(table, to: $0, by: .datagram, now: now, into: scratch)
         })
       else { return false }
-      if now - question.came < Self.holdTime, awaitsProof(response, since: question.came) { return true }
+      if awaitsProof(response, since: question.came) { return true }
       tally.count(response)
       DatagramSocket.send(scratch.prefix(response.byteCount), from: question.socket, to: question.source)
       return false

@@ -70,6 +70,7 @@ package enum BalancerProgram {
         _ = registry.apply(orders)
         adjustments.weights = orders.filter { $0.weight != nil }
       case .switches(let switches): adjustments.switches = switches
+      case .names(let orders): adjustments.names = orders
       case .start(let configuration):
         return (configuration, adjustments, sockets)
       default: throw BalancerFault("the agent's first message does not say how to start")

@@ -45,7 +45,7 @@ struct Housekeeper: ~Copyable {
   var warnings: [String]
   let resolver: NameResolver
   var names = NameBook()
-  var sites = SiteState()
+  var sites: SiteState
   /// The workers have too many configurations to take over for another one.
   var addressesWait = false
   /// The state of some server has changed while addresses are held.
@@ -81,6 +81,7 @@ struct Housekeeper: ~Copyable {
     self.control = control
     self.poller = poller
     self.plane = plane
+    sites = SiteState(orders: plane.nameOrders)
     watch = WorkerWatch(workerCount: plane.mailboxes.count)
     self.registry = registry
     self.warnings = warnings
@@ -230,12 +231,15 @@ struct Housekeeper: ~Copyable {
   }
 
   /// What operators changed of the configuration is a new one for the workers.
-  mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) {
+  @discardableResult
+  mutating func adjust(_ now: Instant, _ change: (inout Adjustments) -> Void) -> Bool {
     do throws(BalancerFault) {
       note(try plane.adjust(registry: &registry, now: now, change), now)
       nextStatus = now
+      return true
     } catch {
       report(.failed("what operators asked for is not in force: \(error)"))
+      return false
     }
   }
 

@@ -80,12 +80,14 @@ struct DNSSetupReport: Encodable {
   /// A port without TLS is preferred, since the checks ask by address and no certificate covers that.
   private static func healthChecks(_ dns: DNSConfiguration, _ listeners: [ListenerConfiguration]) -> [HealthCheck] {
     let doors = listeners.filter { $0.mode == .http }.flatMap { listener in
-      listener.bind.map { (port: $0.port, isSecure: listener.tls?.ports.contains($0.port) ?? false) }
+      (dns.door(of: listener)?.binds ?? []).map {
+        (port: $0.port, isSecure: listener.tls?.ports.contains($0.port) ?? false)
+      }
     }
     guard let door = doors.first(where: { !$0.isSecure }) ?? doors.first else { return [] }
     let port = door.port == (door.isSecure ? 443 : 80) ? "" : ":\(door.port)"
     return dns.names.flatMap { name in
-      dns.sites.filter { name.prefer.isEmpty || name.prefer.contains($0.name) }.flatMap { site in
+      dns.sites.flatMap { site in
         site.addresses.map { address in
           let host = address.family == .v4 ? "\(address)" : "[\(address)]"
           let url = "\(door.isSecure ? "https" : "http")://\(host)\(port)\(DNSConfiguration.healthPath)/\(name.name)"

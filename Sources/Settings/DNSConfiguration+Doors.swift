@@ -1,0 +1,19 @@
+// The places at which a site's clients reach a listener, here and at the other sites.
+
+package import Control
+package import Primitives
+
+extension DNSConfiguration {
+  /// The first of this site's addresses at which plain clients reach the listener, and all its binds for such clients.
+  package func door(of listener: ListenerConfiguration) -> (address: IPAddress, binds: [Endpoint])? {
+    let plain = listener.bind.enumerated().filter { !listener.proxyBinds.contains($0.offset) }.map(\.element)
+    let binds = plain.filter { localAddresses.contains(where: $0.takes) }
+    return localAddresses.first { address in binds.contains { $0.takes(address) } }.map { ($0, binds) }
+  }
+
+  /// A site's second IPv4 address stands for the second IPv4 address of each other site, and so on.
+  func counterpart(of local: IPAddress, at site: Site) -> IPAddress? {
+    let place = localAddresses.filter { $0.family == local.family }.firstIndex(of: local) ?? 0
+    return site.addresses.filter { $0.family == local.family }.dropFirst(place).first
+  }
+}
