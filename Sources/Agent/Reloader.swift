@@ -213,6 +213,9 @@ package actor Reloader: ReloadRequests {
       {
         throw Refusal(409, obstacle)
       }
+      if let after = loaded.configuration.dns, let obstacle = board.configuration.dns?.obstacle(to: after) {
+        throw Refusal(409, obstacle)
+      }
       guard obstacles.isEmpty else {
         throw Refusal(
           409, "\(obstacles.joined(separator: "; ")): restart the agent for that, one node after another")

@@ -3,6 +3,7 @@
 internal import ArgumentParser
 internal import Certificates
 internal import Control
+internal import DNSClient
 internal import Kernel
 internal import Settings
 
@@ -48,8 +49,10 @@ struct CheckCommand: ParsableCommand {
       let configuration = loaded.configuration
       try configuration.refuseUnusable(file: file, program: Files.faultOfProgram, group: Files.faultOfGroup)
       let ofCertificates = try configuration.checkCertificates(file: file, mayLackFiles: true)
+      let ofUpdates =
+        (configuration.dns?.update?.keyFile).flatMap(ZoneUpdate.faultOfKey).map { ["dns.update: \($0)"] } ?? []
       let remarks =
-        configuration.warnings + ofCertificates
+        configuration.warnings + ofCertificates + ofUpdates
         + configuration.machineWarnings(
           program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup,
           exists: Files.exists)

@@ -1,6 +1,6 @@
 // The changes of `sites:` and `dns:`, in words.
 
-internal import Control
+package import Control
 
 extension Configuration {
   func siteChanges(to next: Configuration) -> [String] {
@@ -21,5 +21,20 @@ extension Configuration {
     (before.sites, before.names, before.detours) = ([], [], [])
     (after.sites, after.names, after.detours) = ([], [], [])
     return lines + Changes.fields("dns", before, after)
+  }
+}
+
+extension DNSConfiguration {
+  /// Leases go by names. If a pool kept none of its names, a site with the old file and one with the new would both serve it.
+  package func obstacle(to next: DNSConfiguration) -> String? {
+    guard whenSplit == .majority, next.whenSplit == .majority else { return nil }
+    for pool in Set(names.flatMap(\.pools)).sorted() {
+      let (before, after) = (names.filter { $0.pools.contains(pool) }, next.names.filter { $0.pools.contains(pool) })
+      guard let new = after.first, Set(before.map(\.fullName)).isDisjoint(with: after.map(\.fullName)) else { continue }
+      return
+        "pool \(pool) would pass from \(before[0].fullName) to \(new.fullName), and could serve at two sites meanwhile: "
+        + "reload all sites with both names first, or stop the inactive sites and restart this one"
+    }
+    return nil
   }
 }

@@ -114,6 +114,10 @@ extension Reader {
       if bare == name.alias {
         add(
           item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
+      } else if name.lastResort == .host(bare) {
+        add(
+          item.position, "\(item.path): \(bare) leads to the sites, so it cannot be the last resort",
+          "name a copy elsewhere")
       } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
         add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
       }

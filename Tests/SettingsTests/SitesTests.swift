@@ -44,6 +44,7 @@ private func file(
         "cannot be a CNAME"
       ),
       (file(name: "www: {last_resort: www.example.com}"), "leads back"),
+      (file(name: "www: {bare: example.com, last_resort: example.com}"), "cannot be the last resort"),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
       (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same forward"),
@@ -81,6 +82,18 @@ private func file(
     let switched = [RouteSwitch(route: "web/default", pool: "green")].applied(to: listeners, configuration.pools)
     let leases = configuration.dns?.leases(switched, configured: listeners, configuration.pools)
     #expect(leases == ["app": ["www"], "green": ["www"], "spare": ["www"]])
+  }
+
+  @Test("with a majority a reload keeps one of a pool's names") func renaming() throws {
+    func dns(_ names: String, _ extra: String = "when_split: majority, witness: 192.0.2.30") throws -> DNSConfiguration
+    {
+      try #require(try parse(file(dns: extra, name: names)).dns)
+    }
+    let (old, both, new) = (try dns("www: {}"), try dns("www: {}, web: {}"), try dns("web: {}"))
+    #expect(old.obstacle(to: new)?.contains("pool app") == true)
+    #expect(old.obstacle(to: both) == nil && both.obstacle(to: new) == nil)
+    #expect(
+      try dns("www: {requires: [{pool: app}]}", "").obstacle(to: dns("web: {requires: [{pool: app}]}", "")) == nil)
   }
 
   @Test("a listener on a site's second address forwards to the other site's second address")

@@ -26,7 +26,7 @@ KEY_NAME = "afloat-key"
 
 KNOT = """server:
   rundir: {folder}
-  listen: {address}@53
+  listen: [{addresses}]
   udp-workers: 1
   tcp-workers: 1
   background-workers: 1
@@ -180,9 +180,10 @@ class NameServer(Daemon):
                 f"@ SOA {self.own_name} hostmaster.example.net. {self.serial} 3600 600 86400 1"]
         (self.folder / f"db.{zone}").write_text("\n".join([*head, *records, ""]))
 
-    def start(self) -> Self:
+    def start(self, *further: str) -> Self:
+        """Knot listens on the `further` addresses too."""
         if self.kind == "knot":
-            text = KNOT.format(folder=self.folder, address=self.address, key=KEY_NAME, secret=self.secret)
+            text = KNOT.format(folder=self.folder, addresses=", ".join([self.address, *further]), key=KEY_NAME, secret=self.secret)
             text += "".join(f"  - domain: {zone}\n    file: db.{zone}\n" for zone in self.zones)
         else:
             text = NAMED.format(folder=self.folder, address=self.address, port=53, recursion="no")

@@ -1,15 +1,18 @@
 #!/usr/bin/python3
 """The name server's answers per second beside Debian's gdnsd, and the cost of a killed site to clients behind real resolvers.
 
-    bench_dns.py [--only answers killed] [--rounds 5] [--seconds 3] [--json FILE]
+    bench_dns.py [--only answers killed] [--rounds 5] [--seconds 3] [--known 4] [--ipv6] [--json FILE]
 
 answers: each server has one thread on core 0, and dnsperf has core 1, on one namespace's loopback. gdnsd answers from its failover
 plugin. dnsperf may be the slower side, so the CPU per answer is the better comparison.
 
 killed: every client has a resolver of its own, which knows the delegation and has not yet met the dead site. A time runs from the
 client's first question to its first page, and leaves out a browser's patience with a dead address. A client repeats its question
-each second. The clients with a cached answer got it just before the kill.
-The exit status is 0 only if every bar is met.
+each second. The clients with a cached answer got it just before the kill. Each resolver has asked `--known` questions in the zone
+before, and takes its time-outs from them. The same run has an ideal pair of name servers: Debian's Knot at both sites, and the
+survivor is told before the kill. Its times are the resolvers' own, which no name server can beat.
+
+The exit status is 0 only if Afloat meets every bar.
 """
 
 import argparse
@@ -24,10 +27,13 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+import dns.tsigkeyring
+import dns.update
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster"))
 
 from lab import sweep, wait_until
-from lab.name_servers import RESOLVERS, ask, status, values
+from lab.name_servers import KEY_NAME, RESOLVERS, NameServer, ask, exchange, status, values
 from lab.site_watch import recover
 from lab.sites import ZONE, SiteLab
 from proxy_stage import Run, cpu_nanoseconds, interleave
@@ -38,6 +44,7 @@ UNCACHED_BAR = 2.0
 TTL = 5
 # `dead_after`, and with majority the pause between two active sites.
 DETECTION = {"serve": 1.0, "majority": 1.4}
+IDEAL = "ideal"
 # Seconds from the kill to a client's first question.
 MOMENTS = (0.0, 0.2, 0.5, 1.0, 2.0)
 LIMIT = 20.0
@@ -126,16 +133,36 @@ class Sample:
     stale: float
 
 
-def kill_once(mode: str) -> list[Sample]:
-    with SiteLab(when_split=mode, names={"www": {"ttl": f"{TTL}s"}}) as lab:
+def start_ideal_servers(lab: SiteLab) -> NameServer:
+    """Returns the survivor's. The agents only serve the pages."""
+    records = [*(line for line in lab.delegation() if " CNAME " not in line), f"www {TTL} A {lab.berlin.address}"]
+    servers = [NameServer("knot", site.agent.host, f"ns-berlin.{ZONE}.", {ZONE: records}) for site in lab.sites]
+    for site, server in zip(lab.sites, servers, strict=True):
+        server.start(*([site.address6] if isinstance(lab.settings["sites"][site.name], list) else []))
+    return servers[1]
+
+
+def tell_survivor(lab: SiteLab, server: NameServer) -> None:
+    update = dns.update.UpdateMessage(ZONE, keyring=dns.tsigkeyring.from_text({KEY_NAME: server.secret}))
+    update.replace("www", TTL, "A", lab.helsinki.address)
+    exchange(lab.client, server.address, update.to_wire())
+    assert lab.helsinki.says() == "helsinki"
+
+
+def kill_once(mode: str, known: int, ipv6: bool) -> list[Sample]:
+    changes = {"dns": {"port": "none"}} if mode == IDEAL else {}
+    with SiteLab(when_split="serve" if mode == IDEAL else mode, names={"www": {"ttl": f"{TTL}s"}}, changes=changes, ipv6=ipv6) as lab:
         lab.start(wait=False)
+        ideal = start_ideal_servers(lab) if mode == IDEAL else None
         clients = [(moment, resolver) for moment in (*MOMENTS, None) for resolver in lab.resolvers()]
         lab.start()
         for _, resolver in clients:
-            for number in range(4):
+            for number in range(known):
                 assert status(resolver.resolve(lab.client, f"absent{number}.{ZONE}")) == "NXDOMAIN", resolver.title
         for moment, resolver in clients:
             assert moment is not None or values(resolver.resolve(lab.client, "www.example.com")) == [lab.berlin.address]
+        if ideal:
+            tell_survivor(lab, ideal)
         # The site is dead to the world with this cut. Ending its processes takes longer, so the clients start before that.
         lab.isolate("berlin")
         killed = time.monotonic()
@@ -146,16 +173,18 @@ def kill_once(mode: str) -> list[Sample]:
                 for (moment, resolver), visit in zip(clients, visits, strict=True)]
 
 
-def killed(rounds: int) -> tuple[bool, list[Sample]]:
-    samples = [sample for _ in range(rounds) for mode in DETECTION for sample in kill_once(mode)]
+def killed(rounds: int, known: int, ipv6: bool) -> tuple[bool, list[Sample]]:
+    detections = {**DETECTION, IDEAL: DETECTION["serve"]}
+    samples = [sample for _ in range(rounds) for mode in detections for sample in kill_once(mode, known, ipv6)]
     met = True
-    for mode, detection in DETECTION.items():
-        print(f"\nA killed site with when_split: {mode}, TTL {TTL} s: seconds until a page, median and worst of {rounds} rounds")
+    for mode, detection in detections.items():
+        title = "ideal name servers" if mode == IDEAL else f"when_split: {mode}"
+        print(f"\nA killed site with {title}, TTL {TTL} s: seconds until a page, median and worst of {rounds} rounds")
         print(f"  {'client':28}" + "".join(f"{kind:>14}" for kind in RESOLVERS) + "   got the dead address   over the bar")
         for moment in (*MOMENTS, None):
             row = [one for one in samples if (one.mode, one.moment) == (mode, moment)]
             over = sum(one.seconds > (detection + TTL if moment is None else UNCACHED_BAR) for one in row)
-            met &= not over
+            met &= mode == IDEAL or not over
             times = [[one.seconds for one in row if one.resolver == kind] for kind in RESOLVERS]
             print(f"  {'cached at the kill' if moment is None else f'asks {moment:.1f} s after the kill':28}"
                   + "".join(f"{statistics.median(own):8.2f}{max(own):6.2f}" for own in times)
@@ -172,6 +201,8 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=["answers", "killed"], default=["answers", "killed"])
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=3)
+    parser.add_argument("--known", type=int, default=4)
+    parser.add_argument("--ipv6", action="store_true", help="each site has an address of both families")
     parser.add_argument("--json", type=Path)
     options = parser.parse_args()
     sweep()
@@ -180,7 +211,7 @@ def main() -> int:
     if "answers" in options.only:
         verdicts["answers"], results["answers"] = answers(options.rounds, options.seconds)
     if "killed" in options.only:
-        verdicts["killed"], samples = killed(options.rounds)
+        verdicts["killed"], samples = killed(options.rounds, options.known, options.ipv6)
         results["killed"] = [asdict(sample) for sample in samples]
     if options.json:
         options.json.write_text(json.dumps(results, indent=1) + "\n")

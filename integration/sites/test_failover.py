@@ -3,6 +3,7 @@
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import dns.flags
 import pytest
 
 from lab import wait_until
@@ -123,6 +124,15 @@ def test_a_stand_in_answer_lasts_one_second(sites):
     assert answer.answer[0].ttl == 1
     lab.heal()
     lab.wait_for("berlin")
+
+
+def test_questions_go_to_tcp_while_a_sign_of_life_is_late(sites):
+    lab = sites(changes={"dns": {"dead_after": "4s"}}).start()
+    lab.isolate("berlin")
+    for _ in range(3):
+        answer = lab.helsinki.ask()
+        assert answer.flags & dns.flags.TC and not answer.answer
+    assert values(lab.helsinki.ask(tcp=True)) == [lab.helsinki.address]
 
 
 def test_the_last_resort_is_the_answer_while_no_site_is_fit(sites):

@@ -141,3 +141,24 @@ def test_forward_no_turns_it_off(sites):
     lab.berlin.application.stop()
     lab.wait_for("helsinki")
     assert lab.berlin.fetch().status == 503 and "app@helsinki" not in lab.berlin.agent.afloat("pools").stdout
+
+
+def test_a_site_is_emptied_by_a_file_without_a_failed_request(sites, tmp_path):
+    serving = tmp_path / "serving"
+    serving.touch()
+    lab = sites()
+    lab.berlin.changes = {"dns": {"names": {"www": {"requires": [{"pool": "app"}, {"file": str(serving)}]}}}}
+    lab.start()
+    seen = []
+    for change, site in ((serving.unlink, "helsinki"), (serving.touch, "berlin")):
+        change()
+        wait_until(lambda site=site: seen.append(lab.berlin.fetch().site) or seen[-1] == site, 15, f"pages of {site}", 0.002)
+    assert None not in seen
+
+
+def test_a_forwarded_request_for_another_host_is_not_misdirected_over_http2(lab):
+    def status(*fields):
+        return lab.client.run("curl", "-sk", "--http2", "-o", "/dev/null", "-w", "%{http_code}", "-H", "Host: api.example.com", *fields,
+                              "--resolve", f"www.example.com:443:{lab.helsinki.address}", "https://www.example.com/").stdout
+
+    assert (status(), status("-H", f"{MARK}: berlin")) == ("421", "200")

@@ -6,13 +6,16 @@ import itertools
 import os
 import random
 import signal
+import socket
 import time
+from pathlib import Path
 
 import pytest
 
 from lab import wait_until
 from lab.site_watch import ActiveWatch
-from lab.sites import SiteLab
+from lab.site_web import PORT
+from lab.sites import CHECK, SiteLab
 
 # Longer than a lease and the pause after it, so that a wrong move has had its time.
 HOLD = 1.8
@@ -25,6 +28,10 @@ def both_ways(*pairs):
 @pytest.fixture(scope="module")
 def standing():
     with SiteLab(when_split="majority", changes={"listeners": {"raw": {"bind": ["*:7000"], "mode": "tcp", "pool": "app"}}}) as made:
+        # A stand-in and a switch's target lead to the same application, so a client that escapes the fence by them is seen.
+        for site in made.sites:
+            same = {"servers": {"s1": site.application.address}, "check": CHECK}
+            site.changes = {"pools": {"app": {"when_all_down": {"pool": "spare"}}, "spare": same, "green": same}}
         yield made.start()
 
 
@@ -139,7 +146,10 @@ def test_the_balancer_of_a_frozen_agent_gives_up_in_time(lab):
         wait_for_only(watch, "berlin")
 
 
-def test_a_stalled_balancer_serves_no_request_of_its_backlog_after_the_lease(lab):
+@pytest.mark.parametrize("route", ["app", "green"], ids=["as configured", "switched"])
+def test_a_stalled_balancer_serves_no_request_of_its_backlog_after_the_lease(lab, route, request):
+    request.addfinalizer(lambda: lab.berlin.agent.afloat("switch", "web/default", "app"))
+    assert lab.berlin.agent.afloat("switch", "web/default", route).returncode == 0
     balancer = lab.berlin.agent.balancer
     waiting = [http.client.HTTPConnection("www.example.com") for _ in range(5)]
     for connection in waiting:
@@ -157,6 +167,45 @@ def test_a_stalled_balancer_serves_no_request_of_its_backlog_after_the_lease(lab
     for connection in waiting:
         with contextlib.closing(connection):
             assert connection.getresponse().status == 503
+
+
+def test_a_request_is_not_sent_again_after_the_lease(sites):
+    lab = sites(when_split="majority", changes={"pools": {"app": {"check": {"every": "60s", "timeout": "10s"}}}}).start()
+    lab.berlin.application.stop()
+    with lab.berlin.inside.socket() as server, lab.client.connect(lab.berlin.address, 80, 10) as client:
+        server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        server.bind((lab.berlin.inside.address, PORT))
+        server.listen()
+        server.settimeout(5)
+        client.sendall(b"GET / HTTP/1.1\r\nHost: www.example.com\r\n\r\n")
+        with server.accept()[0] as kept:
+            assert kept.recv(4096).startswith(b"GET / ")
+            kept.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+            assert client.recv(4096).startswith(b"HTTP/1.1 204")
+            client.sendall(b"GET /late HTTP/1.1\r\nHost: www.example.com\r\n\r\n")
+            assert kept.recv(4096).startswith(b"GET /late ")
+            lab.cut_between("berlin", "helsinki", "witness")
+            lab.wait_for("helsinki", at=[lab.helsinki])
+        assert client.recv(4096).startswith(b"HTTP/1.1 502")
+
+
+def test_clients_that_wait_for_a_new_balancer_are_served_under_the_lease(sites):
+    lab = sites(when_split="majority", changes={"dns": {"dead_after": "4s"}}).start()
+    victim = lab.berlin.agent.balancer
+    os.kill(victim, signal.SIGSTOP)
+    with contextlib.closing(http.client.HTTPConnection("www.example.com")) as waiting:
+        waiting.sock = lab.client.connect(lab.berlin.address, 80, 10)
+        waiting.request("GET", "/")
+        os.kill(victim, signal.SIGKILL)
+        assert b'"site": "berlin"' in waiting.getresponse().read()
+
+
+def test_a_reload_that_renames_the_only_name_of_a_pool_is_refused(lab, request):
+    request.addfinalizer(lab.berlin.write)
+    agent = lab.berlin.agent
+    agent.write(Path(agent.configuration).read_text().replace("www:", "web:"))
+    refused = agent.afloat("reload")
+    assert refused.returncode != 0 and "both names first" in refused.stdout + refused.stderr
 
 
 def test_cuts_that_keep_changing(lab):

@@ -90,7 +90,9 @@ def test_both_sites_give_the_same_records_over_both_families(lab, tcp):
     for server in (berlin.address, berlin.address6, helsinki.address, helsinki.address6):
         for name, site, ttl in ((WWW, berlin, 30), (f"api.eu.{ZONE}", helsinki, 7), (ZONE, berlin, 20)):
             for kind, address in (("A", site.address), ("AAAA", site.address6)):
-                answer = ask(lab.client, server, name, kind, tcp=tcp)
+                # On a busy machine a late sign of life sends a question to TCP, so the next one is taken.
+                answers = (ask(lab.client, server, name, kind, tcp=tcp) for _ in range(10) if not time.sleep(0.02))
+                answer = next(one for one in answers if not one.flags & dns.flags.TC)
                 assert values(answer, kind) == [address] and answer.answer[0].ttl == ttl, (server, answer)
                 assert dns.flags.to_text(answer.flags) == "QR AA"
         serials.add(ask(lab.client, server, ZONE, "SOA", tcp=tcp).answer[0][0].serial)
@@ -201,6 +203,14 @@ def test_tcp_takes_pipelined_questions_and_answers_a_client_that_has_half_closed
         assert client.recv(1) == b""
     assert sorted(answer.id for answer in answers) == list(range(500))
     assert all(values(answer) == [lab.berlin.address] for answer in answers)
+
+
+def test_an_answer_that_waits_for_a_sign_of_life_reaches_a_client_that_has_half_closed(lab):
+    with lab.client.connect(lab.helsinki.address, 53) as client:
+        client.sendall(framed(numbered(1)))
+        client.shutdown(socket.SHUT_WR)
+        assert values(dns.message.from_wire(read_framed(client))) == [lab.berlin.address]
+        assert client.recv(1) == b""
 
 
 def test_tcp_takes_questions_byte_by_byte(lab):

@@ -3,6 +3,7 @@
 import base64
 import re
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -123,3 +124,20 @@ def test_the_record_is_right_again_after_a_cut_in_which_both_sites_wrote(sites):
     wait_for_records(lab, lab.helsinki.address)
     lab.heal()
     wait_for_records(lab, lab.berlin.address)
+
+
+def test_an_unfit_site_behind_a_cut_does_not_keep_clients_from_the_fit_one(sites):
+    lab = prepare(sites, "knot", [], names={"www": {}, "shop": {"last_resort": "192.0.2.60"}})
+    lab.start(wait=False).wait_until_fit()
+    lab.helsinki.application.stop()
+    wait_for_records(lab, lab.berlin.address)
+    wait_until(lambda: lab.helsinki.health() == 503, 10, "helsinki's failure")
+    lab.cut_between("berlin", "helsinki")
+    seen, shop, deadline = set(), [], time.monotonic() + 20
+    while time.monotonic() < deadline:
+        seen.update(held(lab))
+        shop += held(lab, f"shop.{PARENT}")
+        time.sleep(0.1)
+    assert seen == {lab.berlin.address}
+    # Helsinki cannot know that berlin lives, so it writes the last resort twice.
+    assert shop[-1] == lab.berlin.address and shop.count(lab.berlin.address) > len(shop) / 2

@@ -89,7 +89,7 @@ final class SiteLoop {
     (nextAsk, nextPicture) = (now, now)
     guard let next else {
       (running, fitness, news, keeper.shown) = (nil, nil, SiteNews(), nil)
-      return keeper.updater.want([], at: nil, epoch: [])
+      return keeper.updater.want([], at: nil, epoch: [], isContested: false)
     }
     var random = SecureRandom()
     var node = running?.node ?? SiteNode(next.plan.terms, boot: random.next() | 1, now: now)
@@ -175,7 +175,8 @@ final class SiteLoop {
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
       running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,
-      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"])
+      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"],
+      isContested: !silent.isEmpty && plan.dns.whenSplit == .serve)
     shown.updates = keeper.updater.shown
     keeper.shown = shown
     for event in news.take(shown) {

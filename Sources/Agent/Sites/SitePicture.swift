@@ -117,7 +117,11 @@ struct SitePicture {
     case .excluded: shown.cause = "its file does not have this name"
     case .lacks(let place):
       shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
-      if let own, own.health == site.report.health { shown.cause = own.cause }
+      if let own, own.health == site.report.health {
+        shown.cause = own.cause
+      } else if own != nil, !node.isSpeaker, let speaker = plan.speaker(in: fitness.view) {
+        shown.cause += " at \(speaker)"
+      }
     }
     if let waited = site.report.waited {
       shown.failbackMilliseconds = name.failbackTime.map {

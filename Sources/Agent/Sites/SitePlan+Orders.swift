@@ -30,12 +30,15 @@ extension SitePlan {
   /// Each name has one writer: the active site, or else the best site that is not silent.
   func updates(_ standings: [NameStanding], _ orders: [NameOrder], silent: [String]) -> [ZoneUpdater.Record] {
     zip(dns.names, zip(standings, orders)).map { name, outcome in
+      let target = dns.target(of: outcome.1.answer, for: name)
       switch outcome.0.answer {
-      case .active(terms.own): break
-      case .noneFit where name.prefer.first(where: { !silent.contains($0) }) == dns.site: break
+      case .active(terms.own): return .init(name: name, target: target, isActive: true)
+      // A silent site may be serving behind a cut, and an error page here is no reason to risk that.
+      case .noneFit where name.lastResort == nil && !silent.isEmpty: return .init(name: name, target: nil)
+      case .noneFit where name.prefer.first(where: { !silent.contains($0) }) == dns.site:
+        return .init(name: name, target: target)
       default: return .init(name: name, target: nil)
       }
-      return .init(name: name, target: dns.target(of: outcome.1.answer, for: name))
     }
   }
 }

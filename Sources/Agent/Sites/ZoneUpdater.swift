@@ -12,12 +12,16 @@ final class ZoneUpdater: Sendable {
     var name: DNSConfiguration.Name
     /// Nil: another site writes the name. This one only tries its key, or a wrong one would show at the failover.
     var target: DNSConfiguration.Target?
+    /// The target is this site, which is fit.
+    var isActive = false
   }
 
   /// A late update of the previous writer may have landed after ours, so each is sent once more after this time.
   private static let repeatAfter = TimeSpan.seconds(10)
   /// Later repetitions mend a server that has lost its journal.
   private static let refreshAfter = TimeSpan.seconds(300)
+  /// A silent site may live behind a cut and write a worse answer, so the active one keeps repeating its own.
+  private static let defendAfter = TimeSpan.seconds(3)
   private static let longestPause = TimeSpan.seconds(8)
 
   private struct Job: Sendable {
@@ -37,6 +41,7 @@ final class ZoneUpdater: Sendable {
   private struct State {
     var update: DNSConfiguration.Update?
     var epoch: [String] = []
+    var isContested = false
     var jobs: [Job] = []
     var lastNumber: UInt64 = 0
     var isBusy = false
@@ -64,9 +69,10 @@ final class ZoneUpdater: Sendable {
 
   /// `records` are all that this node should have written. Another `epoch` writes them again, since a split may have
   /// given them a second writer. Call it often: it also starts the updates that are due.
-  func want(_ records: [Record], at update: DNSConfiguration.Update?, epoch: [String]) {
+  func want(_ records: [Record], at update: DNSConfiguration.Update?, epoch: [String], isContested: Bool) {
     let now = Clock.boot
     let next = state.withLock { state -> Job? in
+      state.isContested = isContested
       if update != state.update { (state.update, state.jobs) = (update, []) }
       if exchange(&state.epoch, with: epoch) != epoch {
         for place in state.jobs.indices where state.jobs[place].fault == nil {
@@ -105,6 +111,7 @@ final class ZoneUpdater: Sendable {
     }
     state.withLock { state in
       state.isBusy = false
+      if fault == nil, state.isContested, job.record.isActive { after.due = Clock.boot + Self.defendAfter }
       if fault != nil { state.failed += 1 } else if job.record.target != nil { state.sent += 1 }
       if let place = state.jobs.firstIndex(where: { $0.number == job.number }) { state.jobs[place] = after }
     }
