@@ -183,7 +183,9 @@ package enum AgentProgram {
     environment.dns = { sites.shown }
     environment.zone = cluster.map { CoreZone(core: $0) }
     environment.membership = (requests as? LoneRequests)?.membership
-    environment.warners.append { acme.warnings + [events.failure, accessLog.failure].compactMap { $0 } }
+    environment.warners.append {
+      acme.warnings + sites.warnings + [events.failure, accessLog.failure].compactMap { $0 }
+    }
     environment.warners.append { await network.warnings }
     let alerts = AlertKeeper(environment, plan: plan, link: cluster?.link, events: events)
     await cluster?.pass(to: alerts)

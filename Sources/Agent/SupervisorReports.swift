@@ -31,7 +31,7 @@ extension SupervisorLoop {
       if !orders.isEmpty { before.append(.orders(orders)) }
       if !switches.isEmpty { before.append(.switches(switches)) }
       // Waiting clients need the leases at once. Answers wait for the new balancer's own checks.
-      for name in nameOrders.indices { nameOrders[name].answer = .waiting }
+      for name in nameOrders.indices { (nameOrders[name].answer, nameOrders[name].provenAt) = (.waiting, nil) }
       if !nameOrders.isEmpty, configuration.dns != nil { before.append(.names(nameOrders)) }
       let isAlone = before.isEmpty && sockets.raws.count <= Self.socketsPerMessage
       try balancer.start(

@@ -38,7 +38,8 @@ package struct SetupFacts: Sendable {
     // A resolver would remember "no such name" for an hour or so, and fail the run after the records are pasted.
     guard case .success(let resolver) = resolver, plan.mode != .delegation || isDelegated(dns.zone) else { return }
     let names = dns.names.flatMap { plan.mode == .healthChecks ? [$0.alias] : [$0.fullName, $0.alias] }
-    learn((names + plan.bareDomains).flatMap { Self.addressQuestions($0, at: resolver, .resolver) }, ask)
+    let copies = dns.names.compactMap { if case .host(let host) = $0.lastResort { host } else { nil } }
+    learn((names + plan.bareDomains + copies).flatMap { Self.addressQuestions($0, at: resolver, .resolver) }, ask)
   }
 
   /// The addresses in the text of /etc/resolv.conf. As in the C library, three count, and the default is this machine.
@@ -115,8 +116,10 @@ package struct SetupFacts: Sendable {
     }
     guard plan.mode == .delegation else { return [] }
     let sites = dns.sites.flatMap(\.addresses).map(Self.server)
-    return parentAddresses.flatMap {
-      [DNSQuestion(dns.zone, .ns, at: $0, .udp), DNSQuestion(dns.zone, .ds, at: $0, .udp)]
+    let aliases = dns.names.filter { $0.alias != $0.fullName }.map(\.alias)
+    return parentAddresses.flatMap { server in
+      [DNSQuestion(dns.zone, .ns, at: server, .udp), DNSQuestion(dns.zone, .ds, at: server, .udp)]
+        + aliases.map { DNSQuestion($0, .a, at: server, .udp) }
     }
       + sites.flatMap { [DNSQuestion(dns.zone, .soa, at: $0, .udp), DNSQuestion(dns.zone, .soa, at: $0, .tcp)] }
       + plan.siteServers.flatMap { site in

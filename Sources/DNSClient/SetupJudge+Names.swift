@@ -72,7 +72,25 @@ extension SetupJudge {
       let own = plan.mode == .healthChecks ? [hosted(name, resolver)] : [answer(name, resolver)]
       let needsAlias = plan.mode != .healthChecks && name.alias != name.fullName
       return own + (needsAlias ? [alias(name, resolver)] : []) + name.bare.map { bare($0, resolver) }
+        + lastResort(name, resolver)
     }
+  }
+
+  private func lastResort(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> [SetupFinding] {
+    guard case .host(let host) = name.lastResort else { return [] }
+    let found = records(of: host, at: resolver, .resolver)
+    guard (try? found.get())?.addresses.isEmpty != false else { return [] }
+    return [.problem("\(host), the last resort of \(name.fullName), has no address", "check last_resort")]
+  }
+
+  /// A resolver asks only one of the parent's servers, and another may still have the old record.
+  private func staleServer(for name: DNSConfiguration.Name) -> String? {
+    ((try? facts.parent?.get())?.servers ?? []).first { server in
+      server.addresses.contains { address in
+        let reply = try? facts[DNSQuestion(name.alias, .a, at: SetupFacts.server(address), .udp)]?.get()
+        return reply?.isAuthoritative == true && reply?.answers.values(.a, of: name.alias).isEmpty == false
+      }
+    }?.name
   }
 
   private func answer(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
@@ -108,9 +126,11 @@ extension SetupJudge {
     let remedy = "make it a CNAME of \(name.fullName), without other records" + Self.cacheHint
     switch found {
     case .success(let records) where records.contains { $0.type == .cname && $0.value == name.fullName }:
-      return .ok("\(name.alias) is a CNAME of \(name.fullName)")
+      guard let stale = staleServer(for: name) else { return .ok("\(name.alias) is a CNAME of \(name.fullName)") }
+      return .problem("\(stale) still has an address for \(name.alias)", "let it copy the zone from its primary")
     case .success(let records):
-      return .problem("\(name.alias) leads to \(Self.words(records)), so it does not fail over", remedy)
+      let target = records.values(.cname, of: name.alias).first ?? Self.words(records)
+      return .problem("\(name.alias) leads to \(target), so it does not fail over", remedy)
     case .failure(let fault): return .problem("\(name.alias) does not resolve: \(fault)", remedy)
     }
   }

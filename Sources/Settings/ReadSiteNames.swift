@@ -43,6 +43,7 @@ extension Reader {
       forwarded[name.name] = way
       for listener in configuration.listeners { addDetours(name, listener, way, &dns, &configuration) }
     }
+    remarks += dns.doubts(in: configuration)
     if dns.names.contains(where: { !$0.bare.isEmpty }), !configuration.listeners.contains(where: { $0.mode == .http }) {
       add(
         field.keyPosition, "bare domains need a listener in mode http, which redirects them", "add one, or remove bare")
@@ -215,9 +216,7 @@ extension Reader {
         server.tls = listener.tls == nil ? nil : tls
         var detour = PoolConfiguration(
           name: via, balance: .roundRobin, affinity: .none, servers: [server], check: .init(kind: .none))
-        (detour.timeouts, detour.keepalive, detour.reuse, detour.passive) = (
-          pool.timeouts, pool.keepalive, pool.reuse, nil
-        )
+        (detour.timeouts, detour.keepalive, detour.reuse) = (pool.timeouts, pool.keepalive, pool.reuse)
         let takesHTTP2 = listener.http2 == .yes || listener.tls != nil && listener.http2 == nil
         if takesHTTP2 { detour.protocol = pool.protocol }
         let keepsPort = listener.tls.map { $0.redirects && listener.mode == .http || ports.count == open.count } ?? true

@@ -149,7 +149,7 @@ extension SiteNode {
     if let leader = name.leader.flatMap({ claims[$0] }) {
       // Its own lease is taken too, for a site whose file has another leader.
       claim.want(leader.wants)
-      claim.isDue = leader.isDue
+      (claim.isDue, claim.provisionalUntil) = (leader.isDue, leader.provisionalUntil)
     } else if claim.health != .fit {
       claim.want(false)
     } else if let active, active.site == terms.own {

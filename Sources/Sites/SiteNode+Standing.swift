@@ -73,7 +73,7 @@ extension SiteNode {
     if isSpeaker, case .active(let site) = standing.answer, site != terms.own {
       standing.provenAt = provenAt(site, name.id)
       // Across a cut, the proof is that site's next ask to the third voter.
-      let slowest = contacts.values.compactMap(\.roundTrip).max() ?? .zero
+      let slowest = terms.others.compactMap { link(to: $0, now: now).roundTrip }.max() ?? .zero
       standing.proofTime = presence(of: site, now: now) == .heard ? slowest : slowest + terms.interval
     }
     if terms.needsMajority {

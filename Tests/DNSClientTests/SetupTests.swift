@@ -109,8 +109,22 @@ import Testing
     expectProblem("not fail over") {
       if $0.name == "www.example.com" { $1.answers = [DNSRecord($0.name, Self.berlin)] }
     }
+    expectProblem("leads to old.example.net") {
+      guard $0.name == "www.example.com" else { return }
+      $1.answers = [DNSRecord($0.name, .cname, "old.example.net"), DNSRecord("old.example.net", stranger)]
+    }
+    expectProblem("a.example.net still has an address") {
+      if $0.name == "www.example.com", $0.server == Self.parent { $1.answers = [DNSRecord($0.name, stranger)] }
+    }
     expectProblem("example.com resolves") { if $0.name == "example.com", $0.type == .a { $1.answers.removeLast() } }
     expectProblem("the resolver") { question, _ in if question.way == .resolver { throw DNSFault("timed out") } }
+  }
+
+  @Test("the last resort must resolve before it is needed") mutating func lastResort() {
+    dns.names[0].lastResort = .host("a.example.net")
+    #expect(findings().allSatisfy { $0.level == .ok })
+    dns.names[0].lastResort = .host("gone.example.net")
+    expectProblem("gone.example.net, the last resort") { _, _ in }
   }
 
   @Test("updates need no delegation, but an authoritative server") mutating func updates() {

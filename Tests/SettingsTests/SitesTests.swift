@@ -53,6 +53,21 @@ private func file(
     #expect(errors(text).count == 1 && errors(text).joined().contains(words), "\(errors(text))")
   }
 
+  @Test(
+    "warnings name what would surprise at a failover",
+    arguments: [
+      (file(sites: "a: 203.0.113.10, b: 127.0.0.2"), "loopback"),
+      (file(name: "www: {alias: w.ha.example.com}"), "inside the zone"),
+      (file(name: "www: {requires: [{pool: app, at_least: 2}]}"), "which has 1"),
+      (
+        file(name: "www: {requires: [{pool: app}]}") + """
+          cluster: {name: a, interface: eth0, key: "file:c", members: {n1: 203.0.113.11, n2: 203.0.113.12}}
+          vips: {web: {addresses: [203.0.113.10/24]}}
+          """, "the same requires"
+      ),
+    ])
+  func doubts(_ text: String, _ words: String) throws { #expect(try parse(text).warnings.joined().contains(words)) }
+
   @Test("names get their alias and all sites, and only public listeners get a way elsewhere") func defaults() throws {
     let dns = try #require(try parse(file(name: "www: {prefer: b, requires: [{pool: app}]}, '@': {}")).dns)
     #expect(dns.names.map(\.alias) == ["www.example.com", "ha.example.com"])

@@ -131,6 +131,9 @@ def test_a_wrong_certificate_stops_forwarding_and_the_health_path_is_not_redirec
     lab.berlin.application.stop()
     lab.wait_for("helsinki")
     assert lab.berlin.fetch(port=443, tls=TLS, timeout=10).status in (502, 503)
+    for _ in range(6):
+        lab.berlin.fetch(port=443, tls=TLS, timeout=10)
+    wait_until(lambda: "forwarding to site helsinki fails" in lab.berlin.agent.afloat("status").stdout, 5, "the warning", 0.1)
     give_certificate(lab.helsinki, "www.example.com")
     lab.helsinki.reload()
     wait_until(lambda: lab.berlin.fetch(port=443, tls=TLS).site == "helsinki", 20, "forwarding over TLS", 0.1)

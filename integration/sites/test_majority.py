@@ -208,6 +208,22 @@ def test_a_reload_that_renames_the_only_name_of_a_pool_is_refused(lab, request):
     assert refused.returncode != 0 and "both names first" in refused.stdout + refused.stderr
 
 
+def test_a_renaming_in_two_steps_moves_nothing(sites):
+    lab = sites(when_split="majority", names={"www": {"failback": "never"}}).start()
+    lab.berlin.application.stop()
+    lab.wait_for("helsinki")
+    lab.berlin.application.start()
+    lab.wait_until_fit()
+    web = lab.settings["dns"]["names"]["www"]
+    for names in ({"web": web}, {"web": web, "www": None}):
+        for site in lab.sites:
+            site.changes = {"dns": {"names": names}}
+            site.reload()
+            time.sleep(1)
+    time.sleep(HOLD)
+    assert [site.says("web") for site in lab.sites] == ["helsinki", "helsinki"]
+
+
 def test_cuts_that_keep_changing(lab):
     chance, links = random.Random(20), list(itertools.permutations(["berlin", "helsinki", "witness"], 2))
     with never_two(lab) as watch:

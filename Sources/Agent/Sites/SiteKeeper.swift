@@ -3,6 +3,7 @@
 internal import API
 internal import Control
 internal import Kernel
+internal import Logging
 internal import Primitives
 internal import Synchronization
 
@@ -21,6 +22,7 @@ final class SiteKeeper: Sendable {
   private let setup = Mutex<Setup?>(nil)
   private let hasThread = Atomic(false)
   private let answers = Mutex<[Requirement.Kind: RequirementAnswer]>([:])
+  private let failure = Mutex<String?>(nil)
   private let published = Mutex<APIDNS?>(nil)
 
   init(supervisor: Supervisor) throws {
@@ -37,6 +39,8 @@ final class SiteKeeper: Sendable {
     set { published.withLock { $0 = newValue } }
   }
 
+  var warnings: [String] { failure.withLock { $0.map { [$0] } ?? [] } }
+
   var current: Setup? { setup.withLock { $0 } }
 
   /// Opens the new sockets of a plan, and changes nothing yet.
@@ -51,8 +55,11 @@ final class SiteKeeper: Sendable {
     if before?.sockets.ofNameServer.raws != served?.raws { supervisor.post(.nameServer(served)) }
     wakeUp.signal()
     guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
-    let fail: @Sendable (any Error) -> Void = { [self] in
-      supervisor.post(.warning("the link to the other sites has ended: \($0); a reload starts it again"))
+    failure.withLock { $0 = nil }
+    let fail: @Sendable (any Error) -> Void = { [self] error in
+      let words = "the link to the other sites has ended: \(error); a reload starts it again"
+      supervisor.events.record("warning", subject: "sites", cause: words, level: .warning)
+      failure.withLock { $0 = words }
       shown = nil
       hasThread.store(false, ordering: .relaxed)
     }

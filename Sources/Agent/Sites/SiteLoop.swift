@@ -46,6 +46,7 @@ final class SiteLoop {
 
   /// Runs as long as the process, so the other sites hear of a stop while the balancer finishes.
   func run() throws {
+    defer { watch.take()?.stop() }
     while true {
       let count = poller.wait(timeout: running == nil ? nil : min(nextAsk, nextPicture) - Clock.boot)
       let view = keeper.supervisor.view

@@ -43,6 +43,8 @@ struct DataPlane {
   private var sweep: (token: UInt64, waitingFor: Set<Int>, candidates: SlotUse, used: SlotUse)?
   private var nextSweep = Instant(nanoseconds: 0)
   private var sweepToken: UInt64 = 0
+  /// By slot of the pool: the names whose leases open it. A removed pool keeps its entry, since its requests go on.
+  private var leasedSlots: [Int: [String]] = [:]
 
   var layout: Layout { maker.layout }
 
@@ -122,9 +124,7 @@ struct DataPlane {
   }
 
   private func publishLeases() {
-    // A pool that needs no lease any more keeps its entry, which workers may read until their next snapshot.
-    for (pool, slot) in zip(configuration.pools, layout.pools) {
-      guard let names = pool.leasedTo else { continue }
+    for (slot, names) in leasedSlots {
       let end = adjustments.names.filter { $0.servesHere && names.contains($0.name) }.map(\.until.nanoseconds).max()
       shared.leaseEnds[slot].store(end ?? 0, ordering: .relaxed)
     }
@@ -168,6 +168,7 @@ struct DataPlane {
     // What the workers say of the slots that were retired before may not hold any more.
     sweep = nil
     zeroNewSlots()
+    for (pool, slot) in zip(next.pools, layout.pools) where pool.leasedTo != nil { leasedSlots[slot] = pool.leasedTo }
     publishLeases()
     configureLog()
     let changes = registry.configure(next, layout, failures: shared.failures, now: now)

@@ -55,7 +55,7 @@ struct PoolTerms {
     self.standIn = PoolSlot(standIn)
     sorry = SorrySite(pool, memory)
     // A client that tries a closed port of a range must not get the server ejected.
-    isWatched = pool.passive != nil && pool.portOffset == nil
+    isWatched = pool.passive != nil && (pool.portOffset == nil || pool.isDetour)
     cookieIsSetByServer = pool.cookieSetByServer == true
     portOffset = pool.portOffset
     isLeased = pool.leasedTo != nil
@@ -113,4 +113,9 @@ struct PoolTerms {
   func retries(status: Int32) -> Bool {
     status >= 500 && status < 564 && retryStatuses &>> UInt64(truncatingIfNeeded: status &- 500) & 1 == 1
   }
+}
+
+extension PoolConfiguration {
+  /// Its one server is another site. No pool of the file has such a name.
+  var isDetour: Bool { name.contains("@") }
 }

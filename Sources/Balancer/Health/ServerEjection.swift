@@ -40,7 +40,10 @@ extension ServerRegistry {
     let others = pools[server.poolPlace]
     let ejected = others.count { servers[$0]?.isEjected ?? false }
     // A few requests that always fail must not take the last one away from all others.
-    if !hasOther(index, orBackup: true) { return nil }
+    guard hasOther(index, orBackup: true) else {
+      noteForwarding(server, last, now)
+      return nil
+    }
     guard settings.mayEject(ejectedCount: ejected, serverCount: others.count) else { return nil }
     servers[index]?.passive?.eject(now: now)
     let cause =

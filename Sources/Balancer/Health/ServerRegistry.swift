@@ -37,6 +37,8 @@ struct ServerRegistry {
   private(set) var turns = ScriptTurns()
   /// The last thing that this node lacked for a check, and when that was.
   var shortage: (words: String, at: Instant)?
+  /// The last failure of forwarding to another site.
+  var brokenWay: (words: String, at: Instant)?
   /// Pools that keep addresses which their names have no more, since when.
   var heldPools: [String: Instant] = [:]
   /// New addresses of servers, by their servers.

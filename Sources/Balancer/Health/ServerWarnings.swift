@@ -9,7 +9,7 @@ internal import Primitives
 extension ServerRegistry {
   /// Checks that have waited so long for their turn are told of.
   private static let longWait = TimeSpan.seconds(10)
-  /// How long a check that could not be made is told of.
+  /// How long a check that could not be made is told of, and a failure of forwarding.
   private static let shortageSpan = TimeSpan.seconds(10)
   /// An address that is kept for so long is told of.
   private static let longHold = TimeSpan.seconds(60)
@@ -21,13 +21,22 @@ extension ServerRegistry {
     if case .notMade(let words?) = outcome { shortage = (words, now) }
   }
 
+  /// The way to another site has no check and is never ejected, so only a warning tells of its failures.
+  mutating func noteForwarding(_ server: RegisteredServer, _ failure: String, _ now: Instant) {
+    guard server.pool.isDetour else { return }
+    brokenWay = ("forwarding to site \(server.configuration.name) fails (\(server.pool.name)): \(failure)", now)
+  }
+
   /// Pools that keep addresses which their names have no more.
   mutating func noteHeld(pools: some Sequence<String>, now: Instant) {
     let before = heldPools
     heldPools = Dictionary(pools.map { ($0, before[$0] ?? now) }, uniquingKeysWith: { first, _ in first })
   }
 
-  func warnings(now: Instant) -> [String] { [lateness(now), lack(now)].compactMap { $0 } + holds(now) }
+  func warnings(now: Instant) -> [String] {
+    let way = brokenWay.flatMap { now - $0.at < Self.shortageSpan ? $0.words : nil }
+    return [lateness(now), lack(now), way].compactMap { $0 } + holds(now)
+  }
 
   /// Said while checks come late because too many are scripts, or those take too long.
   private func lateness(_ now: Instant) -> String? {

@@ -1,0 +1,33 @@
+// Settings of sites that are valid, but would surprise at a failover.
+
+internal import Control
+internal import Primitives
+
+extension DNSConfiguration {
+  func doubts(in configuration: Configuration) -> [String] {
+    let hidden = sites.filter { $0.addresses.contains(where: \.isLoopback) }
+    return hidden.map { "site \($0.name) has a loopback address, which no client can reach" }
+      + names.flatMap { doubts(about: $0, configuration) }
+  }
+
+  private func doubts(about name: Name, _ configuration: Configuration) -> [String] {
+    var found: [String] = []
+    if update == nil, name.alias != name.fullName, name.alias.hasSuffix(".\(zone)") {
+      found.append("the alias \(name.alias) is inside the zone, which has no such CNAME (choose one outside it)")
+    }
+    let ofVIP = configuration.vips.first { $0.name == vip }?.requires.map(\.kind) ?? []
+    for requirement in name.requires {
+      guard case .pool(let wanted, let atLeast) = requirement.kind else { continue }
+      if let pool = configuration.pools.first(where: { $0.name == wanted }), (1..<atLeast).contains(pool.servers.count)
+      {
+        found.append("name \(name.name) requires \(atLeast) servers of pool \(wanted), which has \(pool.servers.count)")
+      }
+      if let vip = self.vip, configuration.cluster?.members.count != 1, !ofVIP.contains(requirement.kind) {
+        found.append(
+          "name \(name.name) requires pool \(wanted), but VIP \(vip) does not, so one node's fault moves the name "
+            + "(give the VIP the same requires)")
+      }
+    }
+    return found
+  }
+}
