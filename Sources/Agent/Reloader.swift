@@ -158,7 +158,7 @@ package actor Reloader: ReloadRequests {
     if let elector = next.elector, let words = cluster?.zone.lockOut(by: elector) { answer.warnings.append(words) }
     let nextSites = try naming { try sites.prepare(SitePlan(loaded, node: plan.node)) }
     if check {
-      // What could not be opened then is refused now. A trial binds only new addresses, so it takes no client away.
+      // A check refuses the files and ports that a reload could not open. It binds only new addresses.
       try tryLog(configuration)
       _ = try naming { try next.balancer.map { try ListeningSockets.checkAreFree($0, before: supervisor.sockets) } }
       return answer
