@@ -90,9 +90,7 @@ def test_both_sites_give_the_same_records_over_both_families(lab, tcp):
     for server in (berlin.address, berlin.address6, helsinki.address, helsinki.address6):
         for name, site, ttl in ((WWW, berlin, 30), (f"api.eu.{ZONE}", helsinki, 7), (ZONE, berlin, 20)):
             for kind, address in (("A", site.address), ("AAAA", site.address6)):
-                # On a busy machine a late sign of life sends a question to TCP, so the next one is taken.
-                answers = (ask(lab.client, server, name, kind, tcp=tcp) for _ in range(10) if not time.sleep(0.02))
-                answer = next(one for one in answers if not one.flags & dns.flags.TC)
+                answer = ask(lab.client, server, name, kind, tcp=tcp)
                 assert values(answer, kind) == [address] and answer.answer[0].ttl == ttl, (server, answer)
                 assert dns.flags.to_text(answer.flags) == "QR AA"
         serials.add(ask(lab.client, server, ZONE, "SOA", tcp=tcp).answer[0][0].serial)
