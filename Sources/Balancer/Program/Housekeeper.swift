@@ -73,6 +73,7 @@ struct Housekeeper: ~Copyable {
   private var agentIsGone = false
   private var endedWorkers: Set<Int> = []
   private var watch: WorkerWatch
+  private let inMemory = InMemory()
 
   init(
     _ plane: DataPlane, registry: ServerRegistry, warnings: [String], resolver: NameResolver,

@@ -155,6 +155,7 @@ struct Worker: ~Copyable {
   /// See `patience`.
   var stopPatience = TimeSpan.zero
   var nextIdleLook = Instant(nanoseconds: 0)
+  private let inMemory = InMemory()
 
   init(_ seed: WorkerSeed, poller: consuming Poller) {
     index = seed.index
