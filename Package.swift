@@ -12,9 +12,10 @@ let swift: [SwiftSetting] = [
 
 /// A room in plain Swift. `inlined`: its small functions are inlined into the rooms above it, in release builds; for what runs
 /// with every heartbeat. (Without these flags nothing with `package` access is, not even what is marked `@inlinable`.)
+/// `optimized: false` suits code that runs once for a typed command: it compiles in a fifth of the time.
 func room(
-  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, plugins: [Target.PluginUsage] = [],
-  exclude: [String] = []
+  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, optimized: Bool = true,
+  plugins: [Target.PluginUsage] = [], exclude: [String] = []
 ) -> Target {
   let flags = SwiftSetting.unsafeFlags(
     [
@@ -22,9 +23,10 @@ func room(
       "-allow-non-resilient-access",
     ],
     .when(configuration: .release))
+  let plain = SwiftSetting.unsafeFlags(["-Onone"], .when(configuration: .release))
   return .target(
-    name: name, dependencies: dependencies, exclude: exclude, swiftSettings: swift + (inlined ? [flags] : []),
-    plugins: plugins)
+    name: name, dependencies: dependencies, exclude: exclude,
+    swiftSettings: swift + (inlined ? [flags] : []) + (optimized ? [] : [plain]), plugins: plugins)
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -49,7 +51,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
   ],
@@ -83,7 +85,7 @@ let package = Package(
     room("Alerts", ["Primitives"]),
     room("Sites", ["Primitives", "Quorum"]),
     room("DNS", ["Primitives"]),
-    room("Migration", ["Primitives"]),
+    room("Migration", ["Primitives"], optimized: false),
     room("Health", ["Primitives"]),
     room("Balancing", ["Primitives", "Health"]),
     room("HTTP1", ["Primitives"]),
@@ -141,13 +143,13 @@ let package = Package(
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
       ]),
-    room("Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"]),
+    room("Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: false),
     room(
       "Commands",
       [
         "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ]),
+      ], optimized: false),
 
     // Programs.
     program(
@@ -209,3 +211,9 @@ let package = Package(
     tests("TidyTests", []),
   ]
 )
+
+// SwiftPM builds one product or all of them. `make build` sets this variable to get the three installed programs alone.
+if Context.environment["AFLOAT_WITHOUT_SIMULATOR"] == "1" {
+  package.products.removeAll { $0.name == "afloat-sim" }
+  package.targets.removeAll { $0.isTest || $0.name == "afloat-sim" || $0.name == "Simulator" }
+}
