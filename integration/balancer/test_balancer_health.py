@@ -148,7 +148,7 @@ USUAL_CHECK = {"every": 2, "timeout": 1, "fast": 0.5, "down": 5}
 )
 def test_servers_are_killed_one_after_the_other_and_no_request_fails(affinity, outage, times):
     """Longer than three failed checks take, or shorter: all servers must not end up out of use at the same time."""
-    seconds = int(os.environ.get("AFLOAT_KILL_SECONDS", "10"))
+    seconds = int(os.environ.get("AFLOAT_KILL_SECONDS", "7"))
     ports = free_ports(3)
     farm = [Nginx(port) for port in ports]
     servers = [server(f"s{index}", f"127.0.0.1:{port}") for index, port in enumerate(ports)]

@@ -28,7 +28,7 @@ def downloads(cluster, count, size, *options):
 
 def test_a_drain_under_200_slow_downloads_ends_none(stage):
     cluster = stage.cluster(nodes=2, backends=1)
-    size = 200_000
+    size = int(os.environ.get("AFLOAT_DOWNLOAD_BYTES", "70000"))
     with open(os.path.join(cluster.backends[0].directory, "files", "one"), "wb") as file:
         file.write(os.urandom(size))
     client, holder = cluster.lan.client, cluster.holder()

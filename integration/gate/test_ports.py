@@ -2,6 +2,7 @@
 
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -19,7 +20,9 @@ def reaches(host, target):
 
 
 def leaders(cluster, client):
-    return [agent for agent in cluster.agents if reaches(client, agent.host)]
+    with ThreadPoolExecutor() as pool:
+        answers = pool.map(lambda agent: reaches(client, agent.host), cluster.agents)
+    return [agent for agent, answered in zip(cluster.agents, answers, strict=True) if answered]
 
 
 @pytest.fixture

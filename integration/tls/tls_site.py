@@ -33,6 +33,8 @@ class Site(Lone):
     def __init__(self) -> None:
         lan = Lan(nodes=1, backends=1).up()
         super().__init__(lan, [], Agent(lan.nodes[0], ""))
+        # Newer kernels let a receive buffer grow to 32 MiB, which would swallow the bodies that test back pressure.
+        lan.nodes[0].run("sysctl", "-w", "net.ipv4.tcp_rmem=4096 131072 6291456")
         self.address: str = lan.nodes[0].address
         self.backend = lan.backends[0]
         self.folder = Path(lan.directory, "files")
