@@ -6,16 +6,15 @@ import functools
 import http.client
 import json
 import os
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
+
+from python_tools import environment
 
 from lab.agent import ROOT, wait_until
 from lab.dashboard import URL
 from lab.lan import Host
 
-AXE = "axe-playwright-python==0.1.8"
 DRIVER = ("127.0.0.1", 9515)
 SCREENSHOTS = Path(ROOT, ".build", "results", "dashboard")
 LAPTOP, PHONE = (1366, 768), (360, 640)
@@ -28,11 +27,8 @@ OPTIONS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usa
 @functools.cache
 def _axe() -> str:
     """The source of axe-core, from a package that carries it. Its dependency Playwright is not needed."""
-    folder = Path(ROOT, ".build", AXE.replace("==", "-"))
-    if not any(folder.rglob("axe.min.js")):
-        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
-        subprocess.run([folder / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps", AXE], check=True)
-    return next(folder.rglob("axe.min.js")).read_text()
+    python = environment("axe", Path(ROOT, "integration", "dashboard", "requirements.txt"), "--no-deps")
+    return next(python.parent.parent.rglob("axe.min.js")).read_text()
 
 
 class Browser:
@@ -40,8 +36,8 @@ class Browser:
 
     def __init__(self, host: Host) -> None:
         self.host = host
-        environment = {"PATH": os.environ["PATH"], "HOME": host.directory, "TMPDIR": host.directory}
-        host.start("chromedriver", f"--port={DRIVER[1]}", log="chromedriver.log", env=environment)
+        variables = {"PATH": os.environ["PATH"], "HOME": host.directory, "TMPDIR": host.directory}
+        host.start("chromedriver", f"--port={DRIVER[1]}", log="chromedriver.log", env=variables)
         wait_until(lambda: "successfully" in Path(host.directory, "chromedriver.log").read_text(), 60, "the start of chromedriver")
         wanted = {"goog:chromeOptions": {"args": OPTIONS}, "goog:loggingPrefs": {"browser": "SEVERE"}, "timeouts": {"script": 100_000}}
         self._session = ""
@@ -79,7 +75,7 @@ class Browser:
         try:
             wait_until(lambda: words in self.text(selector), 40, f'"{words}" in {selector}', every=0.2)
         except AssertionError as error:
-            raise AssertionError(f"{error}: {self.text(selector)} {self.script_errors()}") from None
+            raise AssertionError(f"{error}: {self.text(selector)} {self._call('se/log', type='browser')}") from None
 
     def click(self, selector: str) -> None:
         (element,) = self._call("element", using="css selector", value=selector).values()

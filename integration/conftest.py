@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(ROOT, "cluster"))
 sys.path.insert(0, os.path.join(ROOT, "integration"))
 
 import lone_balancer  # noqa: E402  (the path comes first)
-from lab import Backend, Cluster, Lan, sweep  # noqa: E402
+from lab import Backend, Cluster, Lan, executables, sweep  # noqa: E402
 from lab.agent import available  # noqa: E402
 
 
@@ -23,8 +23,13 @@ def pytest_sessionstart(session):
     if os.geteuid() != 0:
         raise pytest.UsageError("the tests make network namespaces: run them as root")
     if not available():
-        raise pytest.UsageError("the release build is missing: make build")
+        raise pytest.UsageError(f"the programs are missing in {executables()}: make build")
     sweep()
+
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("optimized") and os.path.basename(os.path.realpath(executables())) == "debug":
+        pytest.skip("it measures the release build: make test AREA=…")
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
@@ -85,7 +90,6 @@ def stage(request):
 @pytest.fixture(scope="session")
 def afloat():
     """Runs `afloat …` outside any lab; returns the finished process."""
-    from lab import executables
 
     def run(*arguments, **options):
         options.setdefault("capture_output", True)

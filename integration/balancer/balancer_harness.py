@@ -234,11 +234,7 @@ def find_program():
     given = os.environ.get("AFLOAT_BALANCER")
     if given:
         return given
-    for kind in ("release", "debug"):
-        path = ROOT / ".build" / kind / "afloat-balancer"
-        if path.exists():
-            return str(path)
-    raise FileNotFoundError("build first: swift build --product afloat-balancer")
+    return os.path.join(os.environ.get("AFLOAT_BIN", ROOT / ".build" / "release"), "afloat-balancer")
 
 
 def drop_syns(listening, addresses):

@@ -7,6 +7,8 @@ import sys
 import textwrap
 from pathlib import Path
 
+import pytest
+
 from lab import Machine, sweep, wait_until
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -39,6 +41,8 @@ def test_the_disk_lasts_over_a_reboot_and_a_power_cut(stage):
     assert "Powering off." in machine.console()
 
 
+# Another run of pytest sweeps at its start, and might remove the lab first.
+@pytest.mark.alone
 def test_a_sweep_removes_machines_of_a_killed_test():
     script = textwrap.dedent("""
         import time

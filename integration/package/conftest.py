@@ -11,16 +11,16 @@ from lab.package import build_package, dependencies
 
 
 @pytest.fixture(scope="session")
-def package(tmp_path_factory):
+def package():
     """The package's file."""
-    return build_package(tmp_path_factory.mktemp("package"))
+    return build_package()
 
 
 @pytest.fixture(scope="session")
-def next_package(tmp_path_factory):
+def next_package():
     """The same programs as a later version; $AFLOAT_NEXT_PACKAGE names another file."""
     given = os.environ.get("AFLOAT_NEXT_PACKAGE")
-    return Path(given) if given else build_package(tmp_path_factory.mktemp("next"), "99.0")
+    return Path(given) if given else build_package("99.0")
 
 
 @pytest.fixture

@@ -11,9 +11,7 @@ from typing import Any
 from database_system import JUDGE_MAY_CONNECT, VIP, System, at_once
 
 from lab import Machine
-from lab.package import ROOT, build_package, dependencies
-
-BUILT = ROOT / ".build" / "lab"
+from lab.package import build_package, dependencies
 
 CONFIGURATION = """
 cluster:
@@ -33,7 +31,7 @@ services:
 def package() -> Path:
     """Built once for all rounds; $AFLOAT_PACKAGE names another file."""
     given = os.environ.get("AFLOAT_PACKAGE")
-    return Path(given) if given else build_package(BUILT)
+    return Path(given) if given else build_package()
 
 
 class Afloat(System):

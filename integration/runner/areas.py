@@ -1,0 +1,77 @@
+"""The areas of integration/areas.toml, and the areas that a file belongs to."""
+
+import tomllib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+
+from . import ROOT
+
+TABLE = "integration/areas.toml"
+
+
+class UsageError(Exception):
+    """The caller asked for something that does not exist. The message says what would be right."""
+
+
+@dataclass(frozen=True)
+class Area:
+    """One table of the file, which explains the keys."""
+
+    name: str
+    about: str
+    modules: Sequence[str] = ()
+    paths: Sequence[str] = ()
+    unit: Sequence[str] = ()
+    tests: Sequence[str] = ()
+    simulations: dict[str, str] = field(default_factory=dict)
+    fuzzers: Sequence[str] = ()
+    proofs: dict[str, str] = field(default_factory=dict)
+    machines: bool = False
+
+    def unit_targets(self) -> list[str]:
+        own = [f"{module}Tests" for module in self.modules if (ROOT / "Tests" / f"{module}Tests").is_dir()]
+        return [*own, *self.unit]
+
+    def test_files(self) -> list[str]:
+        """Its files of integration tests, as paths from the root."""
+        patterns = [entry if entry.endswith(".py") else f"{entry}/test_*.py" for entry in self.tests]
+        return [str(path.relative_to(ROOT)) for pattern in patterns for path in sorted((ROOT / "integration").glob(pattern))]
+
+    def claims(self, path: str) -> bool:
+        """Whether the area names this path itself. A helper file of tests belongs to every area with tests in its directory."""
+        directory, _, name = path.removeprefix("integration/").partition("/")
+        if path.startswith("integration/") and name:
+            is_test = fnmatchcase(name, "test_*.py")
+            for entry in self.tests:
+                own_directory, _, own_name = entry.partition("/")
+                if own_directory == directory and (not is_test or fnmatchcase(name, own_name or "*")):
+                    return True
+        return any(fnmatchcase(path, pattern) for pattern in self.paths)
+
+    def has_module_of(self, path: str) -> bool:
+        return any(path.startswith((f"Sources/{module}/", f"Tests/{module}Tests/")) for module in self.modules)
+
+
+def load() -> list[Area]:
+    with open(ROOT / TABLE, "rb") as file:
+        return [Area(name, **keys) for name, keys in tomllib.load(file).items()]
+
+
+def listing(areas: Iterable[Area]) -> str:
+    return "\n".join(f"  {area.name:<13}{area.about}{' (lab machines)' if area.machines else ''}" for area in areas)
+
+
+def named(areas: Sequence[Area], words: str) -> list[Area]:
+    """The areas in a list that commas or spaces separate."""
+    names = words.replace(",", " ").split()
+    known = {area.name: area for area in areas}
+    if not names or not set(names) <= set(known):
+        wrong = next((name for name in names if name not in known), words)
+        raise UsageError(f"There is no area '{wrong}'. The areas are:\n{listing(areas)}")
+    return [known[name] for name in dict.fromkeys(names)]
+
+
+def owners(areas: Sequence[Area], path: str) -> list[Area]:
+    """The areas that name the path, or else those of its module."""
+    return [area for area in areas if area.claims(path)] or [area for area in areas if area.has_module_of(path)]

@@ -1,0 +1,123 @@
+"""Turns areas into the jobs of a check, a test run or a proof."""
+
+import shlex
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+
+from . import RESULTS, ROOT
+from .areas import Area
+from .jobs import Job, Load
+
+PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
+SIMULATOR = ".build/release/afloat-sim"
+UNIT_TESTS = ".build/debug/afloatPackageTests.xctest"
+MINUTE = 60
+# These unit tests live in real time. They run one at a time, or they would hold up each other's threads for seconds.
+TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests")
+# Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
+LOADS = {
+    Load.BUSY: ("adopt/*", "certificates/*", "machines/*", "package/*", "postgresql/*"),
+    Load.ALONE: ("elector/*",),
+}
+
+
+@dataclass(frozen=True)
+class Build:
+    """`release` or `debug`."""
+
+    name: str
+
+    def job(self, load: Load) -> Job:
+        return Job(self.job_name, self.job_name, ["packaging/compile", self.name], load, 60 * MINUTE, is_test=False)
+
+    @property
+    def job_name(self) -> str:
+        return f"{self.name} build"
+
+
+RELEASE, DEBUG = Build("release"), Build("debug")
+
+
+def _once(items: Iterable[str]) -> list[str]:
+    return list(dict.fromkeys(items))
+
+
+def unit_jobs(areas: Sequence[Area]) -> list[Job]:
+    targets = _once(["TidyTests", *(target for area in areas for target in area.unit_targets())])
+    jobs = []
+    for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.WAITING)):
+        if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
+            report = RESULTS / f"{name}.xml"
+            command = [UNIT_TESTS, "--testing-library", "swift-testing", "--filter", f"^({'|'.join(chosen)})\\.",
+                       "--xunit-output", str(report), *(["--no-parallel"] if is_timed else [])]
+            jobs.append(Job(name, "unit", command, load, 30 * MINUTE, [DEBUG.job_name], report=report))
+    return jobs
+
+
+def pytest_job(name: str, arguments: Sequence[str], load: Load, build: Build) -> Job:
+    report = RESULTS / f"{name.replace('/', '-')}.xml"
+    # A caller may name other programs for tests of the release build.
+    environment = {"AFLOAT_BIN": str(ROOT / ".build" / build.name)} if build is DEBUG else {}
+    return Job(name, "integration", [*PYTEST, *arguments, f"--junitxml={report}"], load, 20 * MINUTE, [build.job_name], environment, report)
+
+
+def repetition(job: Job, test: str, number: int) -> Job:
+    """One test of this job again, alone."""
+    return replace(pytest_job(f"second try {number}", [test], Load.ALONE, RELEASE), needs=(), environment=job.environment)
+
+
+def integration_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
+    """A job for each file, and one for the tests marked `alone`. The longest files begin, so that the lanes end together."""
+    files = sorted(_once(file for area in areas for file in area.test_files()), key=lambda file: -(ROOT / file).stat().st_size)
+    jobs = []
+    for file in files:
+        name = file.removeprefix("integration/")
+        load = next((load for load, patterns in LOADS.items() if any(fnmatchcase(name, one) for one in patterns)), Load.WAITING)
+        jobs.append(pytest_job(name, ["-m", "not alone", file], load, build))
+    if files:
+        jobs.append(pytest_job(f"alone-{build.name}", ["-m", "alone", *sorted(files)], Load.ALONE, build))
+    return [replace(job, may_be_empty=True) for job in jobs]
+
+
+def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
+    """The simulator stops at the first seed that breaks an invariant, so a simulation is one test."""
+    jobs = []
+    for area in areas:
+        for name, arguments in area.simulations.items():
+            words = arguments.split()
+            if seeds:
+                words[words.index("--seeds") + 1] = str(seeds)
+            limit = 24 * 60 * MINUTE if seeds else 30 * MINUTE
+            jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name]))
+    return jobs
+
+
+def fuzz_jobs(areas: Sequence[Area], seconds: int) -> list[Job]:
+    """A fuzzer runs by the clock, so only its build may be starved."""
+    jobs = []
+    for target in _once(target for area in areas for target in area.fuzzers):
+        build = Job(f"fuzz {target} build", "fuzz build", ["fuzz/run", target, "--build"], Load.BACKGROUND, 30 * MINUTE, is_test=False)
+        jobs += [build, Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.BUSY, seconds + 5 * MINUTE, [build.name])]
+    return jobs
+
+
+def proof_jobs(areas: Sequence[Area]) -> list[Job]:
+    """Simulators run in the background, searches by the clock get a core each, and proofs in the lab get the machine."""
+    jobs = []
+    for area in areas:
+        for name, command in area.proofs.items():
+            words = shlex.split(command)
+            is_search = words[0] == "fuzz/run" or words[0].startswith("integration/models/")
+            load = Load.BACKGROUND if words[0] == "afloat-sim" else Load.BUSY if is_search else Load.ALONE
+            program = [SIMULATOR] if words[0] == "afloat-sim" else [PYTEST[0], words[0]] if words[0].endswith(".py") else words[:1]
+            jobs.append(Job(f"proof {area.name} {name}", "proof", [*program, *words[1:]], load, 180 * MINUTE, [RELEASE.job_name]))
+    return jobs
+
+
+def with_builds(jobs: Sequence[Job]) -> list[Job]:
+    """Adds the builds that these jobs need. With both, the release build comes first, and its tests overlap with the other."""
+    needed = [build for build in (RELEASE, DEBUG) if any(build.job_name in job.needs for job in jobs)]
+    if len(needed) == 2:
+        return [RELEASE.job(Load.ALONE), replace(DEBUG.job(Load.BACKGROUND), needs=[RELEASE.job_name]), *jobs]
+    return [*(build.job(Load.ALONE) for build in needed), *jobs]

@@ -1,0 +1,89 @@
+"""The table of areas leaves nothing out, and changed files lead to the right areas."""
+
+import subprocess
+
+import pytest
+
+from runner import ROOT, areas, changes, plan
+from runner.areas import UsageError
+
+AREAS = areas.load()
+
+
+def names(found):
+    return [area.name for area in found]
+
+
+def output(*command, cwd=ROOT):
+    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=True).stdout
+
+
+@pytest.mark.skipif(not (ROOT / ".git").exists(), reason="only git knows which files belong to the project")
+def test_every_file_belongs_to_an_area():
+    files = output("git", "-c", f"safe.directory={ROOT}", "ls-files", "-z").split("\0")[:-1]
+    assert [file for file in files if (ROOT / file).exists() and not areas.owners(AREAS, file)] == []
+
+
+def test_the_areas_hold_every_test_and_fuzzer():
+    files = {str(path.relative_to(ROOT)) for path in (ROOT / "integration").rglob("test_*.py")}
+    assert {file for area in AREAS for file in area.test_files()} == files
+    assert {"TidyTests", *(target for area in AREAS for target in area.unit_targets())} == {one.name for one in ROOT.glob("Tests/*/")}
+    assert {target for area in AREAS for target in area.fuzzers} == set(output("fuzz/run", "--list").split())
+
+
+def test_the_table_names_nothing_that_is_gone():
+    for area in AREAS:
+        assert [module for module in area.modules if not (ROOT / "Sources" / module).is_dir()] == []
+        assert [entry for entry in area.tests if not (ROOT / "integration" / entry).exists()] == []
+    programs = [job.command[1] for job in plan.proof_jobs(AREAS) if job.command[1].endswith(".py")]
+    assert programs and all((ROOT / program).exists() for program in programs)
+
+
+@pytest.mark.parametrize("path,expected", [
+    ("Sources/TLS/Tickets.swift", ["tls"]),
+    ("Tests/TLSTests/New.swift", ["tls"]),
+    ("Sources/Agent/Supervisor.swift", ["agent"]),
+    ("Sources/Agent/Sites/SiteLoop.swift", ["sites"]),
+    ("integration/hostile/test_datagrams.py", ["heartbeats"]),
+    ("integration/balancer/test_balancer_tcp.py", ["balancer"]),
+    ("integration/balancer/balancer_harness.py", ["balancer", "pools"]),
+    ("docs/TLS.md", ["docs"]),
+    ("notes.txt", []),
+])
+def test_a_file_leads_to_its_areas(path, expected):
+    assert names(areas.owners(AREAS, path)) == expected
+
+
+def test_a_wrong_name_is_refused_with_the_right_ones():
+    assert names(areas.named(AREAS, "zone, tls zone")) == ["zone", "tls"]
+    for words in ("tls,tsl", ","):
+        with pytest.raises(UsageError, match=r"(?s)There is no area '(tsl|,)'.*\btls\b"):
+            areas.named(AREAS, words)
+
+
+def test_changes_count_from_the_fork_and_include_the_working_tree(tmp_path):
+    def git(*words):
+        output("git", "-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false", *words, cwd=tmp_path)
+
+    def commit(*files):
+        for file in files:
+            (tmp_path / file).write_text(file)
+        git("add", ".")
+        git("commit", "-m", "step")
+
+    with pytest.raises(UsageError, match="no git checkout"):
+        changes.changed_files(tmp_path, "main")
+    git("init", "--initial-branch=main")
+    commit("same", "edited", "old name")
+    git("branch", "work")
+    commit("only on main")
+    git("switch", "work")
+    commit("committed")
+    git("mv", "old name", "new näme")
+    (tmp_path / "edited").write_text("other")
+    (tmp_path / "untracked").touch()
+    assert changes.default_base(tmp_path) == "main"
+    assert changes.changed_files(tmp_path, "main") == ["committed", "edited", "new näme", "old name", "untracked"]
+    assert "committed" not in changes.changed_files(tmp_path, "HEAD")
+    with pytest.raises(UsageError, match="'mian' is no commit"):
+        changes.changed_files(tmp_path, "mian")
