@@ -10,7 +10,7 @@ from lab.package import ROOT
 
 SERVERS = {"nginx", "haproxy", "keepalived", "varnish", "bind9", "unbound", "knot", "knot-resolver", "gdnsd", "prometheus", "chromium"}
 POLICY = "/usr/sbin/policy-rc.d"
-# It allows everything, as a host without a policy does.
+# It allows every start.
 OWN_POLICY = "#!/bin/sh\nexit 0\n"
 
 
@@ -68,6 +68,7 @@ def test_a_new_server_stays_off_and_an_earlier_one_stays_on(host):
     assert mail_server(host) == before
     assert host.path(POLICY).read_text() == OWN_POLICY
 
+    host.path(POLICY).unlink()
     host.run("apt-get", "install", "--reinstall", "-y", "nginx", "nginx-common")
     assert state(host, "nginx") == ["disabled", "inactive"], "an upgrade brought it back"
     host.reboot()
@@ -89,3 +90,28 @@ def test_the_next_run_finishes_one_that_was_killed(host):
     host.run("/root/install-packages", "nginx")
     assert state(host, "nginx") == ["disabled", "inactive"]
     assert not host.path(POLICY).exists()
+
+
+@pytest.mark.parametrize("name", ["HUP", "INT", "TERM"])
+def test_a_signal_between_unpacking_and_configuring_leaves_the_server_off(host, name):
+    # A terminal signals apt as well.
+    host.path("/etc/dpkg/dpkg.cfg.d/signal").write_text(
+        f"post-invoke=if [ $DPKG_HOOK_ACTION = unpack ]; then pkill -{name} -f 'install-package[s]|apt-ge[t]'; fi\n")
+    assert host.run("env", "--default-signal", "/root/install-packages", "nginx", check=False).returncode != 0
+    host.run("dpkg", "--configure", "-a")
+    assert state(host, "nginx") == ["disabled", "inactive"]
+    assert not host.path(POLICY).exists()
+
+
+def test_a_unit_of_the_hosts_own_keeps_its_state(host):
+    host.path("/etc/systemd/system/nginx.service").write_text("[Service]\nExecStart=sleep 1000\n[Install]\nWantedBy=multi-user.target\n")
+    host.run("systemctl", "enable", "--now", "nginx")
+    host.run("env", "PATH=/usr/bin:/bin", "/root/install-packages", "nginx")
+    assert state(host, "nginx") == ["enabled", "active"]
+
+
+def test_a_server_that_was_removed_does_not_come_back(host):
+    host.run("sh", "-ec", "apt-get update; apt-get install -y nginx; apt-get remove -y nginx")
+    host.run("/root/install-packages", "nginx")
+    host.reboot()
+    assert state(host, "nginx") == ["disabled", "inactive"]
