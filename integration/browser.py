@@ -36,6 +36,8 @@ class Browser:
 
     def __init__(self, host: Host) -> None:
         self.host = host
+        # Chromium breaks off its requests when an address appears, as a new host's link-local one does after two seconds.
+        wait_until(lambda: not host.run("ip", "-6", "address", "show", "tentative").stdout, 20, "settled addresses", every=0.1)
         variables = {"PATH": os.environ["PATH"], "HOME": host.directory, "TMPDIR": host.directory}
         host.start("chromedriver", f"--port={DRIVER[1]}", log="chromedriver.log", env=variables)
         wait_until(lambda: "successfully" in Path(host.directory, "chromedriver.log").read_text(), 60, "the start of chromedriver")

@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import os
 import time
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
@@ -58,3 +59,8 @@ def measure(agents: Iterable[Agent], seconds: float) -> dict[str, dict[str, Usag
         return found
 
     return {node: {name: usage(pid) for name, pid in own.items() if pid} for node, own in pids.items()}
+
+
+def stolen_seconds() -> float:
+    """The time since boot in which the host of this virtual machine ran something else on our processors."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from lab import ArpWatch, Probe, wait_until
+from lab.usage import stolen_seconds
 
 
 @pytest.mark.parametrize("nodes", [1, 3, 5])
@@ -78,9 +79,14 @@ def test_five_nodes_lose_two_one_after_the_other(stage):
 @pytest.mark.alone
 def test_a_calm_cluster_keeps_its_holder(stage):
     cluster = stage.cluster(heartbeat="10ms")
-    wait_until(lambda: cluster.agreed(), 10, "agreement")
-    since = [one["since"] for one in cluster.agents[0].query("vips")]
-    with Probe(cluster.lan.client, cluster.vip) as probe:
-        time.sleep(10)
-        probe.assert_unharmed()
+    # If the host stops this machine for a detection time, the gate has to shut. Such a watch shows nothing, and is repeated.
+    for _ in range(4):
+        wait_until(lambda: cluster.agreed(), 10, "agreement")
+        since, stolen = [one["since"] for one in cluster.agents[0].query("vips")], stolen_seconds()
+        with Probe(cluster.lan.client, cluster.vip) as probe:
+            time.sleep(10)
+            summary = probe.stop()
+        if summary["lost"] == 0 or stolen_seconds() - stolen < 0.03:
+            break
+    assert summary["lost"] == 0, summary
     assert [one["since"] for one in cluster.agents[0].query("vips")] == since
