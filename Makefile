@@ -35,13 +35,13 @@ debug: packages-for-build  ## debug build with the unit tests
 	packaging/compile debug
 
 check: packages-for-test  ## unit and integration tests of the areas that changed (since BASE=), or of AREA=tls,zone; minutes
-	@$(RUN) check $(AREAS) $(call given,BASE,--base)
+	@$(RUN) check $(AREAS) $(call given,BASE,--base) -- $(ARGS)
 
 areas: packages-for-runner  ## list the areas
 	@$(RUN) areas
 
 test: packages-for-test  ## every test, or those of AREA=, on the release build: unit, simulations, short fuzzing, integration
-	@$(RUN) test $(AREAS)
+	@$(RUN) test $(AREAS) -- $(ARGS)
 
 unit: packages-for-build packages-for-runner  ## the unit tests alone
 	@$(RUN) unit $(AREAS)

@@ -6,6 +6,7 @@ The exit status is 1 if something failed, and 2 if the request was wrong.
 """
 
 import argparse
+import os
 import signal
 import sys
 from collections.abc import Sequence
@@ -18,6 +19,7 @@ from runner.jobs import Job, Load
 
 # Seconds for each fuzzer.
 SHORT_FUZZING, LONG_FUZZING = 10, 120
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 def positive(text: str) -> int:
@@ -56,7 +58,16 @@ def changed_areas(known: Sequence[Area], base: str) -> list[Area]:
         raise UsageError(f"No changed file belongs to an area. Name one with AREA=NAME:\n{areas.listing(known)}")
     for name, (first, *more) in reasons.items():
         print(f"area {name}: {first}" + (f" and {len(more)} more" if more else ""), flush=True)
-    return [area for area in known if area.name in reasons]
+    return [*(area for area in known if area.name in reasons), areas.unit_tests_of(files)]
+
+
+def integration_jobs(options: argparse.Namespace, chosen: Sequence[Area], build: plan.Build) -> list[Job]:
+    """With arguments for pytest, one run of it takes all files and shows its output."""
+    if not options.pytest:
+        return plan.integration_jobs(chosen, build)
+    is_narrowed = options.area or options.command == "check"
+    files = sorted({file for area in chosen for file in area.test_files()}) if is_narrowed else []
+    return [replace(plan.pytest_job("integration", [*options.pytest, *files], Load.ALONE, build), is_shown=True, limit=180 * plan.MINUTE)]
 
 
 def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
@@ -64,18 +75,14 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
         case "check":
             # Machines install the package, which holds the release build.
             build = plan.RELEASE if any(area.machines for area in chosen) else plan.DEBUG
-            return plan.unit_jobs(chosen) + plan.integration_jobs(chosen, build)
+            return plan.unit_jobs(chosen) + integration_jobs(options, chosen, build)
         case "test":
             return (plan.unit_jobs(chosen) + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, None)
-                    + plan.integration_jobs(chosen, plan.RELEASE))
+                    + integration_jobs(options, chosen, plan.RELEASE))
         case "unit":
             return plan.unit_jobs(chosen)
-        case "integration" if options.pytest:
-            files = [file for area in chosen for file in area.test_files()] if options.area else []
-            job = plan.pytest_job("integration", [*options.pytest, *files], Load.ALONE, plan.RELEASE)
-            return [replace(job, is_shown=True, limit=180 * plan.MINUTE)]
         case "integration":
-            return plan.integration_jobs(chosen, plan.RELEASE)
+            return integration_jobs(options, chosen, plan.RELEASE)
         case "simulation":
             return [replace(job, is_shown=True) for job in plan.simulation_jobs(chosen, options.seeds)]
         case "fuzz":
@@ -87,12 +94,22 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
 def plan_run(options: argparse.Namespace, known: Sequence[Area]) -> list[Job]:
     if options.area:
         chosen = areas.named(known, options.area)
+    elif options.command == "check":
+        chosen = changed_areas(known, options.base)
     else:
-        chosen = changed_areas(known, options.base) if options.command == "check" else list(known)
+        chosen = list(known)
+        print("all areas; AREA=NAME after the target takes one")
     if jobs := jobs_of(options, chosen):
         return plan.with_builds(jobs)
     others = areas.listing(area for area in known if jobs_of(options, [area]))
     raise UsageError(f"The command {options.command} has nothing to run for {options.area}. It has for these areas:\n{others}")
+
+
+def stop(received: int, _: object) -> None:
+    """Jobs have sessions of their own, so only the scheduler's clean-up ends them. A second signal must not break that off."""
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    sys.exit(128 + received)
 
 
 def main(words: Sequence[str]) -> int:
@@ -105,15 +122,17 @@ def main(words: Sequence[str]) -> int:
     except UsageError as error:
         print(error, file=sys.stderr)
         return 2
-    # Jobs have sessions of their own, so a signal reaches them only by the scheduler's clean-up.
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in SIGNALS:
         if signal.getsignal(number) is not signal.SIG_IGN:
-            signal.signal(number, lambda received, _: sys.exit(128 + received))
+            signal.signal(number, stop)
+    if "AFLOAT_BIN" in os.environ:
+        print(f"AFLOAT_BIN is set, so tests of the release build run the programs in {os.environ['AFLOAT_BIN']}")
     RESULTS.mkdir(parents=True, exist_ok=True)
     print(f"running {len(jobs)} jobs, starting with {jobs[0].name}; their logs are in {RESULTS.relative_to(ROOT)}", flush=True)
     run = partial(scheduler.run, directory=RESULTS, on_end=partial(report.print_end, directory=RESULTS))
     outcomes = run(jobs)
-    flaky = second_try.repeat_failures(outcomes, run)
+    # Arguments such as -x may have kept other tests from running, which a second try would hide.
+    flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
     return report.print_verdict(outcomes, flaky)
 

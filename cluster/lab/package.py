@@ -1,15 +1,20 @@
 """The Debian package of the programs that the lab runs, and what it needs on a machine."""
 
 import fcntl
+import hashlib
 import os
 import re
+import shutil
 import subprocess
+import time
 from pathlib import Path
 
 from .agent import executables
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 BUILT = ROOT / ".build" / "lab" / "packages"
+# An outdated package stays this long after its last use, because a running test or proof may still read it.
+KEPT_SECONDS = 3 * 3600
 
 
 def _fingerprint() -> str:
@@ -18,21 +23,25 @@ def _fingerprint() -> str:
     trees = [path for top in ("packaging", "docs") for path in (ROOT / top).rglob("*")]
     samples = [path for path in (ROOT / "cluster").rglob("*") if not path.is_relative_to(ROOT / "cluster/lab")]
     files = sorted([*programs, *trees, *samples, ROOT / "README.md", ROOT / "CHANGELOG.md"])
-    return "".join(f"{file} {file.stat().st_mtime_ns} {file.stat().st_size}\n" for file in files if file.is_file())
+    states = [(file, file.stat().st_mtime_ns, file.stat().st_size) for file in files if file.is_file()]
+    return hashlib.sha256(repr(states).encode()).hexdigest()[:12]
 
 
 def build_package(version: str = "") -> Path:
     """The package, as another version if one is named. Tests in several processes share one build of it."""
-    output = BUILT / (version or "current")
+    name = version or "current"
+    output = BUILT / f"{name}-{_fingerprint()}"
     BUILT.mkdir(parents=True, exist_ok=True)
-    with open(f"{output}.lock", "w", encoding="utf-8") as lock:
+    with open(BUILT / f"{name}.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        inputs, wanted = output / "inputs.txt", _fingerprint()
-        if not inputs.exists() or inputs.read_text() != wanted:
+        if not (output / "used").exists():
+            for earlier in BUILT.glob(f"{name}-*/used"):
+                if time.time() - earlier.stat().st_mtime > KEPT_SECONDS:
+                    shutil.rmtree(earlier.parent)
             environment = {**os.environ, "AFLOAT_BIN": executables(), "AFLOAT_PACKAGE_OUTPUT": str(output),
                            "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
             subprocess.run([ROOT / "packaging/build", version], env=environment, check=True)
-            inputs.write_text(wanted)
+        (output / "used").touch()
     (found,) = output.glob("afloat_*.deb")
     return found
 

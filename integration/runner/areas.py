@@ -72,6 +72,12 @@ def named(areas: Sequence[Area], words: str) -> list[Area]:
     return [known[name] for name in dict.fromkeys(names)]
 
 
+def unit_tests_of(paths: Iterable[str]) -> Area:
+    """The unit tests of the modules that hold these files, whichever areas the files belong to."""
+    modules = sorted({path.split("/")[1] for path in paths if path.startswith("Sources/")})
+    return Area("modules", "the unit tests of changed modules", modules=modules)
+
+
 def owners(areas: Sequence[Area], path: str) -> list[Area]:
     """The areas that name the path, or else those of its module."""
     return [area for area in areas if area.claims(path)] or [area for area in areas if area.has_module_of(path)]

@@ -1,6 +1,7 @@
 """A job is one command, with its share of the machine. Its outcome is a list of test cases."""
 
 import enum
+import re
 import xml.etree.ElementTree as ET
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,7 +17,7 @@ class Load(enum.Enum):
     WAITING = enum.auto()
     # It keeps a processor busy, and must not be starved.
     BUSY = enum.auto()
-    # A stall of 30 ms fails it, or it needs all processors.
+    # A stall of 30 ms fails it, or it needs all processors. A virtual machine stalls most often when all its cores are busy.
     ALONE = enum.auto()
 
 
@@ -33,6 +34,8 @@ class Job:
     environment: Mapping[str, str] = field(default_factory=dict)
     # The JUnit file that it writes. A job without one is a single test, judged by its exit status.
     report: Path | None = None
+    # A pattern in its output that shows that it did some work.
+    evidence: str = ""
     # A build is no test, and counts only if it fails.
     is_test: bool = True
     # Its choice of tests may be empty.
@@ -82,9 +85,11 @@ def _case(element: ET.Element) -> Case:
     return Case(f"{owner} {name}".strip(), result, seconds)
 
 
-def cases_of(job: Job, status: int) -> list[Case]:
+def cases_of(job: Job, status: int, log: Path) -> list[Case]:
     """The cases of a job that has ended. A job that broke off, or reported nothing, gets a failed case of its own."""
     broken = Case(f"{job.name} (exit status {status})", Result.FAILED)
+    if status == 0 and not re.search(job.evidence, log.read_text(errors="replace"), re.MULTILINE):
+        return [Case(f"{job.name} (its output lacks '{job.evidence}')", Result.FAILED)]
     if job.report is None:
         return [broken] if status != 0 else [Case(job.name, Result.PASSED)] if job.is_test else []
     try:

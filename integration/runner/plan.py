@@ -49,7 +49,7 @@ def unit_jobs(areas: Sequence[Area]) -> list[Job]:
     for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.WAITING)):
         if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
             report = RESULTS / f"{name}.xml"
-            command = [UNIT_TESTS, "--testing-library", "swift-testing", "--filter", f"^({'|'.join(chosen)})\\.",
+            command = [UNIT_TESTS, "--testing-library", "swift-testing", "--quiet", "--filter", f"^({'|'.join(chosen)})\\.",
                        "--xunit-output", str(report), *(["--no-parallel"] if is_timed else [])]
             jobs.append(Job(name, "unit", command, load, 30 * MINUTE, [DEBUG.job_name], report=report))
     return jobs
@@ -86,10 +86,11 @@ def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
     for area in areas:
         for name, arguments in area.simulations.items():
             words = arguments.split()
-            if seeds:
+            if seeds and "--seeds" in words:
                 words[words.index("--seeds") + 1] = str(seeds)
             limit = 24 * 60 * MINUTE if seeds else 30 * MINUTE
-            jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name]))
+            jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name],
+                            evidence=r"^seeds +[1-9]"))
     return jobs
 
 
@@ -98,7 +99,8 @@ def fuzz_jobs(areas: Sequence[Area], seconds: int) -> list[Job]:
     jobs = []
     for target in _once(target for area in areas for target in area.fuzzers):
         build = Job(f"fuzz {target} build", "fuzz build", ["fuzz/run", target, "--build"], Load.BACKGROUND, 30 * MINUTE, is_test=False)
-        jobs += [build, Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.BUSY, seconds + 5 * MINUTE, [build.name])]
+        jobs += [build, Job(f"fuzz {target}", "fuzz", ["fuzz/run", target, str(seconds)], Load.BUSY, seconds + 5 * MINUTE, [build.name],
+                            evidence=r"number_of_executed_units: [1-9]")]
     return jobs
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from . import ROOT
 from .jobs import Case, Job, Load, Outcome, Result, cases_of
 
-# Seconds between SIGTERM and SIGKILL, in which a test removes its lab.
+# Seconds between SIGINT and SIGKILL, in which a test removes its lab.
 GRACE = 20
 
 
@@ -28,12 +28,12 @@ class JobProcess:
         self._terminated: float | None = None
         if job.report:
             job.report.unlink(missing_ok=True)
-        # chrt also turns a missing program into an exit status with a message.
+        # chrt also turns a missing program into an exit status. A shell's background job would inherit an ignored SIGINT.
         policy = "--idle" if job.load is Load.BACKGROUND else "--other"
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
-                ["chrt", policy, "0", *job.command], cwd=ROOT, env={**os.environ, **job.environment}, stdin=subprocess.DEVNULL,
-                stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
+                ["env", "--default-signal", "chrt", policy, "0", *job.command], cwd=ROOT, env={**os.environ, **job.environment},
+                stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
         if job.load is Load.BACKGROUND:
             # Where the kernel groups processes by session, only the priority of the whole session counts.
             with contextlib.suppress(OSError):
@@ -53,15 +53,16 @@ class JobProcess:
             return None
         self._process.returncode = os.waitstatus_to_exitcode(status)
         if self._terminated is None:
-            cases = cases_of(self.job, self._process.returncode)
+            cases = cases_of(self.job, self._process.returncode, self._log)
         else:
             cases = [Case(f"{self.job.name} (ended after {now - self._began:.0f} s; its limit is {self.job.limit:.0f} s)", Result.FAILED)]
         return Outcome(self.job, cases, self._began, now, usage.ru_utime + usage.ru_stime)
 
     def terminate(self) -> None:
+        """pytest stops at SIGINT. SIGTERM would only fail its current test."""
         if self._terminated is None:
             self._terminated = time.monotonic()
-            os.killpg(self._process.pid, signal.SIGTERM)
+            os.killpg(self._process.pid, signal.SIGINT)
 
     def _show(self) -> None:
         with open(self._log, "rb") as log:

@@ -16,15 +16,18 @@ POLL_INTERVAL = 0.05
 
 def may_start(job: Job, running: Sequence[Job], lanes: int = LANES, cores: int = CORES) -> bool:
     """Whether the machine has room for this job beside the running ones."""
+    if running and Load.ALONE in {one.load for one in [job, *running]}:
+        return False
     if job.load is Load.BACKGROUND:
         return sum(other.load is Load.BACKGROUND for other in running) < cores
-    width = {Load.BACKGROUND: 0, Load.WAITING: 1, Load.BUSY: min(3, lanes), Load.ALONE: lanes}
+    width = {Load.BACKGROUND: 0, Load.WAITING: 1, Load.BUSY: 3, Load.ALONE: lanes}
     return sum(width[one.load] for one in [job, *running]) <= lanes
 
 
 def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None]) -> list[Outcome]:
     """Runs every job whose needs succeed, with its log in `directory`. An exception ends the running jobs before it goes on."""
-    pending = sorted(jobs, key=lambda job: job.load.value)
+    # A build that needs the whole machine would otherwise wait for every job that does without it.
+    pending = sorted(jobs, key=lambda job: (job.is_test or job.load is not Load.ALONE, job.load.value))
     running: list[JobProcess] = []
     outcomes: list[Outcome] = []
     succeeded: set[str] = set()

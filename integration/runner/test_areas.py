@@ -54,6 +54,11 @@ def test_a_file_leads_to_its_areas(path, expected):
     assert names(areas.owners(AREAS, path)) == expected
 
 
+def test_a_changed_module_has_its_unit_tests_whatever_the_area():
+    changed = ["Sources/Balancer/Streams/New.swift", "Sources/CCurl/CCurl.c", "README.md"]
+    assert areas.unit_tests_of(changed).unit_targets() == ["BalancerTests"]
+
+
 def test_a_wrong_name_is_refused_with_the_right_ones():
     assert names(areas.named(AREAS, "zone, tls zone")) == ["zone", "tls"]
     for words in ("tls,tsl", ","):

@@ -31,7 +31,9 @@ def run(tmp_path):
     ([Load.BUSY, Load.WAITING], Load.BUSY, False),
     ([Load.WAITING], Load.ALONE, False),
     ([Load.ALONE], Load.WAITING, False),
-    ([Load.BACKGROUND], Load.ALONE, True),
+    ([Load.BACKGROUND], Load.ALONE, False),
+    ([Load.ALONE], Load.BACKGROUND, False),
+    ([], Load.ALONE, True),
 ])
 def test_two_cores_have_room_by_load(running, load, expected):
     assert scheduler.may_start(job("new", load=load), [job("old", load=one) for one in running], lanes=6, cores=2) == expected
@@ -68,15 +70,20 @@ def test_a_report_counts_only_as_far_as_it_explains_the_exit_status(run, tmp_pat
     assert report.counts(run([job("a", f"echo '{text}' > {file}; exit {status}", report=file, may_be_empty=may_be_empty)])) == expected
 
 
+def test_a_search_that_shows_no_work_fails(run):
+    jobs = [job(f"n{count}", f"echo seeds {count}", evidence="^seeds [1-9]") for count in (0, 7)]
+    assert report.counts(run(jobs)) == "1 passed, 1 failed"
+
+
 def test_the_report_of_an_earlier_run_does_not_count(run, tmp_path):
     (file := tmp_path / "report.xml").write_text(f"<all>{PASSED}</all>")
     assert report.counts(run([job("a", report=file)])) == "0 passed, 1 failed"
 
 
-@pytest.mark.parametrize("reaction", ["exit 0", ""], ids=["ends well", "ignores SIGTERM"])
+@pytest.mark.parametrize("reaction", ["exit 0", ""], ids=["ends well", "ignores SIGINT"])
 def test_a_job_over_its_limit_is_ended_and_fails(run, monkeypatch, reaction):
     monkeypatch.setattr(process, "GRACE", 0.2)
-    assert report.counts(run([job("slow", f"trap '{reaction}' TERM; sleep 60", limit=0.3)])) == "0 passed, 1 failed"
+    assert report.counts(run([job("slow", f"trap '{reaction}' INT; sleep 60", limit=0.3)])) == "0 passed, 1 failed"
 
 
 def test_an_interruption_ends_the_running_jobs(tmp_path):
