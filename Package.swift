@@ -10,11 +10,27 @@ let swift: [SwiftSetting] = [
   .treatAllWarnings(as: .error),
 ]
 
+/// The builds in which a module is optimised.
+enum Optimized {
+  case inRelease
+  /// For the inner loops of simulations and property tests, which would run many times longer in a debug build.
+  case always
+  /// For code that runs once for a typed command. It then compiles in a fifth of the time.
+  case never
+
+  var settings: [SwiftSetting] {
+    switch self {
+    case .inRelease: []
+    case .always: [.unsafeFlags(["-O"], .when(configuration: .debug))]
+    case .never: [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+    }
+  }
+}
+
 /// A room in plain Swift. `inlined`: its small functions are inlined into the rooms above it, in release builds; for what runs
 /// with every heartbeat. (Without these flags nothing with `package` access is, not even what is marked `@inlinable`.)
-/// `optimized: false` suits code that runs once for a typed command: it compiles in a fifth of the time.
 func room(
-  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, optimized: Bool = true,
+  _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, optimized: Optimized = .inRelease,
   plugins: [Target.PluginUsage] = [], exclude: [String] = []
 ) -> Target {
   let flags = SwiftSetting.unsafeFlags(
@@ -23,10 +39,9 @@ func room(
       "-allow-non-resilient-access",
     ],
     .when(configuration: .release))
-  let plain = SwiftSetting.unsafeFlags(["-Onone"], .when(configuration: .release))
   return .target(
     name: name, dependencies: dependencies, exclude: exclude,
-    swiftSettings: swift + (inlined ? [flags] : []) + (optimized ? [] : [plain]), plugins: plugins)
+    swiftSettings: swift + (inlined ? [flags] : []) + optimized.settings, plugins: plugins)
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -72,12 +87,12 @@ let package = Package(
     .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
 
     // Pure rooms: no I/O, clock, randomness or logger.
-    room("Primitives", inlined: true),
-    room("Wire", ["Primitives"], inlined: true),
-    room("Membership", ["Primitives"], inlined: true),
-    room("Election", ["Primitives", "Membership"], inlined: true),
-    room("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"]),
-    room("Quorum", ["Primitives"], inlined: true),
+    room("Primitives", inlined: true, optimized: .always),
+    room("Wire", ["Primitives"], inlined: true, optimized: .always),
+    room("Membership", ["Primitives"], inlined: true, optimized: .always),
+    room("Election", ["Primitives", "Membership"], inlined: true, optimized: .always),
+    room("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"], optimized: .always),
+    room("Quorum", ["Primitives"], inlined: true, optimized: .always),
     room("Intents", ["Primitives"]),
     room("Zone", ["Primitives", "Intents"]),
     room("Services", ["Primitives"]),
@@ -85,10 +100,10 @@ let package = Package(
     room("Alerts", ["Primitives"]),
     room("Sites", ["Primitives", "Quorum"]),
     room("DNS", ["Primitives"]),
-    room("Migration", ["Primitives"], optimized: false),
+    room("Migration", ["Primitives"], optimized: .never),
     room("Health", ["Primitives"]),
-    room("Balancing", ["Primitives", "Health"]),
-    room("HTTP1", ["Primitives"]),
+    room("Balancing", ["Primitives", "Health"], optimized: .always),
+    room("HTTP1", ["Primitives"], optimized: .always),
     room("ProxyProtocol", ["Primitives"]),
     room("Routing", ["Primitives", "HTTP1", "Patterns"]),
     room(
@@ -98,7 +113,7 @@ let package = Package(
       [
         "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
         "Alerts", "Sites",
-      ]),
+      ], optimized: .always),
 
     // Rooms that touch the system.
     room("Patterns", ["CPCRE2"]),
@@ -143,13 +158,13 @@ let package = Package(
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
       ]),
-    room("Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: false),
+    room("Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: .never),
     room(
       "Commands",
       [
         "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ], optimized: false),
+      ], optimized: .never),
 
     // Programs.
     program(
