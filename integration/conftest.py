@@ -1,8 +1,10 @@
 """Fixtures: a LAN of namespaces, backends on it, and Afloat on its nodes. Every test gets its own, fresh."""
 
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
 
 import pytest
 
@@ -15,7 +17,13 @@ from lab import Backend, Cluster, Lan, executables, sweep  # noqa: E402
 from lab.agent import available  # noqa: E402
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_configure(config):
+    # Every start of pytest closes its shared directory to other users, which would lock out the balancers of runs beside it.
+    if not config.option.basetemp:
+        config.option.basetemp = tempfile.mkdtemp(prefix="afloat-pytest-")
+        if not os.environ.get("AFLOAT_LAB_KEEP_LOGS"):
+            config.add_cleanup(lambda: shutil.rmtree(config.option.basetemp, ignore_errors=True))
     config.addinivalue_line("markers", "slow: takes more than a minute")
 
 

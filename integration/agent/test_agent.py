@@ -190,9 +190,10 @@ def test_a_child_that_cannot_work_is_started_ever_more_rarely_and_says_why(stage
     agent.start()
 
     def elector():
-        if not os.path.exists(agent.socket):
+        try:
+            processes = ask(agent, "GET", "/v1/status")[1]["processes"]
+        except (FileNotFoundError, ConnectionRefusedError):
             return {}
-        processes = ask(agent, "GET", "/v1/status")[1]["processes"]
         return next((process for process in processes if process["name"] == "elector"), {})
 
     wait_until(lambda: elector().get("restarts", 0) >= 3, 15, "four starts of the elector")

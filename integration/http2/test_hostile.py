@@ -216,6 +216,7 @@ def test_unread_acknowledgements_end_the_connection(site, one):
     assert len(client.wire.rest()) < 6 * MIB
 
 
+@pytest.mark.optimized
 @pytest.mark.parametrize("one", [
     frame(Kind.UNKNOWN, 0, bytes(16000)), frame(Kind.UNKNOWN), frame(Kind.PRIORITY, 101, frames.dependency()), frames.credit(0, 1),
     frame(Kind.DATA, 1), frame(Kind.PRIORITY_UPDATE, 0, b"\0\0\0\1u=1"), frame(Kind.PING, 0, bytes(8), frames.ACK),

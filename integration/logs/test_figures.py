@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import time
 
@@ -135,7 +136,7 @@ def test_figures_are_what_wrk_counted(front):
 def test_top_and_pools_show_what_passes(front):
     one = front()
     address = one.lan.nodes[0].address
-    wrk = one.lan.client.start("wrk", "-t1", "-c4", "-d6s", f"http://{address}/")
+    wrk = one.lan.client.start("wrk", "-t1", "-c4", "-d60s", f"http://{address}/")
     time.sleep(1.5)
     try:
         top = json.loads(one.agent.afloat("top", "--once", "--json").stdout)
@@ -143,6 +144,7 @@ def test_top_and_pools_show_what_passes(front):
         pools = one.agent.afloat("pools").stdout
         listed = json.loads(one.agent.afloat("pools", "--json").stdout)
     finally:
+        wrk.terminate()
         wrk.wait(20)
     web, app = top["listeners"][0], top["pools"][0]
     assert 0.9 < top["interval_s"] < 3 and top["verdict"] == "OK"
@@ -174,9 +176,14 @@ def test_a_log_that_is_renamed_goes_on_in_a_new_file(front):
     first = wait_until(lambda: lines(path), 5, "a line")[0]
     assert (first["status"], first["bytes_out"]) == (status, head + body), "what curl counted"
 
-    os.rename(path, path + ".1")
-    ask(one, "/2")
-    wait_until(lambda: len(lines(path + ".1")) == 2, 5, "a line in the old file")
+    # The agent would notice the new name by itself, at a moment of its own.
+    os.kill(one.agent.pid, signal.SIGSTOP)
+    try:
+        os.rename(path, path + ".1")
+        ask(one, "/2")
+        wait_until(lambda: len(lines(path + ".1")) == 2, 5, "a line in the old file")
+    finally:
+        os.kill(one.agent.pid, signal.SIGCONT)
     one.agent.afloat("reload")
     assert os.path.exists(path), "opened anew by the reload"
     time.sleep(0.2)
