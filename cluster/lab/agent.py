@@ -20,12 +20,14 @@ def wait_until(condition, timeout=10, what="it", every=0.02):
     """Waits until `condition()` is true and returns its value; AssertionError with `what` after `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while True:
+        began = time.monotonic()
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"{what} did not come to pass within {timeout} s")
-        time.sleep(every)
+        # A condition that starts programs would otherwise keep a core busy, which the tests beside it need.
+        time.sleep(max(every, min(time.monotonic() - began, 5 * every, 0.2)))
 
 
 def _status_file(pid):

@@ -9,8 +9,9 @@ from .jobs import Case, Job, Load, Outcome, Result
 from .process import JobProcess
 
 CORES = len(os.sched_getaffinity(0))
-# Each core takes three waiting jobs or one busy job. Beyond four cores the kernel's lock on network devices is the limit.
-LANES = 3 * min(CORES, 4)
+# Each core takes two waiting jobs or one busy job. Three would saturate it, and background jobs use the rest anyway.
+# Labs share the kernel's tables of neighbours and its lock on network devices, so their number has a limit.
+LANES = 2 * min(CORES, 6)
 POLL_INTERVAL = 0.05
 
 
@@ -20,7 +21,7 @@ def may_start(job: Job, running: Sequence[Job], lanes: int = LANES, cores: int =
         return False
     if job.load is Load.BACKGROUND:
         return sum(other.load is Load.BACKGROUND for other in running) < cores
-    width = {Load.BACKGROUND: 0, Load.WAITING: 1, Load.BUSY: 3, Load.ALONE: lanes}
+    width = {Load.BACKGROUND: 0, Load.WAITING: 1, Load.BUSY: 2, Load.ALONE: lanes}
     return sum(width[one.load] for one in [job, *running]) <= lanes
 
 

@@ -23,9 +23,9 @@ def run(tmp_path):
 
 
 @pytest.mark.parametrize("running,load,expected", [
-    ([Load.WAITING] * 5, Load.WAITING, True),
-    ([Load.WAITING] * 6, Load.WAITING, False),
-    ([Load.WAITING] * 6, Load.BACKGROUND, True),
+    ([Load.WAITING] * 3, Load.WAITING, True),
+    ([Load.WAITING] * 4, Load.WAITING, False),
+    ([Load.WAITING] * 4, Load.BACKGROUND, True),
     ([Load.BACKGROUND] * 2, Load.BACKGROUND, False),
     ([Load.BUSY], Load.BUSY, True),
     ([Load.BUSY, Load.WAITING], Load.BUSY, False),
@@ -36,7 +36,7 @@ def run(tmp_path):
     ([], Load.ALONE, True),
 ])
 def test_two_cores_have_room_by_load(running, load, expected):
-    assert scheduler.may_start(job("new", load=load), [job("old", load=one) for one in running], lanes=6, cores=2) == expected
+    assert scheduler.may_start(job("new", load=load), [job("old", load=one) for one in running], lanes=4, cores=2) == expected
 
 
 def test_waiting_jobs_run_side_by_side(run, tmp_path):
