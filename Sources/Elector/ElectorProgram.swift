@@ -101,6 +101,7 @@ package enum ElectorProgram {
       let list = leftovers.map { "\($0.prefix)" }.joined(separator: ", ")
       reporter.event(.warning, subject: configuration.node.text, cause: "removed what an earlier elector left: \(list)")
     }
+    hands.tellFirstCarriers()
     let ended = try Latch()
     try Threads.start("hands") {
       Privileges.lowerRealTime(to: handsPriority)

@@ -95,10 +95,14 @@ final class Hands: @unchecked Sendable {
     try poller.add(self.packets.descriptor.raw, .read, token: Token.claims.rawValue)
   }
 
-  /// Runs until the node has ended; the process is to exit then.
-  func run() {
+  /// Call this before both threads run. The node assumes every carrier, and might claim a VIP in its first pass.
+  func tellFirstCarriers() {
     tellNode(.command(.carrier(up: hasCarrier)))
     tellVIPCarriers()
+  }
+
+  /// Runs until the node has ended; the process is to exit then.
+  func run() {
     watchClaims()
     keepSecondaries()
     while true {

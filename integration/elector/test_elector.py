@@ -422,6 +422,7 @@ def test_a_vip_whose_interface_is_missing_takes_no_other_down(stage, electors):
     elector.wait_for(lambda elector: elector.holds("web"), what="the VIP whose interface is there")
     elector.wait_for(lambda one: one.vip("db").get("ineligible") == "there is no interface eth7", what="the reason")
     assert not elector.holds("db")
+    assert [event for event in elector.events() if event["subject"] == "db"] == [], "it claimed the VIP for a moment"
     lan["n1"].run("ip", "link", "add", "eth7", "type", "veth", "peer", "name", "peer7")
     for name in ("eth7", "peer7"):
         lan["n1"].run("ip", "link", "set", name, "up")
