@@ -24,6 +24,7 @@ class JobProcess:
         self.job = job
         self._log = log_of(job, directory)
         self._shown = 0
+        self._cpu_seconds = 0.0
         self._began = time.monotonic()
         self._terminated: float | None = None
         if job.report:
@@ -39,30 +40,47 @@ class JobProcess:
             with contextlib.suppress(OSError):
                 Path(f"/proc/{self._process.pid}/autogroup").write_text("19")
 
-    def poll(self) -> Outcome | None:
-        """The outcome, once the process has ended. Ends a process that is over its limit."""
-        pid, status, usage = os.wait4(self._process.pid, os.WNOHANG)
+    def has_ended(self) -> bool:
+        """Also ends a process that is over its limit."""
+        if self._process.returncode is not None:
+            return True
         now = time.monotonic()
-        if self.job.is_shown:
-            self._show()
-        if pid == 0:
+        # Until the process is reaped, the id of its group cannot go to another one.
+        if os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             if now - self._began > self.job.limit:
                 self.terminate()
             if self._terminated is not None and now - self._terminated > GRACE:
-                os.killpg(self._process.pid, signal.SIGKILL)
+                self._signal(signal.SIGKILL)
+            return False
+        if self._terminated is not None:
+            self._signal(signal.SIGKILL)
+        _, status, usage = os.wait4(self._process.pid, 0)
+        self._process.returncode, self._cpu_seconds = os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime
+        return True
+
+    def poll(self) -> Outcome | None:
+        """The outcome, once the process has ended."""
+        has_ended, now = self.has_ended(), time.monotonic()
+        if self.job.is_shown:
+            self._show()
+        if not has_ended:
             return None
-        self._process.returncode = os.waitstatus_to_exitcode(status)
         if self._terminated is None:
             cases = cases_of(self.job, self._process.returncode, self._log)
         else:
             cases = [Case(f"{self.job.name} (ended after {now - self._began:.0f} s; its limit is {self.job.limit:.0f} s)", Result.FAILED)]
-        return Outcome(self.job, cases, self._began, now, usage.ru_utime + usage.ru_stime)
+        return Outcome(self.job, cases, self._began, now, self._cpu_seconds)
 
     def terminate(self) -> None:
         """pytest stops at SIGINT. SIGTERM would only fail its current test."""
         if self._terminated is None:
             self._terminated = time.monotonic()
-            os.killpg(self._process.pid, signal.SIGINT)
+            self._signal(signal.SIGINT)
+
+    def _signal(self, number: int) -> None:
+        if self._process.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, number)
 
     def _show(self) -> None:
         with open(self._log, "rb") as log:

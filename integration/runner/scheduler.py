@@ -52,11 +52,14 @@ def run(jobs: Sequence[Job], directory: Path, on_end: Callable[[Outcome], None])
         _end(running)
     # A failed build has been counted, and explains the jobs that it kept from running. Any other job must not vanish.
     failed = {outcome.job.name for outcome in outcomes} - succeeded
-    return outcomes + [Outcome(job, [Case(f"{job.name} (never started)", Result.FAILED)]) for job in pending if not failed & set(job.needs)]
+    while explained := [job for job in pending if failed & set(job.needs)]:
+        failed |= {job.name for job in explained}
+        pending = [job for job in pending if job not in explained]
+    return outcomes + [Outcome(job, [Case(f"{job.name} (never started)", Result.FAILED)]) for job in pending]
 
 
 def _end(running: list[JobProcess]) -> None:
     for process in running:
         process.terminate()
-    while running := [process for process in running if not process.poll()]:
+    while running := [process for process in running if not process.has_ended()]:
         time.sleep(POLL_INTERVAL)

@@ -45,7 +45,8 @@ def test_waiting_jobs_run_side_by_side(run, tmp_path):
 
 
 def test_a_failed_build_counts_once_and_keeps_only_its_own_tests_from_running(run):
-    outcomes = run([job("good", is_test=False), job("bad", "exit 3", is_test=False), job("a", needs=["good"]), job("b", needs=["bad"])])
+    builds = [job("good", is_test=False), job("bad", "exit 3", is_test=False)]
+    outcomes = run([*builds, job("a", needs=["good"]), job("c", needs=["b"]), job("b", needs=["bad"])])
     assert sorted(outcome.job.name for outcome in outcomes) == ["a", "bad", "good"]
     assert report.counts(outcomes) == "1 passed, 1 failed"
 
