@@ -103,15 +103,12 @@ def test_an_old_key_that_others_have_dropped_is_refused_by_a_reload(cluster):
     calm(cluster.agents)
     for agent in others:  # as soon as it has heard all of them sign with the new one
         wait_until(lambda agent=agent: reload(agent, "file:new.key").returncode == 0, 10, f"the new key alone on {agent.name}")
-    time.sleep(2)  # they tell their keys every second
-
-    def names_both():
-        """Every try must be refused. A refusal names only the members whose keys are known at that moment."""
-        refused = reload(first, "file:cluster.key")
-        assert refused.returncode != 0, refused
-        return "n2 and n3 do not accept the new key" in refused.stderr
-
-    wait_until(names_both, 10, "a refusal that names n2 and n3", every=0.3)
+    # They tell their keys every second.
+    words = "n2 and n3 do not accept the new key"
+    first.write(cluster.configuration(keys="file:cluster.key"))
+    wait_until(lambda: words in first.afloat("reload", "--check").stderr, 15, "their keys known on n1", every=0.2)
+    refused = reload(first, "file:cluster.key")
+    assert refused.returncode != 0 and words in refused.stderr, refused
     assert reload(first, "file:new.key").returncode == 0
     calm(cluster.agents)
 

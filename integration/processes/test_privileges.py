@@ -4,6 +4,7 @@ import os
 import pwd
 import subprocess
 
+import pytest
 from lab import executables, wait_until
 
 NET_ADMIN, NET_RAW = 1 << 12, 1 << 13
@@ -87,6 +88,7 @@ def test_the_key_is_not_in_the_balancer(stage):
     assert not holds(agent.balancer)
 
 
+@pytest.mark.optimized
 def test_the_children_are_built_without_foundation_and_concurrency():
     for name in ("afloat-elector", "afloat-balancer"):
         path = os.path.join(executables(), name)

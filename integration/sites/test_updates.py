@@ -77,6 +77,7 @@ def test_a_wrong_key_is_shown_and_no_secret_is(sites, kind):
     fault = wait_until(lambda: updates(lab.berlin).get("fault"), 20, "the fault", 0.1)
     assert re.search("key|signature|TSIG", fault), fault
     agent = lab.berlin.agent
+    wait_until(lambda: "update" in agent.afloat("status").stdout, 10, "the fault in the status", 0.1)
     shown = {command: agent.afloat(*command.split()).stdout for command in ("status", "dns", "events", "config show")}
     assert "update" in shown["status"] and "dns_update_failed" in shown["events"]
     assert not any(wrong in text for text in [*shown.values(), Path(agent.log).read_text()])
