@@ -17,7 +17,7 @@ MINUTE = 60
 TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests")
 # Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
 LOADS = {
-    Load.BUSY: ("adopt/*", "certificates/*", "machines/*", "package/*", "postgresql/*"),
+    Load.BUSY: ("adopt/*", "certificates/*", "machines/*", "package/*", "postgresql/*", "zone/test_thousand.py"),
     Load.ALONE: ("elector/*",),
 }
 
