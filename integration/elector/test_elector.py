@@ -464,6 +464,7 @@ def test_strangers_and_garbage_are_counted_and_believed_nothing(stage, electors)
     assert holders({name: electors[name] for name in ("n1", "n2")}) == [holder]
 
 
+@pytest.mark.optimized
 def test_the_heartbeat_thread_allocates_nothing_once_it_runs(stage, electors):
     lan = stage.lan(nodes=3)
     library = os.path.join(lan.directory, "allocations.so")
