@@ -31,6 +31,10 @@ package enum Shortage: Hashable, Sendable {
   case choice([NodeName])
   /// The service may still run there. It ends with the lease that the node had.
   case ending(NodeName)
+  /// A restarted leader waits for the positions of these replicas.
+  case positions([NodeName])
+  /// The data here is older than writes that were acknowledged.
+  case restored
 
   package var words: String {
     func list(_ nodes: [NodeName]) -> String { nodes.map(\.text).joined(separator: ", ") }
@@ -44,6 +48,8 @@ package enum Shortage: Hashable, Sendable {
     case .choice(let nodes):
       "\(list(nodes)) hold data of their own: choose the one that counts with --from NODE"
     case .ending(let node): "waits until it has ended on \(node)"
+    case .positions(let nodes): "waits for the position of \(list(nodes))"
+    case .restored: "its data lacks acknowledged writes"
     }
   }
 }
@@ -54,24 +60,38 @@ package struct Candidacy: Hashable, Sendable {
   package private(set) var votes: [NodeName: StampedRecord?] = [:]
   /// The copies' reports, read after their databases had left the earlier leader.
   package private(set) var copies: [NodeName: CopyReport] = [:]
+  /// The voters' watermarks.
+  private var watermarks: Set<Watermark> = []
 
   package init(_ term: Term) { self.term = term }
 
-  package mutating func add(vote record: StampedRecord?, of node: NodeName) { votes[node] = .some(record) }
+  package mutating func add(vote record: StampedRecord?, of node: NodeName, watermark: Watermark? = nil) {
+    votes[node] = .some(record)
+    if let watermark { watermarks.insert(watermark) }
+  }
+
   package mutating func add(_ report: CopyReport, of node: NodeName) { copies[node] = report }
   mutating func forgetVotes(besides me: NodeName) { votes = votes.filter { $0.key == me } }
 
   /// The record that counts: the newest among a quorum.
-  package var newest: ServiceRecord? { votes.values.compactMap(\.self).max { $0.stamp < $1.stamp }?.record }
+  /// Voters of older releases store it without its newer fields.
+  package var newest: ServiceRecord? {
+    func rank(_ one: StampedRecord) -> (Stamp, Int) { (one.stamp, one.record.leadsSince == nil ? 0 : 1) }
+    return votes.values.compactMap(\.self).max { rank($0) < rank($1) }?.record
+  }
 
-  /// - Parameter chosen: the node whose data an operator named for the first start.
+  /// - Parameters:
+  ///   - chosen: the node whose data an operator named for the first start.
+  ///   - hasServed: the database process here has served clients under the newest record, so its disk was not replaced.
+  ///   - waited: the time for which this node has waited for positions.
   package func verdict(
-    _ me: NodeName, _ setup: ServiceSetup, chosen: NodeName? = nil, faults: ServiceFaults = []
+    _ me: NodeName, _ setup: ServiceSetup, chosen: NodeName? = nil, hasServed: Bool = false, waited: TimeSpan = .zero,
+    faults: ServiceFaults = []
   ) -> Verdict {
     guard setup.voters.isQuorum(votes.keys) else { return .wait(.votes) }
     guard let record = newest else { return firstStart(me, setup, chosen) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
-    if own.leads(record.term) { return .resume(record) }
+    if own.leads(record.term), hasServed || reachesWatermarks(own, record, faults) { return .resume(record) }
     if faults.contains(.resumesDeposed), own.role == .leader, let history = own.history,
       let term = history.stretches.last?.term
     {
@@ -81,42 +101,76 @@ package struct Candidacy: Hashable, Sendable {
           acknowledgements: record.acknowledgements, secret: record.secret))
     }
     guard own.isFit, let history = own.history else { return handOnOrWait(me, record, .unfit(own.reason), faults) }
-    if record.leader == me, record.isIntact(history) {
+    guard reachesWatermarks(own, record, faults) else { return handOnOrWait(me, record, .restored, faults) }
+    if record.leader == me, isWhole(own, record, faults) {
+      let awaited = faults.contains(.skipsComparison) ? [] : awaitedPositions(me, setup, waited)
+      guard awaited.isEmpty else { return .wait(.positions(awaited)) }
       // The same copies count; those that stay away are left out later.
-      return .promote(
-        ServiceRecord(
-          leader: me, term: term, history: history, copies: record.copies, acknowledgements: record.acknowledgements,
-          secret: record.secret))
+      var next = record.successor(term, history)
+      next.leadsSince = record.leadsSince ?? record.term
+      return .promote(next)
     }
 
     let others = record.copies.filter { $0 != record.leader }
     guard record.copies.contains(me) else {
       return handOnOrWait(me, record, .notCounted(leader: record.leader), faults)
     }
-    if let shortage = shortage(record, others, faults) { return handOnOrWait(me, record, shortage, faults) }
+    if let shortage = shortage(record, others, faults) {
+      return handOnOrWait(me, record, record.leader == me ? .restored : shortage, faults)
+    }
     guard let reach = reach(record, history, faults) else {
       return handOnOrWait(me, record, .unfit("its data left that of \(record.leader)"), faults)
     }
-    if let better = best(record, others, faults), better.reach > reach {
-      return copies[better.node]?.isFit ?? false ? .handOn(to: better.node) : .wait(.behind(better.node))
+    if let better = best(record, others, faults), let other = copies[better.node] {
+      if better.reach > reach { return other.isFit ? .handOn(to: better.node) : .wait(.behind(better.node)) }
+      if better.reach == reach, own.isDelayed, other.isFit, !other.isDelayed { return .handOn(to: better.node) }
     }
     return .promote(successor(of: record, me, history, setup))
   }
 
+  private func reachesWatermarks(_ copy: CopyReport, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+    guard let history = copy.history, history.identity == record.history.identity else { return false }
+    return faults.contains(.ignoresWatermark) || watermarks.allSatisfy { !record.honours($0) || history.contains($0) }
+  }
+
+  /// Whether the registered leader's copy has everything that it wrote, as far as the answers tell.
+  private func isWhole(_ leader: CopyReport, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+    guard let history = leader.history, record.isIntact(history), reachesWatermarks(leader, record, faults) else {
+      return false
+    }
+    return faults.contains(.skipsComparison)
+      || !copies.keys.contains { node in
+        node != record.leader
+          && position(of: node)?.hasEntries(since: record.leadsSince ?? record.term, missingFrom: history) ?? false
+      }
+  }
+
+  /// Replicas whose agents respond, and whose position is not known yet. A slower agent gets one more round of messages.
+  private func awaitedPositions(_ me: NodeName, _ setup: ServiceSetup, _ waited: TimeSpan) -> [NodeName] {
+    guard waited < setup.comparisonTimeout else { return [] }
+    return setup.databases.filter { node in
+      guard node != me else { return false }
+      guard let copy = copies[node] else {
+        return votes[node] != nil || waited < setup.retry * ServiceNode.retriesPerLook
+      }
+      return copy.history == nil && (copy.role == .follower || copy.role == .stopped)
+    }
+  }
+
   /// An operator has said that the copies with more are lost for good. Nil where that decides nothing.
   package func verdictByChoice(_ me: NodeName, _ chosen: NodeName?) -> Verdict? {
-    guard let chosen, let record = newest, let own = copies[me], !own.leads(record.term) else { return nil }
+    guard let chosen, let record = newest, let own = copies[me] else { return nil }
     guard chosen == me else { return .handOn(to: chosen) }
     guard own.isFit, let history = own.history else { return .wait(.unfit(own.reason)) }
-    return .promote(
-      ServiceRecord(
-        leader: me, term: term, history: history, copies: [me], acknowledgements: 0, secret: record.secret))
+    var next = record.successor(term, history, isAlone: true)
+    next.lossAccepted = term
+    return .promote(next)
   }
 
   /// Every acknowledged write is in at least one of more than n − k copies.
   private func shortage(_ record: ServiceRecord, _ others: [NodeName], _ faults: ServiceFaults) -> Shortage? {
     if record.acknowledgements == 0 { return .onlyLeader(record.leader) }
-    let heard = others.filter { position(of: $0)?.identity == record.history.identity }
+    let heard = others.filter { position(of: $0).flatMap(record.reach) != nil }
     let needed = others.count - record.acknowledgements + (faults.contains(.hearsTooFew) ? 0 : 1)
     guard heard.count < needed else { return nil }
     return .copies(others.filter { !heard.contains($0) }, missing: needed - heard.count)
@@ -137,10 +191,12 @@ package struct Candidacy: Hashable, Sendable {
   private func best(
     _ record: ServiceRecord, _ others: [NodeName], _ faults: ServiceFaults
   ) -> (node: NodeName, reach: Reach)? {
-    others.compactMap { node in
+    func readiness(_ node: NodeName) -> Int { copies[node].map { $0.isFit ? ($0.isDelayed ? 1 : 2) : 0 } ?? 0 }
+    let ranked: [(node: NodeName, reach: Reach)] = others.compactMap { node in
       guard let history = position(of: node) else { return nil }
       return reach(record, history, faults).map { (node, $0) }
-    }.max { ($0.reach, $1.node) < ($1.reach, $0.node) }
+    }
+    return ranked.max { ($0.reach, readiness($0.node), $1.node) < ($1.reach, readiness($1.node), $0.node) }
   }
 
   /// This node cannot lead. A copy that could gets the lease, if enough are known to tell.
@@ -148,13 +204,14 @@ package struct Candidacy: Hashable, Sendable {
     _ me: NodeName, _ record: ServiceRecord, _ shortage: Shortage, _ faults: ServiceFaults
   ) -> Verdict {
     if let leader = copies[record.leader], record.leader != me,
-      leader.leads(record.term) || (leader.isFit && leader.history.map(record.isIntact) ?? false)
+      leader.leads(record.term)
+        ? reachesWatermarks(leader, record, faults) : leader.isFit && isWhole(leader, record, faults)
     {
       return .handOn(to: record.leader)
     }
     let others = record.copies.filter { $0 != record.leader }
     guard self.shortage(record, others, faults) == nil, let better = best(record, others, faults), better.node != me,
-      copies[better.node]?.isFit ?? false
+      let other = copies[better.node], other.isFit, reachesWatermarks(other, record, faults)
     else { return .wait(shortage) }
     return .handOn(to: better.node)
   }
@@ -164,24 +221,34 @@ package struct Candidacy: Hashable, Sendable {
     of record: ServiceRecord, _ me: NodeName, _ history: History, _ setup: ServiceSetup
   ) -> ServiceRecord {
     let reachable = record.copies.count { $0 != me && copies[$0]?.history?.isPrefix(of: history) ?? false }
-    let isAlone = reachable < record.acknowledgements
-    return ServiceRecord(
-      leader: me, term: term, history: history, copies: isAlone ? [me] : record.copies,
-      acknowledgements: isAlone ? 0 : record.acknowledgements, secret: record.secret)
+    return record.successor(term, history, isAlone: reachable < record.acknowledgements && !setup.isStrict)
   }
 
   /// Without a record one node leads by itself only if every copy is heard and no data can be lost.
   private func firstStart(_ me: NodeName, _ setup: ServiceSetup, _ chosen: NodeName?) -> Verdict {
     let unheard = setup.databases.filter { copies[$0] == nil }
     guard chosen != nil || unheard.isEmpty else { return .wait(.copies(unheard, missing: unheard.count)) }
-    let full = setup.databases.filter { copies[$0]?.holdsUserData ?? false }
+    let full = setup.databases.filter { copies[$0]?.holdsUserData ?? false && !isStandbyOfPrimary($0) }
     guard chosen != nil || full.count <= 1 else { return .wait(.choice(full)) }
     let leader = chosen ?? full.first ?? me
+    guard !setup.neverLeading.contains(leader) else {
+      return .wait(.unfit("\(leader) holds the data, but has promote: no"))
+    }
     guard leader == me else { return .handOn(to: leader) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
     guard own.isFit, let history = own.history else { return .wait(.unfit(own.reason)) }
-    return .promote(
-      ServiceRecord(
-        leader: me, term: term, history: history, copies: [me], acknowledgements: 0, secret: setup.secret))
+    var first = ServiceRecord(
+      leader: me, term: term, history: history, copies: [me], acknowledgements: 0, secret: setup.secret)
+    first.leadsSince = term
+    return .promote(first)
+  }
+
+  /// A standby from before the first start has no data of its own, if a running primary of the same origin is not behind it.
+  private func isStandbyOfPrimary(_ node: NodeName) -> Bool {
+    guard let copy = copies[node], copy.role == .follower, let history = copy.history else { return false }
+    return copies.values.contains {
+      guard $0.role == .leader, let primary = $0.history, primary.identity == history.identity else { return false }
+      return primary.stretches.starts(with: history.stretches) && (copy.isStreaming || history.applied <= primary.end)
+    }
   }
 }

@@ -6,6 +6,8 @@ internal import Primitives
 extension CopyReport: Codable {
   private enum Key: String, CodingKey {
     case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid, alone
+    case committed, detached, delayed, ahead, transfer
+    case needsTransfer = "needs_transfer"
     case userData = "user_data"
   }
   private struct Part: Codable {
@@ -31,6 +33,9 @@ extension CopyReport: Codable {
     if role == .follower { try container.encode(isStreaming, forKey: .streaming) }
     try container.encodeIfPresent(process, forKey: .pid)
     if commitsAlone { try container.encode(true, forKey: .alone) }
+    try container.encodeIfPresent(committed, forKey: .committed)
+    try container.encodeIfPresent(transfer, forKey: .transfer)
+    for (key, flag) in Self.flags where self[keyPath: flag] { try container.encode(true, forKey: key) }
     if !isFit { try container.encode(false, forKey: .fit) }
     if !reason.isEmpty { try container.encode(reason, forKey: .reason) }
   }
@@ -61,6 +66,15 @@ extension CopyReport: Codable {
       reason: try container.decodeIfPresent(String.self, forKey: .reason) ?? "",
       process: try container.decodeIfPresent(Int32.self, forKey: .pid))
     commitsAlone = try container.decodeIfPresent(Bool.self, forKey: .alone) ?? false
+    committed = try container.decodeIfPresent(UInt64.self, forKey: .committed)
+    transfer = try container.decodeIfPresent(String.self, forKey: .transfer)
+    for (key, flag) in Self.flags {
+      self[keyPath: flag] = try container.decodeIfPresent(Bool.self, forKey: key) ?? false
+    }
+  }
+
+  private static var flags: [(Key, WritableKeyPath<CopyReport, Bool>)] {
+    [(.detached, \.isDetached), (.delayed, \.isDelayed), (.ahead, \.isAhead), (.needsTransfer, \.needsTransfer)]
   }
 
   /// A number alone will do.

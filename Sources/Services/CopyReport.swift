@@ -26,6 +26,17 @@ package struct CopyReport: Hashable, Sendable {
   package var process: Int32?
   /// Of a leader: a setting has it acknowledge writes without its copies, as `reason` says.
   package var commitsAlone = false
+  /// Of a leader: the end of a recent complete entry. Watermarks are taken from it.
+  package var committed: UInt64?
+  /// Of a replica: it follows nobody, so no earlier leader can add to it.
+  package var isDetached = false
+  /// Of a replica: it holds replay back, so its promotion would take long.
+  package var isDelayed = false
+  /// Of a replica: it has entries of the leader's present term that the leader lacks.
+  package var isAhead = false
+  /// Of a leader: it has state that does not replicate, such as logical slots. `demote` then returns it as `transfer`.
+  package var needsTransfer = false
+  package var transfer: String?
 
   package init(
     role: Role, history: History? = nil, holdsUserData: Bool = true, isFit: Bool = true, start: String = "",

@@ -15,6 +15,8 @@ package struct Leadership: Hashable, Sendable {
   private var nextMark: UInt64?
 
   var isPromoted: Bool
+  /// `CopyReport.start` at the last check.
+  private var start: String?
   /// The rule that the database follows; nil if that is not known.
   var appliedRule: CommitRule?
   /// The position that the copies need to reach before the gate may open; nil until the database has told.
@@ -25,6 +27,10 @@ package struct Leadership: Hashable, Sendable {
   private var lastEnd = UInt64.max
   /// Since when each copy that counts has been away.
   private var awaySince: [NodeName: Instant] = [:]
+  /// Enough replicas have everything up to here, so every later leader has it too.
+  private(set) var acknowledged: UInt64?
+  /// The end of an entry that the replicas had not reached at the last check.
+  private var unacknowledged: UInt64?
 
   /// - Parameter openAt: 0 where the same process served under this record before.
   init(_ registered: StampedRecord, isPromoted: Bool, openAt: UInt64? = nil) {
@@ -34,6 +40,12 @@ package struct Leadership: Hashable, Sendable {
   }
 
   var record: ServiceRecord { registered.record }
+
+  /// Whether the database has restarted since the first call.
+  mutating func hasOtherProcess(_ start: String) -> Bool {
+    defer { self.start = start }
+    return self.start.map { $0 != start } ?? false
+  }
 
   /// The record that the voters are to write now, if any.
   var proposal: StampedRecord? {
@@ -76,6 +88,7 @@ package struct Leadership: Hashable, Sendable {
     guard let end = report.history?.end, report.leads(record.term), isPromoted else { return }
     if openingMark == nil { openingMark = end }
     defer { lastEnd = end }
+    noteAcknowledged(report)
     guard isChosen, !isNextWritten else { return }
     if let next {
       let rule = next.commitRule
@@ -90,6 +103,17 @@ package struct Leadership: Hashable, Sendable {
     }
   }
 
+  /// A replica may have flushed half an entry, so only the leader's own entry ends serve as positions.
+  private mutating func noteAcknowledged(_ report: CopyReport) {
+    guard isOpen, isChosen else { return }
+    let rules = [record.commitRule, next?.commitRule].compactMap(\.self)
+    let reached = [report.committed, unacknowledged].compactMap(\.self).first { position in
+      rules.allSatisfy { $0.holds(upTo: position, flushed: report.flushed) }
+    }
+    if let reached { acknowledged = reached }
+    if reached != nil || unacknowledged == nil { unacknowledged = report.committed }
+  }
+
   /// The copies that should count: those that keep up, and for a while those that did.
   private mutating func wanted(
     _ report: CopyReport, _ setup: ServiceSetup, now: Instant, _ faults: ServiceFaults
@@ -99,7 +123,7 @@ package struct Leadership: Hashable, Sendable {
       return maySucceed(target, report) ? record : record.with(copies: [record.leader, target], acknowledgements: 1)
     }
     var copies = [record.leader]
-    for node in setup.databases where node != record.leader {
+    for node in setup.databases where node != record.leader && !setup.neverLeading.contains(node) {
       let flushed = report.flushed[node]
       if record.copies.contains(node) {
         if flushed != nil { awaySince[node] = nil } else if awaySince[node] == nil { awaySince[node] = now }
@@ -108,6 +132,7 @@ package struct Leadership: Hashable, Sendable {
         copies.append(node)
       }
     }
+    if setup.isStrict, copies.count == 1 { return record }
     return record.with(copies: copies, acknowledgements: min(setup.synchronous, copies.count - 1))
   }
 

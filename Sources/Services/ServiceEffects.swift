@@ -6,7 +6,7 @@ package import Primitives
 package enum ServiceMessage: Hashable, Codable, Sendable {
   /// The winner of the lease asks everybody to take orders of no older term any more.
   case seal(Term)
-  case sealed(Term, record: StampedRecord?)
+  case sealed(Term, record: StampedRecord?, watermark: Watermark? = nil)
   /// The copy's report, read after its database had left the earlier leader.
   case copy(Term, CopyReport)
   /// A newer term was sealed.
@@ -21,12 +21,16 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   /// The receiver is to know it, and the answer: it knows that or a newer one.
   case keep(StampedRecord)
   case kept(Stamp)
-  /// The answer to `chosen` of this term: whether that node could lead now.
-  case standby(Term, isReady: Bool)
+  /// The answer to `chosen` of this term: whether that node could lead now, and whether it knows of writes that the leader lost.
+  case standby(Term, isReady: Bool, knowsLostWrites: Bool? = nil)
   /// The lease is about to be free for the receiver, which stands for it for a while, even if it is drained or `failover` is manual.
   case invite
   /// An operator moves the service from the leader of this term to the receiver.
   case placed(after: Term)
+  /// The leader's watermark, for every voter's disk.
+  case acknowledged(Watermark)
+  /// The leader of this term has stopped in order, and leaves its `CopyReport.transfer` to the next one.
+  case transfer(after: Term, String)
 }
 
 /// An action on the database. Never do two hooks of one service run side by side on a node.
@@ -42,6 +46,8 @@ package enum Hook: Hashable, Sendable {
   case sync(CommitRule)
   /// Replace the copy here by a copy of that node's.
   case rebuild(from: NodeName)
+  /// Stop in order and start again in the same role.
+  case restart
 }
 
 package enum HookOutcome: Hashable, Sendable {
@@ -69,6 +75,7 @@ package enum ServiceEvent: Sendable {
   case draining(Bool)
   /// `--from NODE`: its data counts on the first start; with `acceptsLoss` also later, whatever the lost copies had.
   case choose(NodeName, acceptsLoss: Bool)
+  case command(MemberCommand)
   /// `wakeAt` has come.
   case tick
 }
@@ -76,6 +83,8 @@ package enum ServiceEvent: Sendable {
 package enum ServiceEffect: Hashable, Sendable {
   /// On the disk before the next effect.
   case persist(RecordVoter)
+  /// For the disk too, but nothing waits for it: a disk that hangs must not hold up a failover.
+  case remember(Watermark?)
   case send(ServiceMessage, to: NodeName)
   /// Answered by one `hookEnded`.
   case run(Hook)

@@ -21,6 +21,10 @@ package struct LocalCopy: Hashable, Sendable {
   private(set) var owed: Term?
   /// The last that its leader told of the other copies.
   var flushed: [NodeName: UInt64] = [:]
+  /// The last report of a leader said so.
+  var needsTransfer = false
+  /// An operator's command that waits or runs.
+  package internal(set) var command: MemberCommand?
   var checkAt = Instant(nanoseconds: .min)
   var retryAt = Instant(nanoseconds: .min)
   /// In a row, of hooks that change something.
@@ -62,20 +66,33 @@ extension ServiceNode {
     }
     guard let report = copy.report else { return .check }
     let isDue = now >= copy.checkAt
-    guard now >= copy.retryAt, !isPaused else { return copy.owed != nil || isDue ? .check : nil }
-    if case .leading(let leadership) = phase { return nextHook(leadership, report, isDue) }
+    guard now >= copy.retryAt else { return copy.owed != nil || isDue ? .check : nil }
+    if copy.command == .restart { return .restart }
+    // A paused leader still tells its database which replicas acknowledge, or its commits would wait for one that is stopped.
+    if case .leading(let leadership) = phase, leadership.isPromoted || !isPaused {
+      return nextHook(leadership, report, isDue)
+    }
+    if isPaused { return copy.owed != nil || isDue ? .check : nil }
 
     if report.role == .leader, isDeposed { return .demote }
+    if copy.command == .reinit, report.role != .leader, let leader = rebuildSource { return .rebuild(from: leader) }
     if report.role == .stopped { return .demote }
     if !setup.stopsWithLease, let lord = voter.promised?.node, lord != me, report.role != .leader {
       let isFenced = copy.source == lord || (faults.contains(.readsBeforeFence) && copy.owed != nil)
       if !isFenced, !copy.needsRebuild { return .follow(lord) }
-      // Only for a leader that was chosen in the very term that is sealed here: this copy may be the one that counts.
-      if copy.needsRebuild, copy.owed == nil, let chosen, chosen.stamp.term == voter.promised {
-        return .rebuild(from: lord)
-      }
+      // Without its history, a running replica cannot tell whether it has writes that the leader lost.
+      let isKnown = report.role != .follower || report.history != nil
+      if copy.needsRebuild, isKnown, let leader = rebuildSource { return .rebuild(from: leader) }
     }
     return copy.owed != nil || isDue ? .check : nil
+  }
+
+  /// Only a leader that was chosen in the very term that is sealed here: otherwise this copy may be the one that counts.
+  private var rebuildSource: NodeName? {
+    guard copy.owed == nil, let chosen, chosen.stamp.term == voter.promised, chosen.record.leader != me else {
+      return nil
+    }
+    return knowsLostWrites && !faults.contains(.overwritesNewer) ? nil : chosen.record.leader
   }
 
   private func nextHook(_ leadership: Leadership, _ report: CopyReport, _ isDue: Bool) -> Hook? {
@@ -121,11 +138,15 @@ extension ServiceNode {
     switch hook {
     case .check: checked(report, now)
     case .promote(let term): promoted(term, outcome, now)
-    case .demote: demoted(outcome, now)
+    case .demote: demoted(outcome, transfer: report?.transfer, now)
+    case .restart:
+      (copy.report, copy.source, copy.command) = (nil, nil, nil)
+      stand(now)
     case .follow(let node):
       // One that failed may have had its effect, or half of it.
       copy.source = outcome == .done || outcome == .needsRebuild ? node : nil
       copy.needsRebuild = outcome == .needsRebuild
+      if copy.needsRebuild { copy.report = nil }
     case .sync(let rule):
       guard case .leading(var leadership) = phase else { break }
       leadership.appliedRule = outcome == .done ? rule : nil
@@ -136,6 +157,7 @@ extension ServiceNode {
       copy.source = outcome == .done ? leader : nil
       // One that failed may have left a good copy: `follow` decides anew.
       copy.needsRebuild = false
+      if copy.command == .reinit { copy.command = nil }
       if outcome != .done { copy.retryAt = now + setup.patience }
     }
     if hook != .check, let report { checked(report, now) }
@@ -146,11 +168,18 @@ extension ServiceNode {
     copy.report = report
     copy.mayRun = report.mayRun
     copy.checkAt = now + setup.every
-    if report.role == .leader { copy.flushed = report.flushed } else if report.role != .follower { copy.source = nil }
+    if report.role == .leader {
+      (copy.flushed, copy.needsTransfer) = (report.flushed, report.needsTransfer)
+      if copy.command == .reinit { copy.command = nil }
+    }
+    // A stopped replica follows nobody, and the check of a paused one may have changed its source.
+    if report.role == .stopped || report.role == .none || isPaused { copy.source = nil }
     copy.listen(report, setup, now)
     if let term = copy.owed, !copy.isRunningStale { pay(term, report) }
     guard case .leading(var leadership) = phase else { return }
     if leadership.isPromoted, report.role != .leader { return lostDatabase(now) }
+    // Somebody restarted the database between two checks, perhaps with older data.
+    if leadership.isPromoted, !setup.stopsWithLease, leadership.hasOtherProcess(report.start) { return stand(now) }
     // A promotion that an earlier agent began has ended after ours, and marked the data with its older term.
     if leadership.isPromoted, !isPaused, let mark = report.history?.stretches.last?.term, mark < leadership.record.term
     {
@@ -169,7 +198,8 @@ extension ServiceNode {
     copy.paid()
     var report = report
     // A position counts only if the earlier leader cannot use this copy any more.
-    let isFenced = report.role != .follower || term.node == me || copy.source == term.node
+    let isFenced = report.role != .follower || report.isDetached || term.node == me || copy.source == term.node
+    if !mayLead, report.role != .leader { (report.isFit, report.reason) = (false, "it has promote: no") }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }
     if term.node != me {
       effects.append(.send(.copy(term, report), to: term.node))
@@ -185,15 +215,17 @@ extension ServiceNode {
     guard case .leading(var leadership) = phase, leadership.record.term == term else { return }
     if outcome == .refused { return handOn(to: nil, now) }
     leadership.isPromoted = outcome == .done
+    if outcome == .done { transfer = nil }
     phase = .leading(leadership)
   }
 
-  private mutating func demoted(_ outcome: HookOutcome, _ now: Instant) {
+  private mutating func demoted(_ outcome: HookOutcome, transfer: String?, _ now: Instant) {
     copy.report = nil
     copy.source = nil
     if outcome == .done { copy.mayRun = false }
     guard outcome == .done, case .leading(let leadership) = phase, let handover = leadership.handover, handover.hasBegun
     else { return }
+    if let transfer { tell(.transfer(after: leadership.record.term, transfer)) }
     // One that has failed here may do so anywhere: then this node tries again soon.
     handOn(to: handover.successor, rest: handover.successor == nil ? setup.every : nil, now)
   }

@@ -19,6 +19,7 @@ extension ServiceNode {
         tell(.write(proposal))
       } else {
         tell(.chosen(leadership.registered))
+        spreadWatermark(leadership, now)
         sendAt = now + setup.every
       }
     }
@@ -46,9 +47,15 @@ extension ServiceNode {
       sealed(term, now)
     case .write(let record): wrote(record, from: node, now)
     case .chosen(let record): learned(record, now)
-    case .sealed(let term, let record):
+    case .sealed(let term, let record, let watermark):
       guard case .standing(var candidacy) = phase, candidacy.term == term else { return }
-      candidacy.add(vote: record, of: node)
+      // This node has used the term before, and its restored disk has forgotten that.
+      if let record, record.stamp.term >= term {
+        heard(record.stamp.term, now)
+        return stand(now)
+      }
+      candidacy.add(vote: record, of: node, watermark: watermark)
+      if let watermark { raiseWatermark(to: watermark) }
       phase = .standing(candidacy)
     case .copy(let term, let report):
       guard case .standing(var candidacy) = phase, candidacy.term == term else { return }
@@ -72,10 +79,13 @@ extension ServiceNode {
     case .invite:
       invitedUntil = now + setup.patience
       restsUntil = now
-    case .standby(let term, let isReady):
+    case .standby(let term, let isReady, let knowsLostWrites):
       guard term == ownTerm else { return }
+      standbys.note(node, knowsLostWrites: knowsLostWrites ?? false, every: setup.every, now)
       standbys.note(node, isReady: isReady, every: setup.every, now)
     case .placed(let term): placedAfter = term
+    case .acknowledged(let watermark): raiseWatermark(to: watermark)
+    case .transfer(let term, let payload): transfer = (term, payload)
     }
   }
 
@@ -88,7 +98,7 @@ extension ServiceNode {
       return
     }
     if isNew { effects.append(.persist(voter)) }
-    effects.append(.send(.sealed(term, record: voter.accepted), to: term.node))
+    effects.append(.send(.sealed(term, record: voter.accepted, watermark: watermark), to: term.node))
     guard hasDatabase, isNew || copy.owed == nil else { return }
     if copy.source != term.node { copy.needsRebuild = false }
     // A candidate does not wait until a failure of earlier is over.
@@ -117,13 +127,17 @@ extension ServiceNode {
       // A candidate came and went. Until the leader seals anew, the copy here is of no use to it.
       effects.append(.send(.refused(promised: promised), to: record.stamp.term.node))
     }
-    if hasDatabase, record.stamp.term.node != me {
-      effects.append(.send(.standby(record.stamp.term, isReady: isReady), to: record.stamp.term.node))
+    let isNew = chosen.map { record.stamp > $0.stamp } ?? true
+    let isNewTerm = isNew && record.stamp.term != chosen?.stamp.term
+    if isNew { adopt(chosen: record) }
+    let isLost = knowsLostWrites
+    if hasDatabase || isLost, record.stamp.term.node != me {
+      let answer = ServiceMessage.standby(record.stamp.term, isReady: isReady, knowsLostWrites: isLost ? true : nil)
+      effects.append(.send(answer, to: record.stamp.term.node))
     }
-    guard chosen.map({ record.stamp > $0.stamp }) ?? true else { return }
-    chosen = record
-    // The operator's choice was for a service without a leader.
-    (firstLeader, acceptsLoss) = (nil, false)
+    guard isNew else { return }
+    // The operator's choice was about the time before this leader.
+    if isNewTerm { (firstLeader, acceptsLoss) = (nil, false) }
     guard record.record.leader != me else { return }
     if let term = placedAfter, record.record.term > term { placedAfter = nil }
     // Another has led since: a lease that is still here does not count any more.

@@ -23,6 +23,7 @@ package struct ServiceNode: Sendable {
   package internal(set) var isPaused = false
   package internal(set) var isDraining = false
   package internal(set) var copy = LocalCopy()
+  package internal(set) var watermark: Watermark?
   /// When to send `tick`.
   package internal(set) var wakeAt = Instant.distantFuture
 
@@ -35,7 +36,7 @@ package struct ServiceNode: Sendable {
   var acceptsLoss = false
   /// The operator's word ends then, or every node would leave the lead for ever to one that cannot take it.
   var choiceEnds = Instant.distantFuture
-  private static let choiceLifetime = TimeSpan.seconds(60)
+  static let choiceLifetime = TimeSpan.seconds(60)
   /// Until then this node does not stand for the lease: it has just handed it on.
   var restsUntil = Instant(nanoseconds: .min)
   /// Until then it waits for a verdict, and then for the promotion.
@@ -54,21 +55,29 @@ package struct ServiceNode: Sendable {
   var failbackPause = TimeSpan.zero
   /// Whose process served last, and under which term: it may go on at once.
   var served: (start: String, term: Term)?
+  /// The leader sends its next watermark then.
+  var watermarkAt = Instant(nanoseconds: .min)
+  /// Since then this node has waited for its replicas' positions, in one candidacy or several.
+  var comparesSince: Instant?
+  /// From the leader of that term, for the next promotion.
+  var transfer: (after: Term, payload: String)?
   var effects: [ServiceEffect] = []
 
   package init(
-    _ me: NodeName, _ setup: ServiceSetup, voter: RecordVoter = RecordVoter(), isPaused: Bool = false,
-    faults: ServiceFaults = []
+    _ me: NodeName, _ setup: ServiceSetup, voter: RecordVoter = RecordVoter(), watermark: Watermark? = nil,
+    isPaused: Bool = false, faults: ServiceFaults = []
   ) {
     self.me = me
     self.setup = setup
     self.voter = voter
+    self.watermark = watermark
     self.isPaused = isPaused
     self.faults = faults
     newest = voter.promised
   }
 
   var hasDatabase: Bool { setup.databases.contains(me) }
+  var mayLead: Bool { hasDatabase && !setup.neverLeading.contains(me) }
 
   package mutating func handle(_ event: ServiceEvent, now: Instant) -> [ServiceEffect] {
     switch event {
@@ -84,14 +93,15 @@ package struct ServiceNode: Sendable {
     case .hookEnded(let hook, let outcome, let report): ended(hook, outcome, report, now)
     case .databaseEnded:
       copy.report = nil
-      lostDatabase(now)
+      lostDatabase(hasExited: true, now)
     case .move(let node): move(to: node, isOrdered: true, now)
-    case .paused(let isPaused): self.isPaused = isPaused
+    case .paused(let isPaused):
+      // An operator may point a paused replica anywhere.
+      if isPaused != self.isPaused { (copy.source, copy.command) = (nil, nil) }
+      self.isPaused = isPaused
     case .draining(let isDraining): self.isDraining = isDraining
-    case .choose(let node, let acceptsLoss):
-      firstLeader = node
-      self.acceptsLoss = acceptsLoss
-      choiceEnds = now + Self.choiceLifetime
+    case .choose(let node, let acceptsLoss): choose(node, acceptsLoss: acceptsLoss, now)
+    case .command(let command): if hasDatabase, !isPaused { (copy.command, copy.retryAt) = (command, now) }
     case .tick: break
     }
     proceed(now)
@@ -104,15 +114,17 @@ package struct ServiceNode: Sendable {
     if now >= choiceEnds { (firstLeader, acceptsLoss) = (nil, false) }
     if now >= sendAt { sendAgain(now) }
     if case .standing(let candidacy) = phase { judge(candidacy, now) }
-    if isDraining || (copy.report?.role == .leader && copy.report?.isFit == false) { leave(now) }
+    if isDraining || !mayLead || (copy.report?.role == .leader && copy.report?.isFit == false) { leave(now) }
     failBack(now)
-    openIfReady()
+    setGate(now)
     if copy.running == nil, let hook = nextHook(now) {
       copy.running = hook
       copy.isRunningStale = false
       if case .promote = hook { copy.mayRun = true }
       // The last report is void: a lease that comes meanwhile does not find a leader here.
-      if hook == .demote { copy.report = nil }
+      if hook == .demote || hook == .restart { copy.report = nil }
+      // A leader keeps its lease meanwhile, and stands again afterwards.
+      if hook == .restart { stepDown() }
       effects.append(.run(hook))
     }
     let wanted = wantsLease(now)
@@ -131,7 +143,7 @@ package struct ServiceNode: Sendable {
     guard hasDatabase, now >= restsUntil, let report = copy.report else { return false }
     let isRegistered = voter.accepted?.record.leader == me
     if isPaused { return isRegistered && report.role == .leader }
-    guard report.isFit, report.history != nil else { return false }
+    guard report.isFit, report.history != nil, mayLead || isRegistered else { return false }
     return now < invitedUntil || (!isDraining && mayFollow(voter.accepted?.record))
   }
 
@@ -152,7 +164,7 @@ package struct ServiceNode: Sendable {
     let isNewer = voter.seal(term)
     precondition(isNewer, "a term of its own that this node has promised not to follow")
     effects.append(.persist(voter))
-    candidacy.add(vote: voter.accepted, of: me)
+    candidacy.add(vote: voter.accepted, of: me, watermark: watermark)
     if let report = copy.report, report.role == .leader { candidacy.add(report, of: me) } else { copy.owe(term) }
     phase = .standing(candidacy)
     tell(.seal(term))
@@ -167,28 +179,43 @@ package struct ServiceNode: Sendable {
     switch verdict(candidacy, now) {
     case .wait(let shortage):
       self.shortage = shortage
+      if case .positions = shortage {
+        comparesSince = comparesSince ?? now
+        standsUntil = max(standsUntil, now + setup.retry)
+      }
       if now >= standsUntil { handOn(to: nil, now) }
     case .handOn(let node): handOn(to: node, now)
     case .resume(let record):
-      let isSame = served.map { $0.term == record.term && $0.start == copy.report?.start } ?? false
       lead(
         Leadership(
-          StampedRecord(Stamp(candidacy.term), record), isPromoted: true, openAt: isSame ? 0 : nil), now)
+          StampedRecord(Stamp(candidacy.term), record), isPromoted: true, openAt: hasServed(record) ? 0 : nil), now)
     case .promote(let record):
       guard !isPaused else { return }
       if let last = candidacy.newest, !mayFollow(last), leasedAt >= invitedUntil {
         return handOn(to: last.leader, now)
       }
+      if transfer?.after != candidacy.newest?.term { transfer = nil }
+      if record.lossAccepted == record.term { standbys.forgetLostWrites() }
       lead(Leadership(StampedRecord(Stamp(candidacy.term), record), isPromoted: false), now)
     }
   }
 
+  /// The running database process has served clients under this record.
+  private func hasServed(_ record: ServiceRecord) -> Bool {
+    served.map { $0.term == record.term && $0.start == copy.report?.start } ?? false
+  }
+
   private func verdict(_ candidacy: Candidacy, _ now: Instant) -> Verdict {
-    if !setup.stopsWithLease {
-      let byChoice = acceptsLoss ? candidacy.verdictByChoice(me, firstLeader) : nil
-      return byChoice ?? candidacy.verdict(me, setup, chosen: firstLeader, faults: faults)
+    if setup.stopsWithLease {
+      return candidacy.verdictByLease(me, setup, isTimeOver: now >= leasedAt + setup.endsWithin, faults: faults)
     }
-    return candidacy.verdictByLease(me, setup, isTimeOver: now >= leasedAt + setup.endsWithin, faults: faults)
+    let usual = candidacy.verdict(
+      me, setup, chosen: firstLeader, hasServed: candidacy.newest.map(hasServed) ?? false,
+      waited: comparesSince.map { now - $0 } ?? .zero, faults: faults)
+    guard acceptsLoss, usual != .wait(.votes) else { return usual }
+    // The last leader has come back whole, so the operator need not lose anything.
+    if case .resume = usual, !standbys.knowOfLostWrites(now) { return usual }
+    return candidacy.verdictByChoice(me, firstLeader) ?? usual
   }
 
   private mutating func lead(_ leadership: Leadership, _ now: Instant) {
@@ -199,7 +226,7 @@ package struct ServiceNode: Sendable {
       leadership.appliedRule = leadership.record.commitRule
       if !leadership.isPromoted { copy.checkAt = now + setup.every }
     }
-    shortage = nil
+    (shortage, comparesSince) = (nil, nil)
     (firstLeader, acceptsLoss) = (nil, false)
     phase = .leading(leadership)
     standsUntil = now + setup.patience
@@ -218,13 +245,33 @@ package struct ServiceNode: Sendable {
   }
 
   mutating func chose(_ record: StampedRecord) {
-    chosen = record
+    adopt(chosen: record)
     tell(.chosen(record))
   }
 
-  private mutating func openIfReady() {
-    guard hasLease, case .leading(var leadership) = phase, !leadership.isOpen, leadership.mayOpen(copy.report, faults)
-    else { return }
+  mutating func adopt(chosen record: StampedRecord) {
+    if record.record.term != chosen?.record.term { copy.report?.isAhead = false }
+    chosen = record
+    comparesSince = nil
+    dropWatermark(voidedBy: record.record)
+  }
+
+  /// In strict mode a leader without a synchronous replica admits no client.
+  package var waitsForReplica: Bool {
+    guard case .leading(let leadership) = phase else { return false }
+    return setup.isStrict && leadership.record.acknowledgements == 0
+  }
+
+  private mutating func setGate(_ now: Instant) {
+    guard hasLease, case .leading(var leadership) = phase else { return }
+    if leadership.isOpen, waitsForReplica {
+      leadership.isOpen = false
+      phase = .leading(leadership)
+      effects.append(.shutGate)
+    }
+    guard !leadership.isOpen, !waitsForReplica, leadership.mayOpen(copy.report, faults) else { return }
+    // As long as no client has written here, the operator can still keep the newer data without any loss.
+    guard hasServed(leadership.record) || !standbys.knowOfLostWrites(now) else { return }
     leadership.isOpen = true
     phase = .leading(leadership)
     if let report = copy.report { served = (report.start, leadership.record.term) }
@@ -260,11 +307,13 @@ package struct ServiceNode: Sendable {
   }
 
   /// The service ended: a copy that has everything leads sooner than this one starts again.
-  mutating func lostDatabase(_ now: Instant) {
-    guard case .leading(var leadership) = phase, leadership.isPromoted, !isPaused else { return }
+  mutating func lostDatabase(hasExited: Bool = false, _ now: Instant) {
+    guard case .leading(var leadership) = phase, leadership.isPromoted else { return }
+    // Nobody takes over. The node stands again when an operator has started the database, which may then have other data.
+    if isPaused { return handOn(to: nil, rest: setup.retry, now) }
     // It was told to end. Its copies have everything by now, so the next leader need not wait until it runs again as a follower.
     if let handover = leadership.handover, handover.hasBegun {
-      if !setup.stopsWithLease { handOn(to: handover.successor, now) }
+      if !setup.stopsWithLease, !copy.needsTransfer { handOn(to: handover.successor, now) }
       return
     }
     let rule = leadership.record.commitRule
@@ -274,7 +323,13 @@ package struct ServiceNode: Sendable {
       begin(&leadership, now)
       phase = .leading(leadership)
     } else if rule.acknowledgements > 0, leadership.isOpen {
-      handOn(to: copy.flushed.filter { rule.copies.contains($0.key) }.max { $0.value < $1.value }?.key, now)
+      let best = copy.flushed.filter { rule.copies.contains($0.key) }.max { ($0.value, $1.key) < ($1.value, $0.key) }?
+        .key
+      guard hasExited, copy.needsTransfer, best != nil else { return handOn(to: best, now) }
+      // A package update stops the server in order, so `demote` can still collect the transfer.
+      leadership.handover = Handover(successor: best)
+      begin(&leadership, now)
+      phase = .leading(leadership)
     } else {
       stepDown()
       stand(now)

@@ -15,6 +15,10 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   package private(set) var acknowledgements: Int
   /// With which the copies sign in at the leader. The first one draws it.
   package private(set) var secret: String
+  /// The first of the terms that this leader has led in a row, on one disk. Nil in records of older releases.
+  package var leadsSince: Term?
+  /// The last term that began with `--accept-loss`.
+  package var lossAccepted: Term?
 
   package init(
     leader: NodeName, term: Term, history: History, copies: [NodeName], acknowledgements: Int, secret: String = ""
@@ -34,8 +38,20 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   }
 
   package func with(copies: [NodeName], acknowledgements: Int) -> ServiceRecord {
-    ServiceRecord(
+    var next = ServiceRecord(
       leader: leader, term: term, history: history, copies: copies, acknowledgements: acknowledgements, secret: secret)
+    (next.leadsSince, next.lossAccepted) = (leadsSince, lossAccepted)
+    return next
+  }
+
+  /// The record of the next promotion. With `isAlone` the new leader begins without synchronous replicas.
+  func successor(_ term: Term, _ history: History, isAlone: Bool = false) -> ServiceRecord {
+    var next = ServiceRecord(
+      leader: term.node, term: term, history: history, copies: isAlone ? [term.node] : copies,
+      acknowledgements: isAlone ? 0 : acknowledgements, secret: secret)
+    // A record of an older release may have followed an accepted loss.
+    (next.leadsSince, next.lossAccepted) = (term, leadsSince == nil ? self.term : lossAccepted)
+    return next
   }
 }
 

@@ -8,6 +8,10 @@ package struct ServiceSetup: Hashable, Sendable {
   package var databases: [NodeName]
   /// How many copies besides the leader's have each write before it is acknowledged.
   package var synchronous: Int
+  /// Databases that never lead, and therefore never count as synchronous replicas.
+  package var neverLeading: Set<NodeName> = []
+  /// Commits wait for a replica rather than go on with one copy.
+  package var isStrict = false
   /// `failover: automatic`. Otherwise only the registered leader leads by itself.
   package var isAutomatic = true
   /// The databases from the most preferred one down; empty where the order does not matter.
@@ -28,6 +32,8 @@ package struct ServiceSetup: Hashable, Sendable {
   package var retry = TimeSpan.milliseconds(20)
   /// How long a copy may be away before it does not count any more, and a candidate without an answer keeps the lease.
   package var patience = TimeSpan.seconds(5)
+  /// How long a restarted leader waits for the positions of replicas whose agents respond.
+  package var comparisonTimeout = TimeSpan.seconds(30)
 
   package init(voters: VoterLists, databases: [NodeName], synchronous: Int? = nil) {
     self.voters = voters
@@ -64,12 +70,20 @@ package struct ServiceFaults: OptionSet, Sendable {
   package static let startsBeside = ServiceFaults(rawValue: 1 << 8)
   /// Starts such a service before the record names this node, so that the next leader does not know where it may run.
   package static let startsUnregistered = ServiceFaults(rawValue: 1 << 9)
+  /// Lets a candidate lead from below the stored watermark.
+  package static let ignoresWatermark = ServiceFaults(rawValue: 1 << 10)
+  /// Lets a restarted leader lead without comparing itself with its replicas.
+  package static let skipsComparison = ServiceFaults(rawValue: 1 << 11)
+  /// Rebuilds a replica that has writes which the leader lost.
+  package static let overwritesNewer = ServiceFaults(rawValue: 1 << 12)
 
   package static let all: [(name: String, fault: ServiceFaults)] = [
     ("compares-positions", .comparesPositions), ("hears-too-few", .hearsTooFew), ("resumes-deposed", .resumesDeposed),
     ("opens-early", .opensEarly), ("opens-unregistered", .opensUnregistered), ("reads-before-fence", .readsBeforeFence),
     ("counts-unfinished-copies", .countsUnfinishedCopies), ("relaxes-early", .relaxesEarly),
     ("starts-beside", .startsBeside),
-    ("starts-unregistered", .startsUnregistered),
+    ("starts-unregistered", .startsUnregistered), ("ignores-watermark", .ignoresWatermark),
+    ("skips-comparison", .skipsComparison), ("overwrites-newer", .overwritesNewer),
+    ("trusts-restored-disks", [.ignoresWatermark, .skipsComparison, .overwritesNewer]),
   ]
 }

@@ -6,6 +6,14 @@ struct Standbys: Sendable {
   /// The leader asks once per interval, and each answer counts for a few times as long.
   private static let intervalsPerAnswer: Int64 = 3
   private var ready: [NodeName: (since: Instant, until: Instant)] = [:]
+  private var lossKnownUntil: [NodeName: Instant] = [:]
+
+  mutating func note(_ node: NodeName, knowsLostWrites: Bool, every interval: TimeSpan, _ now: Instant) {
+    lossKnownUntil[node] = knowsLostWrites ? now + interval * Self.intervalsPerAnswer : nil
+  }
+
+  func knowOfLostWrites(_ now: Instant) -> Bool { lossKnownUntil.values.contains { now < $0 } }
+  mutating func forgetLostWrites() { lossKnownUntil = [:] }
 
   mutating func note(_ node: NodeName, isReady: Bool, every interval: TimeSpan, _ now: Instant) {
     ready[node] = isReady ? (since(node, now) ?? now, now + interval * Self.intervalsPerAnswer) : nil

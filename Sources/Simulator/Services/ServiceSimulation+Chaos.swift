@@ -32,7 +32,7 @@ extension ServiceSimulation {
   private mutating func chaos() {
     guard random.chance(1, in: 12) else { return }
     let node = pick()
-    switch random.below(20) {
+    switch random.below(22) {
     case 0...5: if hosts[node].service != nil, hosts[node].database != nil { grant(node) }
     case 6...8: if hosts[node].hasLease { revoke(node) }
     case 9: stopAgent(node)
@@ -59,11 +59,22 @@ extension ServiceSimulation {
       lateness = random.chance(1, in: 3) ? 300_000_000 : 1_000_000
       loss = random.chance(1, in: 2) ? 0 : random.below(300)
     case 18: tell(node, .draining(random.chance(1, in: 2)))
+    case 19: tell(node, .command(random.chance(1, in: 2) ? .restart : .reinit))
+    case 20: if setup.worldFault == .marksInDumps { restoreDump() } else { takeSnapshot(of: node) }
     default: tell(node, .move(to: hosts[pickDatabase()].name))
     }
   }
 
-  private mutating func stopAgent(_ node: Int) {
+  /// The dump is from before the present term.
+  private mutating func restoreDump() {
+    guard let node = hosts.firstIndex(where: \.isGateOpen), hosts[node].database?.role == .leader else { return }
+    note("n\(node + 1) restores a dump")
+    hosts[node].database!.log.append(
+      .init(term: hosts[node].database?.log.last?.term, number: nextNumber, erasesMark: true))
+    nextNumber += 1
+  }
+
+  mutating func stopAgent(_ node: Int, until: Int64? = nil) {
     guard hosts[node].service != nil else { return }
     note("n\(node + 1)'s agent dies")
     totals.crashes += 1
@@ -71,7 +82,7 @@ extension ServiceSimulation {
     hosts[node].isGateOpen = false
     hosts[node].hasLease = false
     hosts[node].stands = false
-    queue.push(at: now + 1_000_000 + Int64(random.below(200_000_000)), .startAgent(node: node))
+    queue.push(at: until ?? now + 1_000_000 + Int64(random.below(200_000_000)), .startAgent(node: node))
   }
 
   private mutating func stopDatabase(_ node: Int) {
@@ -79,6 +90,8 @@ extension ServiceSimulation {
     note("n\(node + 1)'s database dies")
     totals.crashes += 1
     hosts[node].database!.stop()
+    // A torn write leaves a part of an entry at the end.
+    hosts[node].database!.partial = Int(random.below(UInt64(SimulatedDatabase.scale)))
     if random.chance(1, in: 2) { tell(node, .databaseEnded) }
   }
 
@@ -128,7 +141,8 @@ extension ServiceSimulation {
     if let newest, newest.term > term { return }
     newest = (term, node)
     let has = Set(database.log.map(\.number))
-    if !known.isSubset(of: has) { fail("n\(node + 1) leads without \(known.subtracting(has).sorted().prefix(5))") }
+    let missing = excuse(known.subtracting(has), of: node)
+    if !missing.isEmpty { fail("n\(node + 1) leads without \(missing.sorted().prefix(5))") }
     show(node)
   }
 

@@ -8,7 +8,7 @@ extension Hook {
   fileprivate var mayReport: Bool {
     switch self {
     case .promote, .follow, .sync: true
-    case .check, .demote, .rebuild: false
+    case .check, .demote, .rebuild, .restart: false
     }
   }
 }
@@ -19,7 +19,7 @@ extension ServiceSimulation {
       switch hook {
       case .check, .sync: 5_000_000
       case .follow: 20_000_000
-      case .promote, .demote: 100_000_000
+      case .promote, .demote, .restart: 100_000_000
       case .rebuild: 200_000_000
       }
     return 100_000 + Int64(random.below(longest))
@@ -39,12 +39,14 @@ extension ServiceSimulation {
       case .check: report = look(node, database)
       case .promote(let term): outcome = promote(node, &database, term)
       case .demote: demote(node, &database)
+      case .restart: restart(node, &database)
       case .follow(let name): outcome = follow(node, &database, hosts.firstIndex { $0.name == name }!)
       case .sync(let rule): database.rule = rule
       case .rebuild(let name): outcome = rebuild(&database, node, from: hosts.firstIndex { $0.name == name }!)
       }
       hosts[node].database = database
       if case .sync = hook { show(node) }
+      if case .rebuild = hook { checkStrandedWrites() }
       if outcome == .done, hook.mayReport, random.chance(1, in: 2) { report = look(node, database) }
     }
     queue.push(
@@ -64,9 +66,11 @@ extension ServiceSimulation {
       for (other, count) in database.flushed where isReplicating(other) && hosts[other].database?.source == node {
         flushed[hosts[other].name] = UInt64(count * SimulatedDatabase.scale)
       }
-      return CopyReport(
+      var report = CopyReport(
         role: .leader, history: database.history, holdsUserData: holdsUserData, start: "\(database.start)",
         flushed: flushed)
+      report.committed = report.history?.applied
+      return report
     case .follower:
       var history: History? = database.history
       if now < database.replaysUntil {
@@ -74,9 +78,11 @@ extension ServiceSimulation {
         part.log.removeLast(part.log.count / 2)
         history = setup.worldFault == .believesReplay ? part.history : nil
       }
-      return CopyReport(
+      var report = CopyReport(
         role: .follower, history: history, holdsUserData: holdsUserData, isFit: history != nil,
         start: "\(database.start)", isStreaming: isReplicating(node), reason: history == nil ? "replays" : "")
+      report.isDetached = database.source == nil
+      return report
     }
   }
 
@@ -85,6 +91,7 @@ extension ServiceSimulation {
     guard database.role != .stopped, !database.isCloning, now >= database.replaysUntil else { return .retry }
     note("n\(node + 1) is promoted in \(term) with \(database.log.count)")
     totals.promotions += 1
+    if restore?.node == node, restore?.promotedAt == 0 { restore?.promotedAt = now }
     database.role = .leader
     database.source = nil
     database.partial = 0
@@ -106,6 +113,17 @@ extension ServiceSimulation {
       }
     }
     database.startFollowing(nil, now: now, replay: Int64(random.below(100_000_000)))
+  }
+
+  private mutating func restart(_ node: Int, _ database: inout SimulatedDatabase) {
+    guard database.role == .leader else {
+      database.stop()
+      return demote(node, &database)
+    }
+    database.start += 1
+    database.flushed = [:]
+    // Writes that waited for a replica are visible now.
+    hosts[node].floor = database.log.count
   }
 
   private func follow(_ node: Int, _ database: inout SimulatedDatabase, _ leader: Int) -> HookOutcome {

@@ -14,6 +14,8 @@ package enum ServiceWorldFault: String, CaseIterable, Sendable {
   case forgetsRecords = "forgets-records"
   /// A copy that still replays after a restart tells a position.
   case believesReplay = "believes-replay"
+  /// A restored dump sets the marks of the terms back.
+  case marksInDumps = "marks-in-dumps"
 }
 
 package struct ServiceSimulationSetup: Sendable {
@@ -35,6 +37,7 @@ package struct ServiceTotals: Hashable, Sendable {
   package var rebuilds = 0
   package var changes = 0
   package var crashes = 0
+  package var restores = 0
 
   package init() {}
 
@@ -47,11 +50,12 @@ package struct ServiceTotals: Hashable, Sendable {
     rebuilds += other.rebuilds
     changes += other.changes
     crashes += other.crashes
+    restores += other.restores
   }
 
   package var line: String {
     "histories \(histories): writes \(writes), acknowledged \(acknowledged), promotions \(promotions), gates opened "
-      + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes)"
+      + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores)"
   }
 }
 
@@ -78,6 +82,8 @@ struct ServiceHost {
   /// Nil while the agent is down.
   var service: ServiceNode?
   var disk = RecordVoter()
+  var watermark: Watermark?
+  var snapshot: ServiceSnapshot?
   /// Nil at a witness.
   var database: SimulatedDatabase?
   var isGateOpen = false
@@ -109,6 +115,7 @@ package struct ServiceSimulation {
   var known: Set<Int> = []
   /// The newest term under which a gate was opened, and where.
   var newest: (term: Term, node: Int)?
+  var restore: ServiceRestore?
   var totals = ServiceTotals()
   var violation: String?
   var log: [String] = []
@@ -132,6 +139,12 @@ package struct ServiceSimulation {
     service.retry = .milliseconds(10)
     service.patience = .milliseconds(400)
     if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
+    service.comparisonTimeout = .seconds(2)
+    if setup.seed % 7 == 0, databases > 2 {
+      service.neverLeading = [names[databases - 1]]
+      service.synchronous = min(service.synchronous, databases - 2)
+    }
+    service.isStrict = setup.seed % 5 == 0 && service.synchronous > 0
     cut = Array(repeating: 0, count: names.count)
     totals.histories = 1
     // At most one of them has been in use.
@@ -140,7 +153,9 @@ package struct ServiceSimulation {
       var host = ServiceHost(name: name)
       if index < databases {
         host.database = SimulatedDatabase(identity: "id\(index)")
-        if index == used { host.database!.log = (0..<3).map { SimulatedDatabase.Entry(term: nil, number: -1 - $0) } }
+        if index == used, !service.neverLeading.contains(name) {
+          host.database!.log = (0..<3).map { SimulatedDatabase.Entry(term: nil, number: -1 - $0) }
+        }
       }
       hosts.append(host)
       queue.push(at: Int64(index), .startAgent(node: index))
@@ -156,10 +171,12 @@ package struct ServiceSimulation {
       go(for: 1_500_000_000)
       rest()
     }
+    // A failback would let another node lead, and then the replicas no longer blame the restored one.
+    if service.failback == nil { restoreAfterPowerCut() }
   }
 
   /// Heals, and wants a leader with every copy.
-  private mutating func rest() {
+  mutating func rest() {
     guard violation == nil else { return }
     note("--- heal")
     isHealed = true
@@ -184,7 +201,7 @@ package struct ServiceSimulation {
     guard let leader = hosts.firstIndex(where: { $0.isGateOpen }), hosts.count(where: \.isGateOpen) == 1,
       case .leading(let leadership)? = hosts[leader].service?.phase, let database = hosts[leader].database
     else { return false }
-    return leadership.registered.record.copies == service.databases.sorted()
+    return leadership.registered.record.copies == service.databases.filter { !service.neverLeading.contains($0) }
       && leadership.registered.record.acknowledgements == service.synchronous && leadership.next == nil
       && hosts.allSatisfy {
         $0.database.map { $0.log.count == database.log.count && $0.common(with: database) == $0.log.count } ?? true
@@ -209,6 +226,9 @@ package struct ServiceSimulation {
     case .act(let hook, let node, let run): act(hook, node, run)
     case .finish(let hook, let outcome, let report, let node, let run) where hosts[node].run == run:
       tell(node, .hookEnded(hook, outcome, report))
+      if restore == nil, setup.worldFault == nil, setup.faults.isEmpty, hosts[node].service?.knowsLostWrites ?? false {
+        fail("n\(node + 1) reports lost writes, and no disk was restored")
+      }
     case .finish: break
     case .startAgent(let node): if hosts[node].service == nil { start(node) }
     case .step:
@@ -229,7 +249,8 @@ package struct ServiceSimulation {
     case .forgetsRecords: disk = RecordVoter(promised: disk.promised)
     default: break
     }
-    hosts[node].service = ServiceNode(hosts[node].name, service, voter: disk, faults: setup.faults)
+    hosts[node].service = ServiceNode(
+      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, faults: setup.faults)
     hosts[node].stands = false
     note("n\(node + 1) starts")
     tell(node, .tick)
@@ -250,6 +271,7 @@ package struct ServiceSimulation {
     note(effect, node)
     switch effect {
     case .persist(let voter): hosts[node].disk = voter
+    case .remember(let watermark): hosts[node].watermark = watermark
     case .send(let message, let name):
       let to = hosts.firstIndex { $0.name == name }!
       guard random.below(1000) >= loss else { return }
@@ -279,7 +301,7 @@ package struct ServiceSimulation {
   /// Messages and looks are too many.
   private mutating func note(_ effect: ServiceEffect, _ node: Int) {
     switch effect {
-    case .send, .run(.check): break
+    case .send, .run(.check), .remember: break
     case .persist(let voter):
       let record = voter.accepted.map { "\($0.stamp.term)/\($0.stamp.step) \($0.record.leader) of \($0.record.copies)" }
       note("n\(node + 1) has promised \(voter.promised?.description ?? "-"), accepted \(record ?? "-")")

@@ -12,6 +12,8 @@ struct SimulatedDatabase {
     var number: Int
     /// Written by the promotion itself, not by a client.
     var isMark = false
+    /// A restored dump, after which the data no longer names the term of this entry.
+    var erasesMark = false
   }
   enum Role { case leader, follower, stopped }
 
@@ -40,8 +42,11 @@ struct SimulatedDatabase {
 
   var history: History {
     var stretches: [Stretch] = []
-    for (index, entry) in log.enumerated() where index == 0 || entry.term != log[index - 1].term {
-      stretches.append(Stretch(term: entry.term, start: UInt64(index * Self.scale)))
+    for (index, entry) in log.enumerated() {
+      if index == 0 || entry.term != log[index - 1].term {
+        stretches.append(Stretch(term: entry.term, start: UInt64(index * Self.scale)))
+      }
+      if entry.erasesMark { stretches[stretches.count - 1].term = nil }
     }
     if log.isEmpty { stretches = [Stretch(term: nil, start: 0)] }
     let whole = UInt64(log.count * Self.scale)
@@ -76,7 +81,6 @@ struct SimulatedDatabase {
   mutating func startFollowing(_ node: Int?, now: Int64, replay: Int64) {
     if role != .follower {
       start += 1
-      partial = 0
       replaysUntil = now + replay
       flushed = [:]
     }

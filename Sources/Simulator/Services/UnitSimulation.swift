@@ -233,6 +233,7 @@ package struct UnitSimulation {
   private mutating func carryOut(_ effect: ServiceEffect, _ node: Int) {
     switch effect {
     case .persist(let voter): hosts[node].disk = voter
+    case .remember: break
     case .send(let message, let name):
       guard random.below(1000) >= loss, let to = hosts.firstIndex(where: { $0.name == name }) else { return }
       queue.push(at: now + 50_000 + Int64(random.below(1_000_000)), .arrive(message, from: node, to: to))

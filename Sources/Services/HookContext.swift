@@ -1,0 +1,42 @@
+// The facts that a hook gets besides its name.
+
+package struct HookContext: Hashable, Sendable {
+  /// This node's term while it leads, else the newest term that it has sealed.
+  package var term: Term?
+  /// The hook is part of a handover, so the replicas can still receive everything.
+  package var isPlanned: Bool
+  /// The password with which replicas sign in at the leader.
+  package var secret: String
+  package var isPaused = false
+  /// Of `promote`: an operator has given up writes that this data may lack.
+  package var acceptsLoss = false
+  /// Of `rebuild`: an operator has asked for a full copy.
+  package var isReinit = false
+  /// Of `promote`: the previous leader's `CopyReport.transfer`.
+  package var transfer = ""
+
+  package init(term: Term? = nil, isPlanned: Bool = false, secret: String = "") {
+    self.term = term
+    self.isPlanned = isPlanned
+    self.secret = secret
+  }
+}
+
+/// An operator's command for the database of one node.
+package enum MemberCommand: String, Hashable, Codable, Sendable {
+  case restart, reinit
+}
+
+extension ServiceNode {
+  /// For the hook that has just been started.
+  package var hookContext: HookContext {
+    var context = HookContext(term: knownTerm, isPlanned: isHandingOver, secret: secret)
+    context.isPaused = isPaused
+    context.isReinit = copy.command == .reinit
+    if case .leading(let leadership) = phase, !leadership.isPromoted {
+      context.acceptsLoss = leadership.record.lossAccepted == leadership.record.term
+      context.transfer = transfer?.payload ?? ""
+    }
+    return context
+  }
+}

@@ -1,0 +1,62 @@
+// A node's part in noticing restored disks: it stores the watermark, and keeps a replica that has writes which the leader lost.
+
+internal import Primitives
+
+extension ServiceNode {
+  /// The leader sends the watermark after this many checks.
+  private static let checksPerWatermark: Int64 = 3
+
+  /// This node knows of writes that the present leader has lost. Its replica stays untouched until an operator chooses.
+  package var knowsLostWrites: Bool {
+    guard let chosen, chosen.record.leader != me else { return false }
+    if let watermark, chosen.lacks(watermark) { return true }
+    guard let report = copy.report, !report.isStreaming else { return false }
+    return report.isAhead || (copy.needsRebuild && report.history.map(chosen.record.hasLostEntries) ?? false)
+  }
+
+  /// This node led last, and its data is older than writes that it acknowledged.
+  package var isRolledBack: Bool {
+    if case .leading(let leadership) = phase, leadership.isOpen { return false }
+    guard let record = voter.accepted?.record, record.leader == me, let history = copy.report?.history else {
+      return false
+    }
+    guard let watermark, record.honours(watermark) else { return history.identity != record.history.identity }
+    return !history.contains(watermark)
+  }
+
+  mutating func spreadWatermark(_ leadership: Leadership, _ now: Instant) {
+    guard now >= watermarkAt, let position = leadership.acknowledged else { return }
+    watermarkAt = now + setup.every * Self.checksPerWatermark
+    let next = Watermark(term: leadership.record.term, position: position)
+    raiseWatermark(to: next)
+    tell(.acknowledged(next))
+  }
+
+  /// A watermark that the accepted leader lacks stays, because it is the evidence of the loss.
+  mutating func raiseWatermark(to next: Watermark) {
+    guard let accepted = voter.accepted, accepted.record.term == next.term else { return }
+    if let watermark {
+      guard watermark.term == next.term ? watermark.position < next.position : !accepted.lacks(watermark) else {
+        return
+      }
+    }
+    watermark = next
+    effects.append(.remember(next))
+  }
+
+  /// A later record of an older release would no longer say that the loss was accepted.
+  mutating func dropWatermark(voidedBy record: ServiceRecord) {
+    guard let watermark, !record.honours(watermark) else { return }
+    self.watermark = nil
+    effects.append(.remember(nil))
+  }
+
+  /// An operator has named the node whose data counts.
+  mutating func choose(_ node: NodeName, acceptsLoss: Bool, _ now: Instant) {
+    firstLeader = node
+    self.acceptsLoss = acceptsLoss
+    choiceEnds = now + Self.choiceLifetime
+    if node == me { restsUntil = min(restsUntil, now) }
+    if acceptsLoss, case .leading = phase, standbys.knowOfLostWrites(now) { stand(now) }
+  }
+}
