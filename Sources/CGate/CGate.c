@@ -101,7 +101,7 @@ static int load_object(struct afloat_gate *gate, const uint8_t *object, size_t c
   if (gate->ports_fault) {
     struct bpf_program *program;
     bpf_object__for_each_program(program, gate->object) {
-      if (bpf_program__type(program) == BPF_PROG_TYPE_CGROUP_SKB) bpf_program__set_autoload(program, false);
+      if (bpf_program__type(program) != BPF_PROG_TYPE_SCHED_CLS) bpf_program__set_autoload(program, false);
     }
   }
   return bpf_object__load(gate->object);

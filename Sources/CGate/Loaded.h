@@ -20,7 +20,7 @@ struct afloat_gate {
   struct program ethernet[directions], bare[directions];
   // Of services' ports; without them where `ports_fault` is not 0.
   int ports, members, home, ports_fault;
-  struct program sockets[directions];
+  struct program sockets[directions], refusal;
 };
 
 int afloat_find_program(struct bpf_object *object, const char *name, struct program *program);

@@ -25,6 +25,7 @@ int afloat_find_ports(struct afloat_gate *gate) {
   gate->home = bpf_object__find_map_fd_by_name(gate->object, TEXT(AFLOAT_GATE_PORTS_HOME));
   if (gate->ports < 0 || gate->members < 0 || gate->home < 0) return -ENOENT;
   int code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_PORTS_INPUT), &gate->sockets[0]);
+  if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_PORTS_REFUSAL), &gate->refusal);
   return code ? code : afloat_find_program(gate->object, TEXT(AFLOAT_GATE_PORTS_OUTPUT), &gate->sockets[1]);
 }
 
@@ -210,6 +211,34 @@ static int attach_to(int root, const struct afloat_gate *gate, int64_t home) {
   return 0;
 }
 
+// MARK: Refusals
+
+// The link of this process's refusal, or -1. A network namespace has one agent, so there is one for the process.
+static int refusal_link = -1;
+
+static void name_pin(char *path, size_t room, int64_t home) { snprintf(path, room, "/sys/fs/bpf/afloat_refusal_%ld", (long)home); }
+
+// Also that of an earlier agent.
+static void end_refusal(int64_t home) {
+  char pin[64];
+  name_pin(pin, sizeof pin, home);
+  unlink(pin);
+  if (refusal_link >= 0) close(refusal_link);
+  refusal_link = -1;
+}
+
+// The pin makes the link outlast the agent. Without a link or a pin, the shut ports drop connections instead of refusing them.
+static void begin_refusal(const struct afloat_gate *gate, int64_t home) {
+  end_refusal(home);
+  int network = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+  if (network < 0) return;
+  refusal_link = bpf_link_create(gate->refusal.descriptor, network, BPF_SK_LOOKUP, NULL);
+  close(network);
+  char pin[64];
+  name_pin(pin, sizeof pin, home);
+  if (refusal_link >= 0) bpf_obj_pin(refusal_link, pin);
+}
+
 int afloat_gate_attach_ports(const struct afloat_gate *gate) {
   if (gate->ports_fault) return -ENOTSUP;
   int64_t home = own_id(1);
@@ -219,6 +248,7 @@ int afloat_gate_attach_ports(const struct afloat_gate *gate) {
   int root = open_root();
   if (root < 0) return root;
   int code = attach_to(root, gate, home);
+  if (!code) begin_refusal(gate, home);
   if (code) {
     for (int direction = 0; direction < directions; direction++) {
       bpf_prog_detach2(gate->sockets[direction].descriptor, root, hooks[direction]);
@@ -232,6 +262,7 @@ int afloat_gate_detach_ports(void) {
   int64_t home = own_id(0);
   // Without an id nothing was attached.
   if (home < 0) return home == -ENOENT ? 0 : (int)home;
+  end_refusal(home);
   int root = open_root();
   if (root < 0) return root;
   int removed = 0;

@@ -66,7 +66,7 @@ static int list_family(int netlink, uint8_t family, const struct afloat_connecti
       const struct inet_diag_msg *socket = NLMSG_DATA(head);
       int end = 0;
       while (end < end_count && !is_end(&ends[end], socket)) end++;
-      if (end < end_count && count < AFLOAT_MAXIMUM_RESETS)
+      if (end < end_count && !ends[end].is_spared && count < AFLOAT_MAXIMUM_RESETS)
         list[count++] = (struct found){.family = socket->idiag_family, .id = socket->id};
     }
   }

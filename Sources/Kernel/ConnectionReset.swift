@@ -30,10 +30,12 @@ package enum ConnectionReset {
   /// Resets what `ConnectionTable` counts as open and has one of these ends, at most 65,536 connections at a time. Returns how
   /// many those were. Lists every connection: not for a thread that must not block. Needs CAP_NET_ADMIN, and Linux with
   /// CONFIG_INET_DIAG_DESTROY.
-  package static func reset(_ ends: [End]) throws(SystemError) -> Int {
+  /// - Parameter spared: connections with these remote addresses stay.
+  package static func reset(_ ends: [End], sparing spared: [IPAddress] = []) throws(SystemError) -> Int {
     if ends.isEmpty { return 0 }
-    let raw = ends.map { end in
+    let raw = (spared.map { End($0, isRemote: true) } + ends).enumerated().map { index, end in
       var raw = afloat_connection_end()
+      raw.is_spared = index < spared.count ? 1 : 0
       let bytes =
         end.address.family == .v6
         ? end.address.bytes : [UInt8](repeating: 0, count: 10) + [255, 255] + end.address.bytes

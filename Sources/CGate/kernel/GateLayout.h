@@ -42,5 +42,6 @@
 #define AFLOAT_GATE_PORTS_NAME "afloat_ports"
 #define AFLOAT_GATE_PORTS_INPUT afloat_ports_in
 #define AFLOAT_GATE_PORTS_OUTPUT afloat_ports_ou
+#define AFLOAT_GATE_PORTS_REFUSAL afloat_refusal
 // The map that says for which network namespace an agent guards them.
 #define AFLOAT_GATE_PORTS_HOME afloat_home

@@ -42,6 +42,17 @@ static __always_inline __u64 word(__u32 slot, __u32 kind) {
   return value ? *value : 0;
 }
 
+// Of a packet of this host's own, whose IP header is at `at`. The kernel gives its TCP segments no extension headers.
+static __always_inline int is_reset(struct __sk_buff *packet, __u32 at) {
+  enum { tcp = 6, flags_at = 13, flag_reset = 0x04 };
+  __u8 head[10], flags;
+  if (bpf_skb_load_bytes(packet, at, head, sizeof head)) return 0;
+  int is_v6 = head[0] >> 4 == 6;
+  if (is_v6 ? head[6] != tcp : head[9] != tcp || (head[6] & 0x1f) || head[7]) return 0;
+  at += is_v6 ? 40 : 4 * (head[0] & 0x0f);
+  return !bpf_skb_load_bytes(packet, at + flags_at, &flags, 1) && (flags & flag_reset);
+}
+
 static __always_inline int is_before(__u64 deadline) {
   __u32 only = 0;
   __u64 *ahead = bpf_map_lookup_elem(&afloat_ahead, &only);

@@ -6,7 +6,7 @@
 //   input:  IP packets to the address, ARP requests for it, neighbour solicitations with it as target;
 //   output: IP packets from the address, ARP with it as sender, neighbour advertisements with it as target.
 // Never the opposite directions: a node stays a client of addresses that another node holds. Everything else goes on to the
-// next filter.
+// next filter. TCP resets always go out: they carry no data, and without them a client would wait for a node that has gone.
 //
 // A planned handover breaks no TCP connection. The previous holder keeps those that it has for a while: their segments pass
 // the shut gate, the questions of neighbours do not. What comes at first may have come by an old entry of a neighbour's cache.
@@ -123,6 +123,7 @@ static __always_inline int judge_v4(struct __sk_buff *packet, __u32 at, enum dir
   int is_open = is_before(word(slot, AFLOAT_GATE_OPEN));
   // The rest is about connections: none to speak of, on most packets. Without a link-layer head nothing can be passed on.
   if (is_open && (direction == OUTPUT || !at || !word(slot, AFLOAT_GATE_PASS))) return pass();
+  if (direction == OUTPUT && is_reset(packet, at)) return pass();
   int otherwise = is_open ? pass() : TC_ACT_SHOT;
   if (!is_before(word(slot, is_open ? AFLOAT_GATE_PASS : AFLOAT_GATE_KEEP))) return otherwise;
   // Fragments behind the first do not say which connection they are of; TCP makes none.
@@ -175,6 +176,7 @@ static __always_inline int judge_v6(struct __sk_buff *packet, __u32 at, enum dir
   int is_open = is_before(word(slot, AFLOAT_GATE_OPEN));
   // As for IPv4.
   if (is_open && (direction == OUTPUT || !at || !word(slot, AFLOAT_GATE_PASS))) return pass();
+  if (direction == OUTPUT && is_reset(packet, at)) return pass();
   int otherwise = is_open ? pass() : TC_ACT_SHOT;
   if (!is_before(word(slot, is_open ? AFLOAT_GATE_PASS : AFLOAT_GATE_KEEP))) return otherwise;
   struct upper upper = upper_v6(packet, at);

@@ -6,7 +6,10 @@
 //
 // The socket says which port is its own. Nothing is read from behind the IP header, so neither extension headers nor fragments
 // hide a port, and one that the host's firewall translates is still the service's.
-// Packets that belong to no socket pass: the kernel's own resets, and acknowledgements of connections that have ended.
+// Packets that belong to no socket pass: the kernel's own resets, and acknowledgements of connections that have ended. So does the
+// reset with which the agent ends a client's connection.
+//
+// A third program refuses new TCP connections to a shut port, so that a client with a list of hosts goes on to the next at once.
 #pragma once
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -98,8 +101,31 @@ static __always_inline int judge_socket(struct __sk_buff *packet, enum direction
   __u32 port = socket->src_port;
   __u32 *slot = bpf_map_lookup_elem(&afloat_ports, &port);
   if (!slot || !*slot || packet->ifindex == loopback || is_before(word(*slot - 1, AFLOAT_GATE_OPEN))) return ports_pass;
+  if (direction == OUTPUT && is_reset(packet, 0)) return ports_pass;
   return is_of_member(packet, direction) || !is_here(packet, socket) ? ports_pass : ports_stop;
 }
 
 SEC("cgroup_skb/ingress") int AFLOAT_GATE_PORTS_INPUT(struct __sk_buff *packet) { return judge_socket(packet, INPUT); }
 SEC("cgroup_skb/egress") int AFLOAT_GATE_PORTS_OUTPUT(struct __sk_buff *packet) { return judge_socket(packet, OUTPUT); }
+
+// Runs in the agent's network namespace when the kernel looks for a listener. Where it finds none, it sends a reset.
+SEC("sk_lookup") int AFLOAT_GATE_PORTS_REFUSAL(struct bpf_sk_lookup *lookup) {
+  volatile struct bpf_sk_lookup *fields = lookup;
+  __u32 port = fields->local_port;
+  __u32 *slot = bpf_map_lookup_elem(&afloat_ports, &port);
+  if (fields->protocol != IPPROTO_TCP || !slot || !*slot || is_before(word(*slot - 1, AFLOAT_GATE_OPEN))) return SK_PASS;
+  __u32 remote4 = fields->remote_ip4, local4 = fields->local_ip4, remote6[4], differs = 0;
+#pragma clang loop unroll(full)
+  for (int part = 0; part < 4; part++) {
+    remote6[part] = fields->remote_ip6[part];
+    differs |= remote6[part] ^ fields->local_ip6[part];
+  }
+  struct address peer = mapped(remote4);
+  if (fields->family == 2 /* AF_INET */) {
+    differs = remote4 != local4 && peer.bytes[12] != 127;
+  } else {
+    __builtin_memcpy(peer.bytes, remote6, sizeof peer);
+  }
+  // A program of this host connects from the address that it calls.
+  return !differs || bpf_map_lookup_elem(&afloat_members, &peer) ? SK_PASS : SK_DROP;
+}
