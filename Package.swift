@@ -120,7 +120,7 @@ let package = Package(
     room("Kernel", ["CLinux", "CNetlink", "Primitives"]),
     room("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
     room("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
-    room("PostgreSQL", ["CPostgreSQL", "Kernel", "Primitives", "Services"]),
+    room("PostgreSQL", ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"]),
     room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
     room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
     room("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),

@@ -83,6 +83,8 @@ package enum ChannelCommand: Codable, Equatable, Sendable {
   case moveService(APIMoveRequest)
   /// On the first start of a service the data of this node counts.
   case chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)
+  /// Restart your database, or make your replica anew.
+  case commandMember(service: String, MemberCommand)
   /// Restart your machine, if it is drained and still has this boot id.
   case reboot(boot: String)
   /// One step of a reload of all members.

@@ -65,7 +65,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   let bootID = DrainBoot.kernelBoot
   private var reported: NodeReport?
   /// The orders follow from these and from the plan. Making them walks every server of every pool.
-  private var ordersMadeOf: (intents: UInt64, zone: UInt64, forced: Set<NodeName>)?
+  private var ordersMadeOf: (intents: UInt64, zone: UInt64, forced: Set<NodeName>, excluded: Set<ServerName>)?
   private var switchesSent: [RouteSwitch]?
   private var digestSent: UInt64?
   /// When each server of a draining member was last seen in use, by the count of its requests.
@@ -129,7 +129,7 @@ package actor ClusterRequests: OperatorRequests, Service {
         send: { _ = link.send(.service($0, $1, $3), to: $2) }, wish: { controls.setService($0) },
         record: { controls.record($0, subject: $1, cause: $2) },
         isFenced: { controls.view.gate?.fenced.contains(LeasedService.slotName(of: $0)) ?? false },
-        changed: { changed.yield() }))
+        changed: { changed.yield() }, resetClients: { controls.resetClients(of: $0, outgoing: $1) }))
     self.services = services
     controls.watchLeases { services.leaseIs($1, of: $0) }
     do throws(SystemError) {
@@ -302,14 +302,16 @@ package actor ClusterRequests: OperatorRequests, Service {
   private func act(on intents: Intents, _ drains: [NodeName: DrainIntent], _ state: ZoneState, _ now: Instant) {
     drainClock.follow(drains, now: now)
     let (digest, forced) = (intents.digest, drainClock.forced(drains, now: now))
-    if ordersMadeOf.map({ $0 != (digest, state.revision, forced) }) ?? true {
-      ordersMadeOf = (digest, state.revision, forced)
+    let excluded = ServicePools.excluded(from: (plan.balancer?.pools ?? []) + comingPools, serviceViews())
+    if ordersMadeOf.map({ $0 != (digest, state.revision, forced, excluded) }) ?? true {
+      ordersMadeOf = (digest, state.revision, forced, excluded)
       var named: Set<ServerName> = []
       var coming = Self.orders(comingPools, intents, drains, state, forced: forced)
       // The present pools may still need their silent servers.
       for index in coming.indices { coming[index].isSilent = nil }
       let orders = Self.orders(plan.balancer?.pools ?? [], intents, drains, state, forced: forced) + coming
-      controls.setOrders(orders.filter { named.insert(ServerName(pool: $0.pool, server: $0.server)).inserted })
+      let single = orders.filter { named.insert(ServerName(pool: $0.pool, server: $0.server)).inserted }
+      controls.setOrders(ServicePools.orders(besides: single, excluding: excluded))
     }
     let switches = DrainOrders.switches(intents)
     if switches != switchesSent {

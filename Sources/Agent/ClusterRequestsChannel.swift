@@ -93,6 +93,9 @@ extension ClusterRequests {
     case .command(let id, .chooseCopy(let service, let node, let acceptsLoss)):
       services.choose(node, for: service, acceptsLoss: acceptsLoss)
       link.send(.answer(id: id, .recorded(digest: 0)), to: peer)
+    case .command(let id, .commandMember(let service, let command)):
+      services.command(command, for: service)
+      link.send(.answer(id: id, .recorded(digest: 0)), to: peer)
     case .command(let id, .reboot(let boot)):
       Task { link.send(.answer(id: id, await reboot(from: boot, for: peer)), to: peer) }
     case .answer(let id, let answer):

@@ -65,6 +65,7 @@ package final class GateWarden: Sendable {
     var view = GateView()
     var slots: [String: Int]?
   }
+  private let parts = Mutex(GuardedParts())
   private struct Mail {
     var settlesOn: GuardedParts?
     var known: [String: Int]?
@@ -142,6 +143,7 @@ package final class GateWarden: Sendable {
 
   private func change(to parts: GuardedParts, _ state: inout State) {
     state.parts = parts
+    self.parts.withLock { $0 = parts }
     guard state.gate != nil else { return show(state, fenced: []) }
     assignSlots(parts.slotNames, &state)
     state.fault = nil
@@ -309,6 +311,11 @@ package final class GateWarden: Sendable {
   /// knows: that is what `view` shows. Services are among them by `LeasedService.slotName`.
   package var slots: [String: Int]? { shown.withLock { $0.slots } }
   package var view: GateView { shown.withLock { $0.view } }
+
+  func clients(of service: String) -> ServiceClients? {
+    let fenced = shown.withLock { shown in shown.slots?.filter { shown.view.fenced.contains($0.key) } }
+    return parts.withLock { $0 }.clients(of: service, slots: fenced ?? [:])
+  }
 
   private func show(_ state: borrowing State, fenced: Set<String>) {
     let now = Shown(

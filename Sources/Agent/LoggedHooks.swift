@@ -10,9 +10,9 @@ struct LoggedHooks: ServiceHooks {
   let hooks: any ServiceHooks
   let logger: Logger
 
-  func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
+  func run(_ hook: Hook, _ context: HookContext) -> HookResult {
     let began = Clock.monotonic
-    let result = hooks.run(hook, term: term, isPlanned: isPlanned, secret: secret)
+    let result = hooks.run(hook, context)
     logger.debug(
       "hook of \(service): \(hook.words): \(result.outcome) after \((Clock.monotonic - began).milliseconds) ms")
     return result

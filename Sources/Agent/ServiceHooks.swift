@@ -1,5 +1,6 @@
 // How a service's hooks are run on this node, whatever its kind.
 
+package import Control
 package import Services
 
 package struct HookResult: Sendable {
@@ -8,6 +9,8 @@ package struct HookResult: Sendable {
   package var report: CopyReport?
   /// Why it did not end well, in words; empty otherwise.
   package var reason: String
+  /// Of a check of PostgreSQL.
+  package var findings: DatabaseFindings?
 
   package init(_ outcome: HookOutcome, report: CopyReport? = nil, reason: String = "") {
     self.outcome = outcome
@@ -19,22 +22,13 @@ package struct HookResult: Sendable {
 package protocol ServiceHooks: Sendable {
   /// Returns when the hook has ended, or was ended with everything that it had started because its time was over. Never called
   /// twice at one time.
-  /// - Parameters:
-  ///   - term: of the leader that is known, or of this node where it leads.
-  ///   - isPlanned: a leader that is connected to its copies lets them receive everything first.
-  ///   - secret: with which copies sign in at the leader.
-  func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult
+  func run(_ hook: Hook, _ context: HookContext) -> HookResult
 
   /// From another thread: ends the hook that runs, if any, so that the next one need not wait for it.
   func interrupt()
 }
 
 extension ServiceHooks {
-  /// Of services without copies.
-  package func run(_ hook: Hook, term: Term?, isPlanned: Bool) -> HookResult {
-    run(hook, term: term, isPlanned: isPlanned, secret: "")
-  }
-
   /// Of hooks that are over in a moment.
   package func interrupt() {}
 }

@@ -20,13 +20,17 @@ package struct ServiceSurroundings: Sendable {
   package var isFenced: @Sendable (_ service: String) -> Bool
   /// Something changed that others are to know.
   package var changed: @Sendable () -> Void
+  /// See `NodeControls.resetClients`. This one waits, so it has a queue of its own.
+  package var resetClients: @Sendable (_ service: String, _ outgoing: Bool) -> Void
 
   package init(
     send: @escaping @Sendable (_ service: String, ServiceMessage, _ to: NodeName, VoteMark) -> Void,
     wish: @escaping @Sendable (ServiceWish) -> Void,
     record: @escaping @Sendable (_ kind: String, _ service: String, _ cause: String) -> Void,
-    isFenced: @escaping @Sendable (_ service: String) -> Bool, changed: @escaping @Sendable () -> Void = {}
+    isFenced: @escaping @Sendable (_ service: String) -> Bool, changed: @escaping @Sendable () -> Void = {},
+    resetClients: @escaping @Sendable (_ service: String, _ outgoing: Bool) -> Void = { _, _ in }
   ) {
+    self.resetClients = resetClients
     self.send = send
     self.wish = wish
     self.record = record
@@ -43,12 +47,24 @@ final class ServiceLane: @unchecked Sendable {
   /// Between two looks at whether the fence is there.
   private static let fenceInterval = TimeSpan.milliseconds(200)
 
+  /// A leader that regains its lease within this time keeps its sessions.
+  private static let fencedGracePeriod = DispatchTimeInterval.seconds(2)
+
   let name: String
   private let queue: DispatchQueue
   private let hookQueue: DispatchQueue
   private let around: ServiceSurroundings
   private let send: @Sendable (ServiceMessage, NodeName) -> Void
   private let store: ServiceStore
+  private let watermarks: ServiceWatermarkStore
+  /// Resets of clients, one at a time.
+  private let resetQueue: DispatchQueue
+  /// Counts openings and closings of the gate.
+  private var gateChanges = 0
+  /// Clients may have connected since the last reset.
+  private var hasClients = true
+  private var database: DatabaseDetails?
+  private var commands: (done: Int, error: String?) = (0, nil)
   private var hooks: any ServiceHooks
   /// Whose hook is at work.
   private var running: (any ServiceHooks)?
@@ -83,15 +99,21 @@ final class ServiceLane: @unchecked Sendable {
     queue = DispatchQueue(label: "service \(name)")
     hookQueue = DispatchQueue(label: "hooks of \(name)")
     store = try ServiceStore(directory: directory, service: name)
+    watermarks = ServiceWatermarkStore(directory: directory, service: name)
+    resetQueue = DispatchQueue(label: "clients of \(name)")
     // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
     handsOver = Atomic(false)
-    node = ServiceNode(me, setup, voter: store.stored, isPaused: isPaused)
+    node = ServiceNode(me, setup, voter: store.stored, watermark: watermarks.read(), isPaused: isPaused)
     wish = ServiceWish(service: name)
     shown = Mutex(ServiceView(name: name))
     if isDraining { tell(.draining(true)) }
   }
 
-  func start() { post(.tick) }
+  func start() {
+    post(.tick)
+    // An earlier agent may have left clients behind.
+    queue.async { [self] in resetClientsLater() }
+  }
 
   /// Ends nothing of the service itself: the process goes on, without clients.
   func stop() {
@@ -150,7 +172,7 @@ final class ServiceLane: @unchecked Sendable {
     let view = makeView()
     let isNew = shown.withLock { shown in
       defer { shown = view }
-      return shown.phase != view.phase || shown.leader != view.leader
+      return shown.phase != view.phase || shown.leader != view.leader || shown.isStreaming != view.isStreaming
     }
     handsOver.store(node.isHandingOver, ordering: .releasing)
     if isNew { around.changed() }
@@ -159,6 +181,7 @@ final class ServiceLane: @unchecked Sendable {
   private func carryOut(_ effect: ServiceEffect) {
     switch effect {
     case .persist: _ = isOnDisk()
+    case .remember(let watermark): watermarks.write(watermark)
     // A node tells others only of votes that are on its disk.
     case .send(let message, let to): if isOnDisk() { send(message, to) }
     case .run(let hook): run(hook)
@@ -167,6 +190,9 @@ final class ServiceLane: @unchecked Sendable {
       guard isOnDisk(), lease != 0 else { return }
       var next = wish
       next.openIn = lease
+      (hasClients, gateChanges) = (true, gateChanges + 1)
+      // A reset must not take the VIP's new clients along.
+      resetQueue.sync {}
       ask(next)
       noteChange()
       around.record("service_leading", name, "this node leads it from now on (\(termWords))")
@@ -176,6 +202,9 @@ final class ServiceLane: @unchecked Sendable {
       ask(next)
       noteChange()
       around.record("service_left", name, leaseWords)
+      gateChanges += 1
+      // Without a lease the database may still be the leader's, and its sessions may go on.
+      if node.copy.report?.role == .leader, !node.isHandingOver { resetClientsLater() } else { resetClients() }
     case .standForLease(let stands):
       wantsLease = stands
       standAsWanted()
@@ -183,6 +212,19 @@ final class ServiceLane: @unchecked Sendable {
       lease = 0
       wantsLease = false
       ask(ServiceWish(service: name, successor: successor))
+    }
+  }
+
+  private func resetClients() {
+    guard hasClients, wish.openIn == 0 else { return }
+    hasClients = false
+    resetQueue.async { [around, name] in around.resetClients(name, false) }
+  }
+
+  private func resetClientsLater() {
+    let number = gateChanges
+    queue.asyncAfter(deadline: .now() + Self.fencedGracePeriod) { [self] in
+      if gateChanges == number, !isStopped { resetClients() }
     }
   }
 
@@ -218,14 +260,15 @@ final class ServiceLane: @unchecked Sendable {
   }
 
   private func run(_ hook: Hook) {
-    let term = node.knownTerm
-    let isPlanned = node.isHandingOver
-    let secret = node.secret
+    let context = node.hookContext
+    // The server's own farewell would not pass the gate, and a closed socket can no longer be reset.
+    if hook == .demote || hook == .restart { resetClients() }
     let hooks = hooks
     running = hooks
     let began = Clock.monotonic
     hookQueue.async { [self] in
-      let result = hooks.run(hook, term: term, isPlanned: isPlanned, secret: secret)
+      if hook == .demote || hook == .restart { resetQueue.sync {} }
+      let result = hooks.run(hook, context)
       queue.async { [self] in
         running = nil
         if result.reason != hookFault, result.reason != startFault?.reason, !result.reason.isEmpty, hook != .check {
@@ -233,6 +276,7 @@ final class ServiceLane: @unchecked Sendable {
         }
         hookFault = result.reason
         noteStart(hook, result)
+        noteFindings(hook, context, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
         if let report { watchLeader(report) }
         tell(.hookEnded(hook, result.outcome, report))
@@ -243,10 +287,23 @@ final class ServiceLane: @unchecked Sendable {
   private func noteStart(_ hook: Hook, _ result: HookResult) {
     if let fault = startFault, fault.hook == hook.words || Clock.monotonic > fault.until { startFault = nil }
     switch hook {
-    case .promote, .demote:
+    case .promote, .demote, .follow, .rebuild:
+      // The error of a rebuild says more than the `follow` that asks for the next one.
+      if result.outcome == .needsRebuild, startFault != nil { break }
       if result.outcome != .done { startFault = (hook.words, result.reason, Clock.monotonic + Self.startFaultLifetime) }
     default: break
     }
+    // Neither a replica that streams nor a leader that serves has such an error any more.
+    if result.report?.isStreaming == true || wish.openIn != 0 { startFault = nil }
+  }
+
+  private func noteFindings(_ hook: Hook, _ context: HookContext, _ result: HookResult) {
+    if hook == .check { database = result.findings?.database }
+    for notice in result.findings?.notices ?? [] { around.record("service_notice", name, notice) }
+    let isReinit = if case .rebuild = hook { context.isReinit } else { false }
+    guard hook == .restart || isReinit else { return }
+    commands = (commands.done + 1, result.outcome == .done ? nil : result.reason)
+    database = nil
   }
 
   /// One look that fails soon is no end of a leader whose process lives: it may have had no connection left. The next one counts.
@@ -289,41 +346,29 @@ final class ServiceLane: @unchecked Sendable {
 
   private func noteLeader() {
     guard let chosen = node.chosen?.record.term, chosen != leaderSeen else { return }
+    // The new leader's own connections to the VIP are older than its gate too.
+    if let before = leaderSeen, before.node != chosen.node {
+      resetQueue.async { [around, name] in around.resetClients(name, true) }
+    }
     leaderSeen = chosen
     if node.chosen?.record.leader != node.me { noteChange() }
   }
 
   private func makeView() -> ServiceView {
-    let isOpen = wish.openIn != 0 && wish.openIn == lease
-    let record = node.chosen?.record ?? node.voter.accepted?.record
-    let report = node.copy.report
-    let phase: ServiceView.Phase =
-      switch node.phase {
-      case .following: .following
-      case .standing: .standing
-      case .leading: isOpen ? .leading : .promoting
-      }
-    let role: ServiceView.Role =
-      switch report?.role {
-      case _ where !node.setup.databases.contains(node.me): .witness
-      case .leader: .leader
-      case .follower: .follower
-      case .stopped, nil: .stopped
-      case .some(.none): .none
-      }
-    let shortage = node.shortage == .copies([node.me], missing: 1) ? "waits for its own copy" : node.shortage?.words
-    var reasons = [diskFault, shortage, startFault?.reason ?? report?.reason].compactMap { $0 }.filter { !$0.isEmpty }
-    if node.holdsForeignData { reasons.append("its data is of another origin, and stays until you remove it") }
-    if reasons.isEmpty, !hookFault.isEmpty { reasons = [hookFault] }
-    if wantsLease, !around.isFenced(name) { reasons.append("its ports are not behind the kernel gate") }
-    return ServiceView(
-      name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
-      position: report?.history?.end, isFit: report?.isFit == true && !node.holdsForeignData,
-      isStreaming: report?.isStreaming ?? false,
-      copies: record?.copies ?? [], acknowledgements: report?.commitsAlone == true ? 0 : record?.acknowledgements ?? 0,
-      isPaused: node.isPaused,
-      reason: reasons.joined(separator: "; "), hook: node.copy.running?.words,
-      sinceUnixNanoseconds: sinceUnixNanoseconds)
+    var view = ServiceView(
+      name, of: node, isOpen: wish.openIn != 0 && wish.openIn == lease, diskError: diskFault,
+      hookError: startFault?.reason,
+      checkError: hookFault)
+    if wantsLease, !around.isFenced(name) {
+      view.reason += (view.reason.isEmpty ? "" : "; ") + "its ports are not behind the kernel gate"
+    }
+    view.sinceUnixNanoseconds = sinceUnixNanoseconds
+    view.database = database
+    if let error = watermarks.error {
+      view.database?.problems.append("the leader's position cannot be stored: \(error)")
+    }
+    (view.commandsDone, view.commandError) = commands
+    return view
   }
 }
 
@@ -337,6 +382,7 @@ extension Hook {
     case .follow(let leader): "follow \(leader)"
     case .sync(let rule): "sync \(rule.acknowledgements) \(rule.copies.map(\.text).joined(separator: " "))"
     case .rebuild(let leader): "rebuild \(leader)"
+    case .restart: "restart"
     }
   }
 }

@@ -30,6 +30,8 @@ package final class ProgramHooks: ServiceHooks {
 
   /// A database of some terabytes takes hours.
   package static let rebuildLimit = TimeSpan.seconds(7 * 24 * 3600)
+  /// A restart waits for a shutdown checkpoint.
+  private static let restartLimit = TimeSpan.seconds(150)
 
   private let service: ServiceConfiguration
   private let surroundings: Surroundings
@@ -45,14 +47,14 @@ package final class ProgramHooks: ServiceHooks {
 
   package func interrupt() { runner.interrupt() }
 
-  package func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
+  package func run(_ hook: Hook, _ context: HookContext) -> HookResult {
     runner.begin()
     let words = hook.words.split(separator: " ").map(String.init)
     guard let path = path(words[0]) else { return HookResult(.done) }
     if case .promote(let term) = hook {
       do { try mark.set(term) } catch { return HookResult(.retry, reason: "\(error)") }
     }
-    let environment = environment(hook, term, isPlanned, secret)
+    let environment = environment(hook, context)
     let end =
       service.kind == .postgresql
       ? runner.call(path, HookCall(words: words, environment: environment), within: limit(of: hook))
@@ -74,7 +76,8 @@ package final class ProgramHooks: ServiceHooks {
     case "demote": programs?.demote
     case "follow": programs?.follow
     case "sync": programs?.sync
-    default: programs?.rebuild
+    case "rebuild": programs?.rebuild
+    default: nil
     }
   }
 
@@ -82,22 +85,30 @@ package final class ProgramHooks: ServiceHooks {
     switch hook {
     case .demote: service.demoteTimeout
     case .rebuild: Self.rebuildLimit
+    case .restart: max(service.timeout, Self.restartLimit)
     default: service.timeout
     }
   }
 
-  private func environment(_ hook: Hook, _ term: Term?, _ isPlanned: Bool, _ secret: String) -> [String] {
-    var term = term
+  private func environment(_ hook: Hook, _ context: HookContext) -> [String] {
+    var term = context.term
     if case .promote(let own) = hook { term = own }
     let members = surroundings.members.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
     var all = surroundings.environment
     all += [
       "AFLOAT_SERVICE=\(service.name)", "AFLOAT_MEMBERS=\(members.joined(separator: ","))",
-      "AFLOAT_TERM=\(term?.description ?? "")", "AFLOAT_PLANNED=\(isPlanned ? "yes" : "no")",
+      "AFLOAT_TERM=\(term?.description ?? "")", "AFLOAT_PLANNED=\(context.isPlanned ? "yes" : "no")",
       "AFLOAT_ROLE=\(mark.term == nil ? "follower" : "leader")",
     ]
     if service.kind == .postgresql {
-      all += ["AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(secret)"]
+      let flags = [("PAUSED", context.isPaused), ("ACCEPT_LOSS", context.acceptsLoss), ("REINIT", context.isReinit)]
+      all += flags.map { "AFLOAT_\($0)=\($1 ? "yes" : "no")" }
+      all += [
+        "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",
+        "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
+        "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
+        "AFLOAT_HBA=\(service.postgresql.hba.joined(separator: "\n"))",
+      ]
     }
     return all
   }
@@ -124,7 +135,12 @@ package final class ProgramHooks: ServiceHooks {
     }
     if !service.hasCopies { report.history = .withoutData(report.role == .leader ? mark.term : nil) }
     report.reason = reason
-    return HookResult(outcome, report: report, reason: reason)
+    if service.kind == .run, service.hasCopies, report.role == .leader { report.committed = report.history?.applied }
+    var result = HookResult(outcome, report: report, reason: reason)
+    if service.kind == .postgresql {
+      result.findings = try? JSONDecoder().decode(DatabaseFindings.self, from: Data(end.output))
+    }
+    return result
   }
 
   /// A follower has nothing that runs, so there is nothing to stop where it is not well.

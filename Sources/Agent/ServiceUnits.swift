@@ -21,13 +21,13 @@ package final class UnitHooks: ServiceHooks {
 
   package func interrupt() { systemd.runner.interrupt() }
 
-  package func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
+  package func run(_ hook: Hook, _ context: HookContext) -> HookResult {
     systemd.runner.begin()
     return switch hook {
     case .check: check()
     case .promote(let term): promote(term)
     case .demote: demote()
-    case .follow, .sync, .rebuild: HookResult(.done)
+    case .follow, .sync, .rebuild, .restart: HookResult(.done)
     }
   }
 

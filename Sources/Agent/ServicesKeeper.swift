@@ -12,7 +12,7 @@ internal import Synchronization
 /// Of a node that is to run nothing.
 package struct NoHooks: ServiceHooks {
   package init() {}
-  package func run(_ hook: Hook, term: Term?, isPlanned: Bool, secret: String) -> HookResult {
+  package func run(_ hook: Hook, _ context: HookContext) -> HookResult {
     HookResult(.refused, reason: "this node runs no services")
   }
 }
@@ -133,6 +133,8 @@ package final class ServicesKeeper: Sendable {
     lane(service)?.post(.choose(node, acceptsLoss: acceptsLoss))
   }
 
+  func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
+
   package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {
     state.withLock { state in
       if mark.folder != 0, state.folders[peer] != mark.folder {
@@ -236,7 +238,10 @@ package final class ServicesKeeper: Sendable {
     of service: ServiceConfiguration, _ members: [MemberConfiguration], _ lists: VoterLists
   ) -> ServiceSetup {
     let databases = members.filter { $0.role == .voter }.map(\.name).sorted()
-    var setup = ServiceSetup(voters: lists, databases: databases, synchronous: service.synchronous)
+    var setup = ServiceSetup(
+      voters: lists, databases: databases, synchronous: service.synchronousCount(of: databases.count))
+    setup.neverLeading = Set(service.postgresql.neverPromoted)
+    setup.isStrict = service.postgresql.strict
     setup.isAutomatic = service.isAutomatic
     setup.stopsWithLease = !service.hasCopies
     setup.endsWithin = service.demoteTimeout + timeToKill

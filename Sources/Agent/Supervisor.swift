@@ -156,6 +156,13 @@ package final class Supervisor: NodeControls, Service {
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }
+  package func resetClients(of service: String, outgoing: Bool) {
+    guard let clients = gate?.clients(of: service), let deadlines = gate?.deadlines else { return }
+    do { if outgoing { try clients.resetOutgoing() } else { try clients.reset(behind: deadlines) } } catch {
+      record(
+        "warning", subject: service, cause: "its clients were not reset, and wait for their own timeouts: \(error)")
+    }
+  }
   package func setService(_ wish: ServiceWish) { post(.service(wish)) }
   /// `work` is done first when the agent is to stop, while everything still runs. False: a service goes on here whose ports must stay
   /// shut, since another node may lead it soon.

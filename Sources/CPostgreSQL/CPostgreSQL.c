@@ -2,9 +2,11 @@
 
 #include <dlfcn.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 // From libpq-fe.h; they have not changed since version 7.
-enum { connection_ok = 0, empty_query = 0, command_ok = 1, tuples_ok = 2 };
+enum { connection_ok = 0, empty_query = 0, command_ok = 1, tuples_ok = 2, sql_state = 'C' };
 
 static struct {
   afloat_pq_connection *(*connect)(const char *);
@@ -15,6 +17,7 @@ static struct {
   void (*clear)(afloat_pq_result *);
   int (*result_status)(const afloat_pq_result *);
   char *(*result_error)(const afloat_pq_result *);
+  char *(*error_field)(const afloat_pq_result *, int);
   int (*rows)(const afloat_pq_result *);
   int (*columns)(const afloat_pq_result *);
   char *(*value)(const afloat_pq_result *, int, int);
@@ -37,6 +40,7 @@ const char *afloat_pq_load(void) {
       {(void **)&pq.result_status, "PQresultStatus"}, {(void **)&pq.result_error, "PQresultErrorMessage"},
       {(void **)&pq.rows, "PQntuples"},            {(void **)&pq.columns, "PQnfields"},
       {(void **)&pq.value, "PQgetvalue"},          {(void **)&pq.is_null, "PQgetisnull"},
+      {(void **)&pq.error_field, "PQresultErrorField"},
       {(void **)&pq.encrypt, "PQencryptPasswordConn"}, {(void **)&pq.free, "PQfreemem"},
   };
   for (unsigned index = 0; index < sizeof calls / sizeof *calls; index++) {
@@ -62,14 +66,17 @@ int afloat_pq_is_good(const afloat_pq_result *result) {
   return status == empty_query || status == command_ok || status == tuples_ok;
 }
 const char *afloat_pq_result_error(const afloat_pq_result *result) { return pq.result_error(result); }
+const char *afloat_pq_sql_state(const afloat_pq_result *result) { return pq.error_field(result, sql_state); }
 int afloat_pq_rows(const afloat_pq_result *result) { return pq.rows(result); }
 int afloat_pq_columns(const afloat_pq_result *result) { return pq.columns(result); }
 const char *afloat_pq_value(const afloat_pq_result *result, int row, int column) {
   return pq.is_null(result, row, column) ? 0 : pq.value(result, row, column);
 }
 
+int afloat_act_as(unsigned user) { return (int)syscall(SYS_setresuid, -1, user, -1); }
+
 char *afloat_pq_encrypt(afloat_pq_connection *connection, const char *password, const char *user) {
-  char *theirs = pq.encrypt(connection, password, user, 0);
+  char *theirs = pq.encrypt(connection, password, user, "scram-sha-256");
   if (!theirs) return 0;
   char *own = strdup(theirs);
   pq.free(theirs);

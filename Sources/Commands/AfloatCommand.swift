@@ -26,6 +26,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat move web n2            hand the virtual IP or service web to n2
         afloat pause db               leave a service alone while you work on it
         afloat resume db              and look after it again
+        afloat service db restart     restart its databases in a safe order
         afloat server app/s1 drain    no new clients for a server
         afloat reload                 take over a changed configuration file
         afloat config rollback        and back again
@@ -49,7 +50,7 @@ package struct AfloatCommand: ParsableCommand {
       StatusCommand.self, MembersCommand.self, VIPsCommand.self, ServicesCommand.self, PoolsCommand.self,
       ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self, DNSCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
-      PauseCommand.self, ResumeCommand.self, ServerCommand.self, SwitchCommand.self,
+      PauseCommand.self, ResumeCommand.self, ServiceCommand.self, ServerCommand.self, SwitchCommand.self,
       ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
       ConfigCommand.self,
       InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,

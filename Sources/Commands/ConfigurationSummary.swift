@@ -127,7 +127,7 @@ package enum ConfigurationSummary {
 
   private static func words(_ service: ServiceConfiguration, _ configuration: Configuration) -> String {
     let databases = configuration.cluster?.leaders.count ?? 0
-    let copies = service.synchronous ?? databases / 2
+    let copies = service.synchronousCount(of: databases)
     let what =
       switch service.kind {
       case .postgresql:

@@ -23,7 +23,7 @@ struct MoveCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   /// A large database has to end in order.
-  private static let timeout = TimeSpan.seconds(80)
+  static let timeout = TimeSpan.seconds(80)
 
   func run() throws {
     let client = connection.client(timeout: Self.timeout)
@@ -36,5 +36,6 @@ struct MoveCommand: ParsableCommand {
         ", \(Words.milliseconds($0)) without \(answer.service == nil ? "the address" : "a leader")"
       } ?? ""
     Terminal.write(Words.printable("\(answer.service ?? answer.vip) moved\(from) to \(answer.to)\(gap)") + "\n")
+    for warning in answer.warnings ?? [] { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
   }
 }

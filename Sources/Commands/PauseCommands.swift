@@ -6,7 +6,7 @@ internal import Kernel
 
 struct PauseCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "pause", abstract: "Have nothing of a service started, stopped or promoted.",
+    commandName: "pause", abstract: "Pause failover and all other management of a service.",
     discussion: """
       Its leader goes on leading, and clients are served. If the leader fails,
       nobody takes over until afloat resume. A pause outlasts restarts and reboots.
@@ -29,23 +29,24 @@ struct PauseCommand: ParsableCommand {
 
 struct ResumeCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "resume", abstract: "End the pause of a service, or say whose data counts on its first start.",
+    commandName: "resume", abstract: "End the pause of a service, or say whose data counts.",
     discussion: """
       A service that starts for the first time leads by itself only if at most one
       node holds data. Where several do, --from names the one that counts. The data
       of the others is not touched, and they stay out until you have removed it.
       If the only copies with every acknowledged write are lost for good,
-      --accept-loss has another one lead; the others become copies of it.
+      --accept-loss has another one lead; the others become copies of it. It also
+      ends a restore: the restored data counts, and the replicas are rewound.
       Example: afloat resume db --from n1
       """)
 
   @Argument(help: "The service.")
   var service: String
 
-  @Option(help: ArgumentHelp("On the first start: the node whose data counts.", valueName: "node"))
+  @Option(help: ArgumentHelp("The node whose data counts.", valueName: "node"))
   var from: String?
 
-  @Flag(help: "With --from, later: the copies that may have more are lost for good, and their writes with them.")
+  @Flag(help: "With --from: give up the writes that this node lacks.")
   var acceptLoss = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -59,6 +60,7 @@ struct ResumeCommand: ParsableCommand {
     try connection.order("/v1/resume", request) { [from] answer in
       if let from {
         return "\(answer.service) starts with the data of \(from); afloat services \(answer.service) shows how"
+          + (answer.lost.map { "; \($0)" } ?? "")
       }
       return answer.changed ? "\(answer.service) is looked after again" : "\(answer.service) was not paused"
     }

@@ -15,13 +15,9 @@ struct ServicesCommand: ParsableCommand {
 
   func run() throws {
     guard let name else { return try connection.show("/v1/services", [APIService].self) { $0.services($1) } }
-    let services: [APIService] = try connection.client().get("/v1/services", [APIService].self)
-    let found = services.filter { $0.name == name }
-    guard !found.isEmpty else {
-      let known = services.map(\.name).joined(separator: ", ")
-      throw CommandFailure(
-        Words.printable("there is no service \(name)\(known.isEmpty ? "" : " (services are \(known))")"))
-    }
-    Terminal.write(connection.json ? try JSONLine.text(found) : connection.views.services(found))
+    let found = [try connection.client().service(named: name)]
+    Terminal.write(
+      connection.json
+        ? try JSONLine.text(found) : connection.views.services(found) + connection.views.databases(of: found[0]))
   }
 }

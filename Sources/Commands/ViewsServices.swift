@@ -49,6 +49,38 @@ extension Views {
     }.joined(separator: "\n")
   }
 
+  /// The servers of a PostgreSQL service and their slots. Empty for other kinds.
+  package func databases(of service: APIService) -> String {
+    var servers = Table([
+      ("SERVER", .left), ("TIMELINE", .right), ("REPLAY LAG", .right), ("ARCHIVE BACKLOG", .right),
+      ("PENDING RESTART", .left),
+    ])
+    var slots = Table([("SLOT", .left), ("ON", .left), ("KIND", .left), ("ACTIVE", .left), ("KEEPS", .right)])
+    var remarks = ""
+    let end = service.members.first { $0.name == service.leader }?.position
+    func distance(_ from: UInt64?, to: UInt64?) -> Cell {
+      Cell(from.flatMap { from in to.map { Self.size(Double($0 > from ? $0 - from : 0)) } } ?? "-")
+    }
+    for member in service.members {
+      guard let database = member.database else { continue }
+      servers.add(
+        Cell(member.name, .strong), Cell(database.timeline.map(String.init) ?? "-"),
+        distance(database.replayedPosition, to: end),
+        Cell(database.archiveBacklog.map(String.init) ?? "-"),
+        database.pendingRestart.isEmpty ? Cell("-") : Cell(database.pendingRestart.joined(separator: ", "), .warning))
+      // The idle slots of a replica keep nothing.
+      for slot in database.slots where member.name == service.leader || slot.restartPosition != nil {
+        slots.add(
+          Cell(slot.name, .strong), Cell(member.name), Cell(slot.kind), Cell(slot.active ? "yes" : "no"),
+          distance(slot.restartPosition, to: member.position))
+      }
+      remarks += (database.problems + database.notes).map { Words.printable("\(member.name): \($0)") + "\n" }.joined()
+    }
+    let parts =
+      [servers, slots].filter { !$0.rows.isEmpty }.map { $0.text(style) } + (remarks.isEmpty ? [] : [remarks])
+    return parts.map { "\n" + $0 }.joined()
+  }
+
   /// `db: led by n1 since 3 h, term 17; each write is in 1 other copy before it is acknowledged`.
   private func headline(_ service: APIService) -> String {
     let span = service.since.map {

@@ -188,6 +188,8 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   @OrNull package var gapMilliseconds: Double?
   /// Where it was a service that moved; the gap is then the time without a leader that answers.
   package var service: String?
+  /// Logical slots that the move could not keep; absent where there are none.
+  package var warnings: [String]?
 
   package init(vip: String, from: String?, to: String, gapMilliseconds: Double?) {
     self.vip = vip
@@ -197,7 +199,7 @@ package struct APIMoveAnswer: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case vip, from, to, service
+    case vip, from, to, service, warnings
     case gapMilliseconds = "gap_ms"
   }
 }

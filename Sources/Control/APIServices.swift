@@ -18,6 +18,16 @@ package struct APIServiceMember: Codable, Equatable, Sendable {
   @OrNull package var behindBytes: UInt64?
   /// Why it does not lead, or could not; empty for the leader.
   package var reason: String
+  /// Of PostgreSQL; absent while the server does not respond.
+  package var database: DatabaseDetails?
+  /// A move to this replica would be quick, and would keep the logical slots.
+  package var promptSuccessor: Bool?
+  /// A restart or a copy runs.
+  package var commandRuns: Bool?
+  /// Counts the `restart` and `reinit` commands that have ended there since its agent started.
+  package var commandsDone: Int?
+  /// The error of the last one.
+  package var commandError: String?
 
   package init(
     name: String, role: String, counts: Bool? = nil, fit: Bool? = nil, streaming: Bool? = nil, position: UInt64? = nil,
@@ -34,7 +44,11 @@ package struct APIServiceMember: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case name, role, counts, fit, streaming, position, reason
+    case name, role, counts, fit, streaming, position, reason, database
+    case promptSuccessor = "prompt_successor"
+    case commandRuns = "command_runs"
+    case commandsDone = "commands_done"
+    case commandError = "command_error"
     case behindBytes = "behind_bytes"
   }
 }
@@ -119,6 +133,23 @@ package struct APIPauseRequest: Codable, Equatable, Sendable, OperatorOrder {
   }
 }
 
+/// POST /v1/service. The answer is the member as it was before; GET /v1/services shows the progress.
+package struct APIServiceCommand: Codable, Equatable, Sendable, OperatorOrder {
+  package enum Kind: String, Codable, CaseIterable, Sendable { case restart, reinit }
+
+  package var service: String
+  package var command: Kind
+  package var node: String
+  package var by: String?
+
+  package init(service: String, command: Kind, node: String, by: String? = nil) {
+    self.service = service
+    self.command = command
+    self.node = node
+    self.by = by
+  }
+}
+
 package struct APIPauseAnswer: Codable, Equatable, Sendable {
   package var service: String
   package var paused: Bool
@@ -128,6 +159,8 @@ package struct APIPauseAnswer: Codable, Equatable, Sendable {
   package var pending: [String]
   /// Nodes where it is in force and the disk has not taken it, with the reason; absent where there are none.
   package var unwritten: [String]?
+  /// With `accept_loss`: the writes that are given up, as far as the members know.
+  package var lost: String?
 
   package init(service: String, paused: Bool, changed: Bool, pending: [String] = [], unwritten: [String]? = nil) {
     self.service = service

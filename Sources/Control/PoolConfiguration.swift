@@ -233,6 +233,7 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   /// With it the file names no servers.
   package var discovery: Discovery?
   package var labelled: LabelledServers?
+  package var ofService: ServiceServers?
   package var check: HealthCheckConfiguration
   package var timeouts = Timeouts()
   /// TCP keepalive towards servers; nil: none.

@@ -62,6 +62,7 @@ package struct ServiceConfiguration: Codable, Hashable, Sendable {
   package var cluster: String
   /// How many copies besides the leader's have each write before it is acknowledged; nil: half of the databases.
   package var synchronous: Int?
+  package var postgresql = DatabaseOptions()
   /// Between two looks at the service.
   package var every: TimeSpan
   /// Of a hook, but for `demote` and `rebuild`.

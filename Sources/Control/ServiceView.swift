@@ -42,6 +42,23 @@ package struct ServiceView: Codable, Equatable, Sendable {
   /// When this node began to lead, or saw the leader change; 0 if that is not known.
   package var sinceUnixNanoseconds: Int64
 
+  // Older releases send none of the following.
+
+  /// It knows of writes that the present leader has lost.
+  package var knowsLostWrites: Bool?
+  /// Its data is older than acknowledged writes.
+  package var isRolledBack: Bool?
+  /// Of a leader that serves: the replicas that stream from it.
+  package var connected: [NodeName]?
+  /// Of a replica: the bytes that it has received and not replayed.
+  package var unreplayed: UInt64?
+  /// It holds its replay back.
+  package var isDelayed: Bool?
+  package var database: DatabaseDetails?
+  /// Counts the `restart` and `reinit` commands that have ended here, and has the error of the last one.
+  package var commandsDone: Int?
+  package var commandError: String?
+
   package init(
     name: String, phase: Phase = .following, role: Role = .none, term: String? = nil, leader: NodeName? = nil,
     position: UInt64? = nil, isFit: Bool = false, isStreaming: Bool = false, copies: [NodeName] = [],

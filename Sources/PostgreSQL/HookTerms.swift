@@ -7,6 +7,8 @@ package import Services
 package struct HookEnd: Error {
   package var status: Int32
   package var reason: String
+  /// Of a statement that the server refused.
+  var sqlState: String?
 
   var isPassing: Bool { status == 1 }
 
@@ -23,13 +25,24 @@ package struct HookTerms: Sendable {
   /// Addresses of the members.
   package var members: [NodeName: String] = [:]
   /// Debian's names of the cluster: `15/main`.
-  package var version = ""
+  package var version = 0
   package var cluster = ""
   package var term: Term?
   /// The password of the role that replicates, the same on every member.
   package var secret: String
   /// The leader goes in order, and its followers are connected.
   package var isPlanned: Bool
+  /// An operator may be at work, so nothing is reconciled.
+  package var isPaused: Bool
+  /// See `HookContext`.
+  package var acceptsLoss: Bool
+  package var isReinit: Bool
+  package var transfer: String
+  /// The ports behind the gate.
+  package var ports: [String]
+  /// `postgresql.settings` and `postgresql.hba`; nil where an operator runs a hook by hand.
+  package var settings: [(name: String, value: String)]?
+  package var accessRules: [String]?
 
   package init(_ environment: [String: String]) throws(HookEnd) {
     func value(_ name: String) throws(HookEnd) -> String {
@@ -48,18 +61,27 @@ package struct HookTerms: Sendable {
       members[name] = parts[1]
     }
     let names = try value("AFLOAT_CLUSTER").split(separator: "/").map(String.init)
-    guard names.count == 2, UInt(names[0]) != nil, NodeName.isValid(names[1]) else {
+    guard names.count == 2, let major = UInt8(names[0]), NodeName.isValid(names[1]) else {
       throw .nowhere(
         "'\(environment["AFLOAT_CLUSTER"] ?? "")' is not VERSION/NAME of a cluster, such as 15/main (see pg_lsclusters)"
       )
     }
-    (version, cluster) = (names[0], names[1])
+    (version, cluster) = (Int(major), names[1])
     secret = try value("AFLOAT_SECRET")
     guard secret.utf8.count >= 16, secret.utf8.allSatisfy({ ($0 >= 48 && $0 < 58) || ($0 >= 97 && $0 < 123) }) else {
       throw .nowhere("AFLOAT_SECRET must have at least 16 of a–z and 0–9")
     }
     term = environment["AFLOAT_TERM"].flatMap { Term($0) }
     isPlanned = environment["AFLOAT_PLANNED"] == "yes"
+    isPaused = environment["AFLOAT_PAUSED"] == "yes"
+    acceptsLoss = environment["AFLOAT_ACCEPT_LOSS"] == "yes"
+    isReinit = environment["AFLOAT_REINIT"] == "yes"
+    transfer = environment["AFLOAT_TRANSFER"] ?? ""
+    ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
+    accessRules = environment["AFLOAT_HBA"]?.split(separator: "\n").map(String.init)
+    settings = environment["AFLOAT_SETTINGS"]?.split(separator: "\n").map { line in
+      (String(line.prefix { $0 != "=" }), String(line.drop { $0 != "=" }.dropFirst()))
+    }
   }
 
   func address(of text: String) throws(HookEnd) -> (node: NodeName, address: String) {

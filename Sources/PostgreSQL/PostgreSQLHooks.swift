@@ -1,6 +1,7 @@
 // The program `afloat-postgresql`: one hook per run, or with `serve` one for each line of its input.
 // docs/POSTGRESQL.md says what each does and how it ends.
 
+internal import Control
 internal import FoundationEssentials
 internal import Glibc
 internal import Kernel
@@ -12,9 +13,11 @@ package enum PostgreSQLHooks {
   /// The environment variables that it reads.
   package static let variables = [
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
+    "AFLOAT_PAUSED", "AFLOAT_ACCEPT_LOSS", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS", "AFLOAT_SETTINGS",
+    "AFLOAT_HBA",
   ]
   private static let usage = """
-    usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER COPY… | rebuild LEADER
+    usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER COPY… | rebuild LEADER | restart
     The agent runs it as root, and tells it the rest by AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
     It ends with 0 done, 1 try again, 3 rebuild first, 5 not on this node, 6 nowhere.
 
@@ -43,8 +46,8 @@ package enum PostgreSQLHooks {
     while let line = readLine() {
       guard let call = try? JSONDecoder().decode(HookCall.self, from: Data(line.utf8)) else { return 6 }
       var environment: [String: String] = [:]
-      for parts in call.environment.map({ $0.split(separator: "=", maxSplits: 1) }) where parts.count == 2 {
-        environment[String(parts[0])] = String(parts[1])
+      for pair in call.environment {
+        environment[String(pair.prefix { $0 != "=" })] = String(pair.drop { $0 != "=" }.dropFirst())
       }
       writeLine(json(answer(call.words, environment, session)), to: STDOUT_FILENO)
     }
@@ -55,18 +58,22 @@ package enum PostgreSQLHooks {
     do throws(HookEnd) {
       guard geteuid() == 0 else { throw .nowhere("only root starts and stops PostgreSQL") }
       let cluster = try DebianCluster(HookTerms(environment), session)
+      if cluster.terms.term != session.term {
+        (session.term, session.comparedSince) = (cluster.terms.term, Clock.monotonic)
+      }
       if words.first == "check" { return look(cluster) }
       if urgent.contains(words.first ?? "") { session.hurriesUntil = Clock.monotonic + hurry }
-      try change(cluster, words)
+      session.upkeepAt = Clock.monotonic
+      var report = try change(cluster, words)
       // The agent would ask for a look next.
-      let report = ["promote", "follow", "sync"].contains(words[0]) ? try? cluster.check() : nil
+      if ["promote", "follow", "sync"].contains(words[0]) { report = try? cluster.report() }
       return HookAnswer(status: 0, output: report.map(json) ?? "")
     } catch {
       return HookAnswer(status: error.status, reason: error.reason)
     }
   }
 
-  private static func change(_ cluster: DebianCluster, _ words: [String]) throws(HookEnd) {
+  private static func change(_ cluster: DebianCluster, _ words: [String]) throws(HookEnd) -> CopyReport? {
     // A hook that an earlier agent left behind may still run.
     let lock: FileDescriptor?
     do {
@@ -78,21 +85,35 @@ package enum PostgreSQLHooks {
     defer { withExtendedLifetime(lock) {} }
     switch (words.first, words.count) {
     case ("promote", 1): try cluster.promote()
-    case ("demote", 1): try cluster.demote()
+    case ("demote", 1): return try cluster.demote()
+    case ("restart", 1): try cluster.restart()
     case ("follow", 2): try cluster.follow(words[1])
     case ("rebuild", 2): try cluster.rebuild(words[1])
     case ("sync", 2...): try cluster.acknowledge(Array(words.dropFirst()))
     default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
     }
+    return nil
   }
 
   private static func look(_ cluster: DebianCluster) -> HookAnswer {
     do throws(HookEnd) {
       let report = try cluster.check()
-      return HookAnswer(status: report.isFit ? 0 : 1, output: json(report))
+      let findings = DatabaseFindings(database: cluster.session.details, notices: cluster.session.takeNotices())
+      return HookAnswer(status: report.isFit ? 0 : 1, output: json(CheckOutput(report: report, findings: findings)))
     } catch {
       return HookAnswer(
         status: error.status, output: json(CopyReport(role: .stopped, isFit: false, reason: error.reason)))
+    }
+  }
+
+  /// One object with the keys of both.
+  private struct CheckOutput: Encodable {
+    var report: CopyReport
+    var findings: DatabaseFindings
+
+    func encode(to encoder: any Encoder) throws {
+      try report.encode(to: encoder)
+      try findings.encode(to: encoder)
     }
   }
 

@@ -1,7 +1,9 @@
 // The things that one hook leaves for the next. A new connection takes ten times as long as the questions that are asked over it.
 
+internal import Control
 internal import Kernel
 internal import Primitives
+internal import Services
 
 final class Session {
   /// A kept connection says nothing about the postmaster, so a new one replaces it now and then.
@@ -14,6 +16,34 @@ final class Session {
   var provenSecret: String?
   /// Until then clients may be waiting for this node, and housekeeping waits.
   var hurriesUntil = Instant(nanoseconds: .min)
+  /// The next check from then on reconciles, and renews `details`.
+  var upkeepAt = Instant(nanoseconds: .min)
+  var details: DatabaseDetails?
+  /// The password of the role as the server stored it when Afloat last set it.
+  var storedPassword: String?
+  /// The text of `postgresql.settings` that PostgreSQL has refused, with its error.
+  var refusedSettings: (text: String, error: String)?
+  /// The marks of the leader from which the replica last streamed.
+  var streamedMarks: Marks?
+  /// Earlier probes say nothing about the replica as it is now.
+  var comparedSince = Instant(nanoseconds: .min)
+  /// The term of the last hook.
+  var term: Term?
+  let probes = PeerProbes()
+  let archiver = Archiver()
+  /// More notices between two checks are dropped.
+  private static let maximumNoticeCount = 16
+  private var notices: [String] = []
+
+  /// The next check hands it to the agent, for its events.
+  func notify(_ notice: String) {
+    if notices.count < Self.maximumNoticeCount, !notices.contains(notice) { notices.append(notice) }
+  }
+
+  func takeNotices() -> [String] {
+    defer { notices = [] }
+    return notices
+  }
 
   var isInHurry: Bool { Clock.monotonic < hurriesUntil }
 

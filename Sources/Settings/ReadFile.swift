@@ -48,6 +48,7 @@ extension Reader {
         add(field.keyPosition, "vips need a cluster", "add cluster: with the members, or remove vips")
       }
     }
+    fillServicePools(&configuration, references)
     if configuration.cluster?.adopt != nil, let field = fields["services"],
       let service = configuration.services.first(where: { $0.vip != nil })
     {

@@ -33,15 +33,23 @@ extension Reader {
     var discovery: PoolConfiguration.Discovery?
     let tls = serverTLS(fields["tls"])
     var labelled: LabelledServers?
+    var ofService: ServiceServers?
     let servers = required(fields, "servers", remedy) { field -> [ServerConfiguration]? in
+      if isOfService(field) {
+        ofService = serviceServers(field)
+        references.servicePools.append(ServicePoolMention(pool: name, field: field, tls: tls))
+        return []
+      }
       guard isByLabel(field) else { return self.servers(field, tls, references, &discovery) }
       labelled = labelledServers(field, tls, references)
       return []
     }
-    // Without a word about checks, a server that refuses connections is taken out.
-    let check = fields["check"].flatMap { self.check($0) } ?? HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
+    // Without a word about checks, a server that refuses connections is taken out. A service knows its own health.
+    let usual = HealthCheckConfiguration(kind: ofService == nil ? .tcp(send: [], expect: []) : .none)
+    let check = fields["check"].flatMap { self.check($0) } ?? usual
     var pool = PoolConfiguration(name: name, balance: balance, affinity: affinity, servers: servers ?? [], check: check)
     pool.labelled = labelled
+    pool.ofService = ofService
     pool.cookieSetByServer = isSetByServer
     if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
     if choice(fields["on_down"], ["finish": false, "reset": true]) == true { pool.onDown = .reset }

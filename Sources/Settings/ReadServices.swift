@@ -138,7 +138,18 @@ extension Reader {
 
   private func postgresql(_ field: Field, _ cluster: Configuration.Cluster?, _ service: inout ServiceConfiguration) {
     let shape = "{cluster: 15/main, synchronous: 1}"
-    guard let fields = self.fields(field, Keys(["cluster", "synchronous"]), shape: shape) else { return }
+    let keys = Keys(["cluster", "synchronous", "strict", "settings", "hba", "members"])
+    guard let fields = self.fields(field, keys, shape: shape) else { return }
+    service.postgresql = databaseOptions(fields, cluster)
+    defer {
+      if let strict = fields["strict"], service.postgresql.strict,
+        service.synchronousCount(of: cluster?.leaders.count ?? 2) == 0
+      {
+        add(
+          strict.position, "\(strict.path) needs a synchronous replica",
+          "let two members lead, with synchronous: 1 or more")
+      }
+    }
     if let field = fields["cluster"], let text = text(field, "VERSION/NAME of a cluster", example: "15/main") {
       let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
       if parts.count == 2, (1...3).contains(parts[0].utf8.count), UInt8(parts[0]) != nil, NodeName.isValid(parts[1]) {
@@ -151,7 +162,8 @@ extension Reader {
     }
     guard let field = fields["synchronous"], let copies = integer(field, 0...Self.maximumMembers) else { return }
     service.synchronous = copies
-    guard let databases = cluster?.leaders.count, copies >= databases else { return }
+    let databases = (cluster?.leaders.count ?? .max) - service.postgresql.neverPromoted.count
+    guard copies >= databases else { return }
     add(
       field.position,
       "\(field.path) is \(copies), but of \(databases) members that may lead only \(databases - 1) can have a copy besides the leader's",
@@ -214,7 +226,8 @@ extension Reader {
   }
 
   private func warnings(_ service: ServiceConfiguration, _ cluster: Configuration.Cluster?) -> [String] {
-    guard service.kind == .postgresql, let databases = cluster?.leaders.count else { return [] }
+    guard service.kind == .postgresql, let members = cluster?.leaders.count else { return [] }
+    let databases = members - service.postgresql.neverPromoted.count
     var warnings: [String] = []
     if service.synchronous == 0, databases > 1 {
       warnings.append(

@@ -341,6 +341,7 @@ struct References {
   /// VIPs that follow the leader of a service.
   var followed: [String: ServiceConfiguration] = [:]
   var pools: [String] = []
+  var servicePools: [ServicePoolMention] = []
   var usedPools: Set<String> = []
   /// Pools that stand in for others.
   var fallbacks: [(owner: String, mention: Mention)] = []

@@ -46,9 +46,9 @@ private let term = Term("17.n2")!
       .follow(node("n2")), .sync(CommitRule(copies: [node("n3"), node("n2")], acknowledgements: 1)), .promote(term),
       .rebuild(from: node("n2")),
     ] {
-      #expect(hooks.run(hook, term: Term("3.n2"), isPlanned: false).outcome == .done)
+      #expect(hooks.run(hook, HookContext(term: Term("3.n2"))).outcome == .done)
     }
-    _ = hooks.run(.demote, term: nil, isPlanned: true)
+    _ = hooks.run(.demote, HookContext(isPlanned: true))
     let members = "db n1=192.0.2.11,n2=192.0.2.12"
     #expect(
       try written() == [
@@ -66,7 +66,7 @@ private let term = Term("17.n2")!
         case $call in *AFLOAT_CLUSTER=15*main*) printf '{"status": 5, "output": "", "reason": "%s"}\\n' "$1 $$" ;; esac
       done
       """, kind: .postgresql, timeout: .seconds(2))
-    func run(_ hook: Hook) -> HookResult { hooks.run(hook, term: nil, isPlanned: false) }
+    func run(_ hook: Hook) -> HookResult { hooks.run(hook, HookContext()) }
     let first = run(.promote(term))
     #expect(first.outcome == .refused && first.reason.hasPrefix("serve "))
     #expect(run(.follow(node("n2"))).reason == first.reason)
@@ -79,7 +79,7 @@ private let term = Term("17.n2")!
   @Test(arguments: [(0, HookOutcome.done), (1, .retry), (3, .needsRebuild), (5, .refused), (6, .refused), (77, .retry)])
   func `say by their exit status how it went, and by their last lines why`(status: Int, outcome: HookOutcome) throws {
     let hooks = try hooks("echo early; echo the disk is full >&2; exit \(status)", hasCopies: true)
-    let result = hooks.run(.follow(node("n2")), term: nil, isPlanned: false)
+    let result = hooks.run(.follow(node("n2")), HookContext())
     #expect(result.outcome == outcome)
     #expect(result.reason == (status == 0 ? "" : "early the disk is full"))
   }
@@ -88,7 +88,7 @@ private let term = Term("17.n2")!
     // The child has a group of its own.
     let hooks = try hooks(
       "echo waits; setsid sleep 600 & echo $! > \(folder)/out; wait", timeout: .milliseconds(700))
-    let result = hooks.run(.demote, term: nil, isPlanned: false)
+    let result = hooks.run(.demote, HookContext())
     #expect(result.outcome == .retry && result.reason.hasSuffix("demote took longer than 700 ms and was killed: waits"))
     let pid = try #require(try written().first)
     // It stays for a moment until somebody has reaped it.
@@ -101,7 +101,7 @@ private let term = Term("17.n2")!
 
   @Test func `are ended at once where something more urgent comes`() async throws {
     let hooks = try hooks("touch \(folder)/out; exec sleep 600", timeout: .seconds(60))
-    let result = Task.detached { hooks.run(.promote(term), term: nil, isPlanned: false) }
+    let result = Task.detached { hooks.run(.promote(term), HookContext()) }
     while !FileManager.default.fileExists(atPath: folder + "/out") { try await Task.sleep(for: .milliseconds(5)) }
     let began = Clock.monotonic
     hooks.interrupt()
@@ -111,15 +111,15 @@ private let term = Term("17.n2")!
 
   @Test func `without data need no words to say that they run`() throws {
     let hooks = try hooks("[ $1 != check ] || [ ! -e \(folder)/broken ] || { echo it died >&2; exit 1; }")
-    func look() throws -> CopyReport { try #require(hooks.run(.check, term: nil, isPlanned: false).report) }
+    func look() throws -> CopyReport { try #require(hooks.run(.check, HookContext()).report) }
     #expect(try look() == CopyReport(role: .follower, history: .withoutData()))
-    #expect(hooks.run(.follow(node("n2")), term: nil, isPlanned: false).outcome == .done, "there is no program for it")
-    _ = hooks.run(.promote(term), term: nil, isPlanned: false)
+    #expect(hooks.run(.follow(node("n2")), HookContext()).outcome == .done, "there is no program for it")
+    _ = hooks.run(.promote(term), HookContext())
     #expect(try look() == CopyReport(role: .leader, history: .withoutData(term)))
     try "".write(toFile: folder + "/broken", atomically: true, encoding: .utf8)
     let broken = try look()
     #expect(broken.role == .stopped && !broken.isFit && broken.reason == "it died")
-    _ = hooks.run(.demote, term: nil, isPlanned: false)
+    _ = hooks.run(.demote, HookContext())
     #expect(try look().role == .follower)
   }
 
@@ -127,7 +127,7 @@ private let term = Term("17.n2")!
     let hooks = try hooks(
       "echo noise >&2; echo '{\"role\":\"follower\",\"position\":4711,\"history\":\"5.n1@0 7.n2@90\"}'", hasCopies: true
     )
-    let report = try #require(hooks.run(.check, term: nil, isPlanned: false).report)
+    let report = try #require(hooks.run(.check, HookContext()).report)
     #expect(report.role == .follower && report.isFit && report.reason.isEmpty)
     #expect(
       report.history
@@ -145,14 +145,14 @@ private let term = Term("17.n2")!
       "prints what is no report: 'x' in 'history' is not TERM@POSITION, such as 5.n1@0"
     ),
   ]) func `are told what is wrong with what they print`(script: String, reason: String) throws {
-    let result = try hooks(script, hasCopies: true).run(.check, term: nil, isPlanned: false)
+    let result = try hooks(script, hasCopies: true).run(.check, HookContext())
     #expect(result.outcome != .done && result.reason.hasSuffix("/hook check \(reason)"), "\(result.reason)")
   }
 
   @Test func `that are not there are named`() throws {
     let hooks = try hooks("")
     try FileManager.default.removeItem(atPath: folder + "/hook")
-    let result = hooks.run(.check, term: nil, isPlanned: false)
+    let result = hooks.run(.check, HookContext())
     #expect(result.outcome == .retry && result.reason == "cannot start \(folder)/hook: no such file or directory")
   }
 }

@@ -48,7 +48,7 @@ private let term = Term("17.n2")!
 
   @Test func `are started in order and stopped in reverse`() throws {
     let hooks = try hooks("data.mount", "nfs.service")
-    func run(_ hook: Hook) -> HookResult { hooks.run(hook, term: nil, isPlanned: false) }
+    func run(_ hook: Hook) -> HookResult { hooks.run(hook, HookContext()) }
     #expect(run(.check).report?.role == .follower)
     #expect(run(.promote(term)).outcome == .done)
     #expect(run(.check).report?.role == .leader && run(.check).report?.history == .withoutData(term))
@@ -59,8 +59,8 @@ private let term = Term("17.n2")!
 
   @Test func `that do not stop in time are killed before the next one's turn`() throws {
     let hooks = try hooks("data.mount", "deaf.service", demoteTimeout: .seconds(2))
-    _ = hooks.run(.promote(term), term: nil, isPlanned: false)
-    let result = hooks.run(.demote, term: nil, isPlanned: false)
+    _ = hooks.run(.promote(term), HookContext())
+    let result = hooks.run(.demote, HookContext())
     #expect(result.outcome == .done)
     #expect(result.reason == "deaf.service did not stop in time (demote_timeout) and was killed")
     #expect(log().suffix(3) == ["stop deaf.service", "kill deaf.service", "stop data.mount"])
@@ -68,12 +68,12 @@ private let term = Term("17.n2")!
 
   @Test func `that end by themselves, or run without being asked, are told`() throws {
     let hooks = try hooks("a.service", "enabled.service")
-    func look() -> HookResult { hooks.run(.check, term: nil, isPlanned: false) }
-    _ = hooks.run(.promote(term), term: nil, isPlanned: false)
+    func look() -> HookResult { hooks.run(.check, HookContext()) }
+    _ = hooks.run(.promote(term), HookContext())
     try set("a.service", "failed")
     #expect(look().report?.role == .stopped)
     #expect(look().reason.hasPrefix("a.service is failed; "))
-    _ = hooks.run(.demote, term: nil, isPlanned: false)
+    _ = hooks.run(.demote, HookContext())
     try set("a.service", "active")
     let stray = try #require(look().report)
     #expect(stray.role == .leader && stray.history == .withoutData() && stray.isFit)
@@ -81,17 +81,17 @@ private let term = Term("17.n2")!
   }
 
   @Test func `that cannot start say why`() throws {
-    let masked = try hooks("masked.service").run(.check, term: nil, isPlanned: false)
+    let masked = try hooks("masked.service").run(.check, HookContext())
     #expect(masked.outcome == .refused && masked.report?.isFit == false)
     #expect(masked.reason == "masked.service is masked: systemctl unmask masked.service")
-    let failing = try hooks("failing.service").run(.promote(term), term: nil, isPlanned: false)
+    let failing = try hooks("failing.service").run(.promote(term), HookContext())
     #expect(failing.outcome == .retry && failing.reason == "Job for failing.service failed.")
   }
 
   @Test func `need systemd`() throws {
     let hooks = try hooks("a.service")
     try FileManager.default.removeItem(atPath: folder + "/systemctl")
-    let result = hooks.run(.check, term: nil, isPlanned: false)
+    let result = hooks.run(.check, HookContext())
     #expect(result.outcome == .retry && result.reason.hasSuffix("no such file or directory: units need systemd"))
   }
 }

@@ -53,7 +53,7 @@ import Testing
 
   @Test func `are told by the history files of timelines`() {
     let text = "1\t0/3000148\tno recovery target specified\n\n2\t1/A0\tno recovery target specified\n"
-    #expect(DebianCluster.switches(in: text) == [0x300_0148, 0x1_0000_00A0])
+    #expect(TimelineHistory(timeline: 3, text: text).switches == [0x300_0148, 0x1_0000_00A0])
   }
 }
 

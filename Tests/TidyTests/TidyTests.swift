@@ -82,7 +82,7 @@ enum Repository {
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
-    "PostgreSQL": ["CPostgreSQL", "Kernel", "Primitives", "Services"],
+    "PostgreSQL": ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"],
     "Certificates": ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"],
     "ACMEClient": ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"],
     "Control": ["Primitives", "Quorum"],

@@ -52,10 +52,17 @@ package protocol NodeControls: AnyObject, Sendable {
   func setService(_ wish: ServiceWish)
   /// `handler` hears of leases from now on, see `ElectorReport.lease`; it must not wait.
   func watchLeases(_ handler: @escaping @Sendable (_ service: String, _ number: UInt64) -> Void)
+  /// Resets the clients of a service that this node no longer serves; with `outgoing`, this node's connections to its VIP. Blocks.
+  func resetClients(of service: String, outgoing: Bool)
   /// Moves a VIP that this node holds and waits for the result.
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
   /// Writes to the durable log; the time is now.
   func record(_ kind: String, subject: String, cause: String)
   /// All that the balancer has counted. Throws `Refusal` where it does not answer.
   func figures() async throws -> BalancerFigures
+}
+
+extension NodeControls {
+  /// A node without a gate leads no service.
+  package func resetClients(of service: String, outgoing: Bool) {}
 }

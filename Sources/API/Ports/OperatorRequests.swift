@@ -38,6 +38,8 @@ package protocol OperatorRequests: Sendable {
   func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer
   /// Has nothing of a service started, stopped or promoted, or ends that.
   func pauseService(_ request: APIPauseRequest, isPaused: Bool) async throws -> APIPauseAnswer
+  /// Has one member restart its database, or make its replica anew. Does not wait for the end.
+  func commandMember(_ request: APIServiceCommand) async throws
   /// On the first start of a service: `from` is the node whose data counts. Returns the members that were not reached.
   func chooseCopy(_ request: APIPauseRequest) async throws -> [String]
 }
@@ -54,6 +56,7 @@ extension OperatorRequests {
   package func pauseService(_ request: APIPauseRequest, isPaused: Bool) async throws -> APIPauseAnswer {
     throw Refusal.noServices
   }
+  package func commandMember(_ request: APIServiceCommand) async throws { throw Refusal.noServices }
   package func chooseCopy(_ request: APIPauseRequest) async throws -> [String] { throw Refusal.noServices }
 }
 

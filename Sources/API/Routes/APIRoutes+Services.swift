@@ -10,6 +10,10 @@ extension Configuration {
   func service(movedBy name: String) -> ServiceConfiguration? {
     services.first { $0.name == name } ?? services.first { $0.vip == name }
   }
+
+  func leaders(of service: ServiceConfiguration) -> [NodeName] {
+    (cluster?.leaders ?? []).filter { !service.postgresql.neverPromoted.contains($0) }
+  }
 }
 
 extension APIRoutes {
@@ -37,14 +41,17 @@ extension APIRoutes {
   static func moveService(
     _ service: ServiceConfiguration, _ request: APIMoveRequest, _ environment: APIEnvironment
   ) async throws -> APIMoveAnswer {
-    let leaders = environment.configuration.cluster?.leaders ?? []
+    let leaders = environment.configuration.leaders(of: service)
     guard leaders.contains(where: { $0.text == request.to }) else {
       let known = leaders.map(\.text).joined(separator: ", ")
       throw Refusal(409, "\(request.to) cannot lead \(service.name) (\(known) can)")
     }
+    let lost =
+      await environment.sources().services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
     var answer = try await environment.requests.moveService(APIMoveRequest(vip: service.name, to: request.to))
     answer.vip = request.vip
     answer.service = service.name
+    answer.warnings = lost.isEmpty ? nil : lost
     return answer
   }
 
@@ -56,13 +63,27 @@ extension APIRoutes {
 
   static func resume(_ request: APIPauseRequest, _ environment: APIEnvironment) async throws -> APIPauseAnswer {
     guard let from = request.from else {
+      try await checkPlainResume(request.service, environment)
       return try await environment.requests.pauseService(request, isPaused: false)
     }
     try await checkChoice(of: from, request, environment)
+    let loss =
+      request.acceptLoss == true ? await environment.requests.serviceViews().cost(of: from, in: request.service) : nil
     let unreached = try await environment.requests.chooseCopy(request)
     var answer = try await environment.requests.pauseService(request, isPaused: false)
     answer.pending = Set(answer.pending + unreached).sorted()
+    answer.lost = loss
     return answer
+  }
+
+  /// A replica would take over and undo the restore, which may have taken hours.
+  private static func checkPlainResume(_ name: String, _ environment: APIEnvironment) async throws {
+    let views = await environment.requests.serviceViews()
+    guard let leader = views.rolledBackLeader(of: name), views[leader, name]?.isPaused == true else { return }
+    throw Refusal(
+      409,
+      "the data on \(leader) went back in time. To keep it, add --from \(leader) --accept-loss. "
+        + "To return to the newer data, add --from and a replica's name")
   }
 
   static func preflight(_ request: APIPauseRequest, isPaused: Bool, _ environment: APIEnvironment) async throws
@@ -77,15 +98,22 @@ extension APIRoutes {
     async throws
   {
     let service = try service(request.service, environment)
-    let leaders = environment.configuration.cluster?.leaders ?? []
+    let leaders = environment.configuration.leaders(of: service)
     guard leaders.contains(where: { $0.text == from }) else {
       let known = leaders.map(\.text).joined(separator: ", ")
       throw Refusal(404, "\(from) cannot lead \(service.name) (\(known) can)")
     }
     let views = await environment.requests.serviceViews()
-    if let leader = views.leader(of: service.name) {
+    let hasLoss = views.loss(in: service.name) != nil
+    if let leader = views.leader(of: service.name), !hasLoss {
       throw Refusal(
         409, "\(leader) leads \(service.name): its data counts (afloat move \(service.name) \(from) hands over)")
+    }
+    // The usual rules then choose among the replicas, and lose nothing.
+    if let restored = views.rolledBackLeader(of: service.name), restored.text != from,
+      views[restored, service.name]?.isPaused == true
+    {
+      return
     }
     if let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
       throw Refusal(
@@ -96,7 +124,7 @@ extension APIRoutes {
     }
   }
 
-  private static func service(_ name: String, _ environment: APIEnvironment) throws -> ServiceConfiguration {
+  static func service(_ name: String, _ environment: APIEnvironment) throws -> ServiceConfiguration {
     let services = environment.configuration.services
     guard let service = services.first(where: { $0.name == name }) else {
       let known = services.map(\.name).joined(separator: ", ")

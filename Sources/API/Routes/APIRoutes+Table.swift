@@ -65,6 +65,11 @@ extension APIRoutes {
       } preflight: {
         try await Self.preflight($0, isPaused: false, e)
       },
+      .post("/v1/service") { (body: APIServiceCommand) in
+        (.ok, try await Self.command(body, e))
+      } preflight: {
+        try await Self.preflight($0, e)
+      },
       .post("/v1/server") { (body: APIServerRequest) in
         try Self.checkServer(body, e.configuration)
         var answer = try await e.requests.setServer(body)

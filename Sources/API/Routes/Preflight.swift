@@ -47,7 +47,8 @@ extension Preflight {
     ]
     return Preflight(
       steps: steps.compactMap { $0 },
-      warnings: service.leader == nil ? [] : ["clients of \(service.name) have to connect again"])
+      warnings: service.leader == nil
+        ? [] : ["clients of \(service.name) have to connect again"] + service.slotsLost(byMoveTo: target))
   }
 
   package init(_ order: APIServerRequest, _ sources: APISources) {

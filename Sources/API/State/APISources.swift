@@ -200,6 +200,7 @@ package struct APISources: Sendable {
     if let blocked = network.multicast { all.insert(blocked, at: 0) }
     all += SwitchNotes.warnings(switches, configuration)
     all += certificates.warnings
+    all += Verdict.serviceWarnings(self)
     all += view.adoption?.warnings(of: node.text) ?? []
     all += view.gate?.warnings ?? []
     all += view.elector?.warnings ?? []

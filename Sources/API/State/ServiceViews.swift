@@ -1,5 +1,5 @@
-// Stateful services as operators see them: what the nodes say of their parts, put together with the configuration, and what the
-// verdict makes of it. Values in, values out.
+// Stateful services as operators see them: what the nodes say of their parts, put together with the configuration.
+// Values in, values out.
 
 package import Control
 package import Primitives
@@ -42,6 +42,47 @@ package struct ServiceViews: Equatable, Sendable {
       .max { ($0.term.flatMap { Term($0) }?.counter ?? 0) < ($1.term.flatMap { Term($0) }?.counter ?? 0) }?.leader
   }
 
+  private func nodes(in service: String, where isMeant: (ServiceView) -> Bool) -> [NodeName] {
+    byNode.keys.filter { self[$0, service].map(isMeant) ?? false }.sorted()
+  }
+
+  /// The last leader, if its data is older than writes that it acknowledged.
+  func rolledBackLeader(of service: String) -> NodeName? {
+    nodes(in: service) { $0.isRolledBack == true }.first { $0 == registeredLeader(of: service) }
+  }
+
+  /// The message for a leader that has lost writes, with the operator's choice.
+  func loss(in service: String) -> String? {
+    let witnesses = nodes(in: service) { $0.knowsLostWrites == true }.map(\.text).joined(separator: ", ")
+    guard let leader = registeredLeader(of: service), !witnesses.isEmpty || rolledBackLeader(of: service) != nil else {
+      return nil
+    }
+    return "service \(service): the data on \(leader) went back in time"
+      + (witnesses.isEmpty ? "" : ", and lacks writes that are known on \(witnesses)")
+      + " (afloat resume \(service) --from NODE --accept-loss chooses the data that counts)"
+  }
+
+  /// The data that goes when `chosen` counts.
+  func cost(of chosen: String, in service: String) -> String {
+    let own = NodeName(chosen).flatMap { self[$0, service] }?.position ?? 0
+    let ahead = byNode.keys.sorted().compactMap { node in
+      self[node, service]?.position.flatMap { $0 > own ? "\(node) is \($0 - own) bytes ahead" : nil }
+    }
+    return "writes that \(chosen) lacks are lost" + (ahead.isEmpty ? "" : " (\(ahead.joined(separator: ", ")))")
+  }
+
+  /// Whether the member belongs into a pool of replicas now. Without a leader, a running replica still serves reads.
+  package func isReplica(_ node: NodeName, as wanted: ServiceServers) -> Bool {
+    guard let view = self[node, wanted.service], view.role == .follower, view.isFit || view.isStreaming else {
+      return false
+    }
+    guard let leader = leader(of: wanted.service) else { return view.phase == .following }
+    guard view.isStreaming, node != leader else { return false }
+    guard let limit = wanted.maxLag else { return true }
+    guard let received = view.position, let end = self[leader, wanted.service]?.position else { return false }
+    return (view.unreplayed ?? 0) + (end > received ? end - received : 0) <= limit
+  }
+
   /// The newest term that any node knows.
   func term(of service: String) -> Term? {
     byNode.values.compactMap { views in
@@ -69,7 +110,7 @@ extension APISources {
       }
     var since = leading?.sinceUnixNanoseconds ?? 0
     if leading == nil, let span = serviceViews.leaderless[name] { since = now.unixNanoseconds - span.nanoseconds }
-    return APIService(
+    var shown = APIService(
       name: name, leader: leader?.text, term: serviceViews.term(of: name)?.counter,
       leaseMilliseconds: Self.milliseconds(service.lease), state: state, kind: service.kind.rawValue, vip: service.vip,
       since: since > 0 ? APITime(unixNanoseconds: since) : nil, paused: isPaused,
@@ -77,6 +118,17 @@ extension APISources {
       members: (configuration.cluster?.members ?? []).filter { $0.role != .observer }.map { member in
         part(of: member, in: service, leader, leading, copies: service.hasCopies ? registered?.copies ?? [] : nil)
       })
+    for (index, member) in shown.members.enumerated() {
+      guard let view = NodeName(member.name).flatMap({ serviceViews[$0, name] }), member.role != "witness" else {
+        continue
+      }
+      if service.hasCopies, member.role != "leader" {
+        shown.members[index].promptSuccessor = view.isDelayed != true && shown.slotsLost(byMoveTo: member.name).isEmpty
+      }
+      guard member.role != "leader" else { continue }
+      shown.members[index].reason = reason(view, of: member, in: shown, service)
+    }
+    return shown
   }
 
   private func part(
@@ -89,7 +141,8 @@ extension APISources {
     guard let view = serviceViews[name, service.name] else {
       let isDead = view.elector?.members.contains { $0.name == name && $0.state == .dead } ?? false
       return APIServiceMember(
-        name: name.text, role: "unknown", counts: counts, reason: isDead ? "not heard" : "no word from its agent yet")
+        name: name.text, role: "unknown", counts: counts,
+        reason: isDead ? APIServiceMember.unreachable : "no word from its agent yet")
     }
     let isLeader = name == leader
     var behind: UInt64?
@@ -97,11 +150,14 @@ extension APISources {
     if service.kind == .postgresql, !isLeader, let first = leading?.position, let own = view.position {
       behind = first > own ? first - own : 0
     }
-    return APIServiceMember(
+    var shown = APIServiceMember(
       name: name.text, role: isLeader ? "leader" : role(view, service),
       counts: counts, fit: view.isFit, streaming: isLeader ? nil : view.isStreaming,
       position: service.hasCopies ? view.position : nil,
-      behindBytes: behind, reason: isLeader ? view.reason : reason(view, counts: counts, hasLeader: leader != nil))
+      behindBytes: behind, reason: view.reason)
+    (shown.database, shown.commandsDone, shown.commandError) = (view.database, view.commandsDone, view.commandError)
+    shown.commandRuns = view.hook.map { $0 == "restart" || $0.hasPrefix("rebuild") } ?? false
+    return shown
   }
 
   private func role(_ view: ServiceView, _ service: ServiceConfiguration) -> String {
@@ -112,73 +168,19 @@ extension APISources {
     }
   }
 
-  private func reason(_ view: ServiceView, counts: Bool?, hasLeader: Bool) -> String {
-    var reasons = view.reason.isEmpty ? [] : [view.reason]
-    if let hook = view.hook, hook != "check" { reasons.append("\(hook) runs") }
+  private func reason(
+    _ view: ServiceView, of member: APIServiceMember, in service: APIService, _ configured: ServiceConfiguration
+  ) -> String {
+    var reasons = view.reason.isEmpty ? member.signInErrors(in: service) : [view.reason]
+    let percent = service.members.compactMap { $0.database?.copyProgress[member.name] }.first
+    if let hook = view.hook, hook != "check" { reasons.append("\(hook) runs" + (percent.map { ", at \($0) %" } ?? "")) }
     if !reasons.isEmpty { return reasons.joined(separator: "; ") }
     if !view.isFit { return "not fit to lead" }
-    if hasLeader, counts == false { return "its copy does not count yet" }
-    return hasLeader ? "could take over" : "waits for the lease"
-  }
-}
-
-// MARK: The verdict
-
-extension Verdict {
-  static func judgeServices(_ sources: APISources, _ critical: inout [String], _ degraded: inout [String]) {
-    for (service, configured) in zip(sources.services, sources.configuration.services) {
-      guard !sources.serviceViews.byNode.isEmpty else {
-        degraded.append("nothing is known of service \(service.name) yet")
-        continue
-      }
-      guard service.leader != nil else {
-        critical.append(vacancy(of: service, configured, sources))
-        continue
-      }
-      if service.paused {
-        degraded.append(
-          "service \(service.name) is paused: nobody takes over (afloat resume \(service.name) ends that)")
-      }
-      degraded += copies(of: service, configured, sources)
+    if let leader = service.leader, configured.hasCopies, !view.isStreaming {
+      return "it does not stream from \(leader)"
     }
-  }
-
-  /// `service db has no leader for 12 s (n1: has to hear 1 more of the copies on n2, n3; n2: not heard)`.
-  private static func vacancy(of service: APIService, _ configured: ServiceConfiguration, _ sources: APISources)
-    -> String
-  {
-    let span = sources.serviceViews.leaderless[service.name].map { " for \(ago(APISources.milliseconds($0)))" } ?? ""
-    if service.state == "promoting", let node = sources.serviceViews.node(in: .promoting, service.name) {
-      return "service \(service.name) has no leader\(span): \(node) takes over\(aside(node.text, service, sources))"
-    }
-    var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
-    if !configured.isAutomatic { causes.insert("failover is manual: afloat move \(service.name) NODE", at: 0) }
-    if service.paused { causes.insert("paused until afloat resume \(service.name)", at: 0) }
-    return "service \(service.name) has no leader\(span) (\(causes.joined(separator: "; ")))"
-  }
-
-  /// The node's own reason in brackets, if it gives one.
-  private static func aside(_ node: String?, _ service: APIService, _ sources: APISources) -> String {
-    let reason = node.flatMap { NodeName($0) }.flatMap { sources.serviceViews[$0, service.name] }?.reason ?? ""
-    return reason.isEmpty ? "" : " (\(reason))"
-  }
-
-  /// Faults that would matter at the next failure: missing copies, and members that could not lead.
-  private static func copies(
-    of service: APIService, _ configured: ServiceConfiguration, _ sources: APISources
-  ) -> [String] {
-    var faults: [String] = []
-    let databases = sources.configuration.cluster?.leaders.count ?? 0
-    let wanted = configured.synchronous ?? databases / 2
-    if configured.hasCopies, let have = service.acknowledgements, have < wanted {
-      let copies = have == 0 ? "no other copy" : have == 1 ? "1 other copy" : "\(have) other copies"
-      faults.append(
-        "service \(service.name): \(copies) has each write before it is acknowledged, instead of \(wanted)"
-          + aside(service.leader, service, sources))
-    }
-    for member in service.members where member.fit == false && member.role != "leader" {
-      faults.append("service \(service.name): \(member.name) could not lead (\(member.reason))")
-    }
-    return faults
+    if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) { return "it has promote: no" }
+    guard service.leader != nil else { return "waits for the lease" }
+    return member.counts == false ? "its copy does not count yet" : "could take over"
   }
 }

@@ -149,6 +149,9 @@ package enum Verdict {
         "takes no new clients: its servers that are up have weight 0"
       } else if pool.servers.isEmpty, let label = pool.label {
         "has no server: none has the label \(label) (afloat invite --label \(label))"
+      } else if sources.configuration.pools.contains(where: { $0.name == pool.name && $0.ofService?.role == .replica })
+      {
+        "has no replica that streams within its lag and is not drained"
       } else if !pool.servers.isEmpty, pool.servers.allSatisfy({ $0.state == .drain || $0.state == .maint }) {
         "takes no new clients: all its servers are drained or in maintenance"
       } else {

@@ -17,10 +17,15 @@ afloat_pq_result *afloat_pq_exec(afloat_pq_connection *, const char *statement);
 void afloat_pq_clear(afloat_pq_result *);
 int afloat_pq_is_good(const afloat_pq_result *);
 const char *afloat_pq_result_error(const afloat_pq_result *);
+// Nil without an error of the server.
+const char *afloat_pq_sql_state(const afloat_pq_result *);
 int afloat_pq_rows(const afloat_pq_result *);
 int afloat_pq_columns(const afloat_pq_result *);
 // Nil for SQL's null.
 const char *afloat_pq_value(const afloat_pq_result *, int row, int column);
 
-// The caller frees it with free().
+// Sets the effective user of the calling thread alone; seteuid(3) would change it for all threads.
+int afloat_act_as(unsigned user);
+
+// Always as SCRAM. The caller frees it with free().
 char *afloat_pq_encrypt(afloat_pq_connection *, const char *password, const char *user);

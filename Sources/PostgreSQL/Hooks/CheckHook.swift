@@ -5,31 +5,31 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-/// Another node's server, by its own account.
-struct ServerState {
-  var isLeader: Bool
-  var identity: String
-  var marks: Marks
-  /// A follower's: the greater of received and replayed.
-  var end: UInt64
-
-  static let question = """
-    select pg_is_in_recovery(), (select system_identifier from pg_control_system()), \(Marks.question),
-      pg_wal_lsn_diff(case when pg_is_in_recovery()
-        then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) else pg_current_wal_flush_lsn() end, '0/0')
-    """
-
-  init(_ connection: Connection) throws(HookEnd) {
-    guard let row = try connection.ask(Self.question).first, row.count == 4 else { throw .tryAgain("no answer") }
-    isLeader = row[0] == "f"
-    identity = row[1] ?? ""
-    marks = Marks(comment: row[2])
-    end = row[3].flatMap { UInt64($0) } ?? 0
-  }
-}
-
 extension DebianCluster {
+  private static let upkeepInterval = TimeSpan.milliseconds(1500)
+
+  /// The report, and from time to time the reconciliation and the details.
   func check() throws(HookEnd) -> CopyReport {
+    let isDue = Clock.monotonic >= session.upkeepAt && !session.isInHurry && !terms.isPlanned
+    var problems: [String] = []
+    if isDue {
+      session.upkeepAt = Clock.monotonic + Self.upkeepInterval
+      session.details = nil
+      // A replaced pg_hba.conf may keep Afloat itself out, so the files come first. Data of no term yet is not Afloat's to change.
+      if !terms.isPaused, postmaster != nil, Files.exists(passwordFile) {
+        do throws(HookEnd) { try prepare() } catch { problems.append(error.reason) }
+      }
+    }
+    var report = try report()
+    if report.role == .follower, report.start != "", !session.isInHurry { watchPeers(&report) }
+    if isDue, report.start != "", let connection = try? connect() {
+      if !terms.isPaused { problems += reconcile(report, connection) }
+      session.details = details(report, connection, problems: problems)
+    }
+    return report
+  }
+
+  func report() throws(HookEnd) -> CopyReport {
     if isTorn { return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy") }
     guard postmaster != nil else {
       let isThere = hasData
@@ -46,13 +46,11 @@ extension DebianCluster {
 
   private func look(_ connection: Connection) throws(HookEnd) -> CopyReport {
     let state = try ServerState(connection)
-    let facts = try connection.ask(
+    let facts = try connection.row(
       "select extract(epoch from pg_postmaster_start_time()), current_setting('server_version_num'), current_setting('wal_level')"
-    ).joined().map { $0 ?? "" }
-    guard facts.count == 3 else { throw .tryAgain("no answer") }
-    // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
-    if !state.marks.stretches.isEmpty { try makeSlots(connection, reserve: state.isLeader) }
-    var report = state.isLeader ? try lead(connection, state, facts[0]) : try follow(connection, state, facts[0])
+    )
+    var report = state.isLeader ? try lead(connection, state) : try follow(connection, state)
+    (report.start, report.holdsUserData) = (facts[0], holdsUserData)
     if state.isLeader, !session.isInHurry, let reason = try settingAgainstCopies(connection) {
       (report.commitsAlone, report.reason) = (true, reason)
     }
@@ -71,64 +69,61 @@ extension DebianCluster {
     return logLevel == "minimal" ? "wal_level is minimal, which copies cannot follow: set it to replica" : nil
   }
 
-  private func lead(_ connection: Connection, _ state: ServerState, _ start: String) throws(HookEnd)
-    -> CopyReport
-  {
+  private func lead(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {
     // Data that is on the disk now need not be written while clients wait.
     if terms.isPlanned {
       try connection.ask("set statement_timeout = '5s'")
       _ = try? connection.ask("checkpoint")
       try connection.ask("set statement_timeout = 0")
     }
-    if !session.isInHurry { try connection.ask("select pg_logical_emit_message(true, 'afloat', '')") }
+    var report = CopyReport(role: .leader, process: postmaster)
+    if !session.isInHurry {
+      report.committed = UInt64(
+        try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
+    }
     let rows = try connection.ask(
       """
       select application_name, pg_wal_lsn_diff(flush_lsn, '0/0') from pg_stat_replication
       where usename = '\(Self.role)' and state = 'streaming' and flush_lsn is not null
       """)
-    var flushed: [NodeName: UInt64] = [:]
     for row in rows {
-      if let name = row[0].flatMap({ NodeName($0) }), let end = row[1].flatMap({ UInt64($0) }) { flushed[name] = end }
+      if let name = row[0].flatMap({ NodeName($0) }), let end = row[1].flatMap({ UInt64($0) }) {
+        report.flushed[name] = end
+      }
     }
-    return CopyReport(
-      role: .leader,
-      history: state.marks.history(state.identity, switches: switches, end: state.end, applied: state.end),
-      holdsUserData: holdsUserData, start: start, flushed: flushed,
-      process: postmaster)
+    let end = max(state.end, report.committed ?? 0)
+    report.history = state.marks.history(state.identity, switches: wal.history.switches, end: end, applied: end)
+    report.needsTransfer = !logicalSlotFiles.isEmpty
+    return report
   }
 
-  /// How long a follower may take to replay what it has.
-  private static let replayPatience = TimeSpan.milliseconds(800)
+  /// After this time a replica's position is what it has received. Until then it may still catch up, which makes ties exact.
+  private static let replayGracePeriod = TimeSpan.milliseconds(100)
+  /// After a restart only the replay finds the end of the WAL. A check waits this long for it.
+  private static let replayTimeout = TimeSpan.milliseconds(800)
 
-  private func follow(_ connection: Connection, _ state: ServerState, _ start: String) throws(HookEnd)
-    -> CopyReport
-  {
-    let deadline = Clock.monotonic + Self.replayPatience
-    var state = state
+  private func follow(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {
+    let began = Clock.monotonic
     while true {
-      let row =
-        try connection.ask(
-          """
-          select pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0'),
-            exists(select from pg_stat_activity where backend_type = 'startup'
-              and wait_event in ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
-            exists(select from pg_stat_wal_receiver where status = 'streaming')
-          """
-        ).first ?? []
-      guard row.count == 3, let applied = row[0].flatMap({ UInt64($0) }) else { throw .tryAgain("no answer") }
-      // The marks are read again behind what they speak of.
-      if row[1] == "t" || (row[2] == "t" && applied >= state.end) {
-        state.marks = try ServerState(connection).marks
-        return CopyReport(
-          role: .follower,
-          history: state.marks.history(
-            state.identity, switches: switches, end: max(state.end, applied), applied: applied),
-          holdsUserData: holdsUserData, start: start, isStreaming: row[2] == "t")
+      let replay = try ReplayState(connection)
+      var report = CopyReport(role: .follower, isStreaming: replay.sender != nil)
+      (report.isDetached, report.isDelayed) = (replay.isDetached, replay.delay != nil)
+      let waited = Clock.monotonic - began
+      let isCaughtUp = replay.waitsForWAL || (report.isStreaming && replay.applied >= state.end)
+      if isCaughtUp || (replay.hasReceived && (replay.isHeld || waited >= Self.replayGracePeriod)) {
+        // The marks are read again behind what they speak of.
+        let (now, switches) = (try ServerState(connection), wal.history.switches)
+        let end = max(isCaughtUp && !replay.isDetached ? state.end : now.end, replay.applied)
+        let marks =
+          isCaughtUp ? now.marks : now.marks.continued(by: session.streamedMarks, switches: switches, end: end)
+        report.history = marks?.history(state.identity, switches: switches, end: end, applied: replay.applied)
       }
-      if Clock.monotonic >= deadline {
-        return CopyReport(
-          role: .follower, holdsUserData: holdsUserData, isFit: false, start: start, isStreaming: row[2] == "t",
-          reason: "still replays what it has")
+      if report.history != nil { return report }
+      if replay.isHeld || waited >= Self.replayTimeout {
+        report.isFit = false
+        report.reason =
+          "its position is unknown until it has replayed its WAL" + (replay.delay.map { " (\($0))" } ?? "")
+        return report
       }
       Threads.sleep(.milliseconds(5))
     }
@@ -136,12 +131,10 @@ extension DebianCluster {
 
   /// PostgreSQL goes on with a full disk, and refuses writes. Nil while there is room.
   private var diskFault: String? {
-    var volume = statvfs()
-    guard statvfs(data, &volume) == 0, volume.f_bavail * volume.f_frsize < Self.leastRoom else { return nil }
-    return "the disk of \(data) is full"
+    [data, wal.path].first { Files.freeBytes(in: $0) ?? .max < Self.leastRoom }.map { "the disk of \($0) is full" }
   }
   /// Two segments of the write-ahead log.
-  private static let leastRoom: UInt = 32 << 20
+  static let leastRoom: UInt64 = 32 << 20
 
   /// Whether anybody has made a database or a table: their files have numbers from 16384 on. Read from the disk, since the server may
   /// be stopped.
@@ -149,12 +142,49 @@ extension DebianCluster {
     func isOwn(_ name: String) -> Bool { (UInt32(name.prefix { $0.isNumber }) ?? 0) >= 16384 }
     do {
       if try Files.names(in: "\(data)/pg_tblspc").contains(where: isOwn) { return true }
-      return try Files.names(in: "\(data)/base").contains {
-        try isOwn($0) || (UInt32($0) != nil && Files.names(in: "\(data)/base/\($0)").contains(where: isOwn))
-      }
+      let databases = try Files.names(in: "\(data)/base").filter { UInt32($0) != nil }
+      return try databases.contains(where: isOwn)
+        || databases.contains { try Files.names(in: "\(data)/base/\($0)").contains(where: isOwn) }
     } catch {
       // A folder that cannot be read may hold user data, so it is not overwritten.
       return true
     }
+  }
+}
+
+/// The startup process and the WAL receiver of a standby.
+struct ReplayState {
+  var applied: UInt64
+  /// The replay has reached the end of the WAL on the disk.
+  var waitsForWAL: Bool
+  /// A delay, a pause or a conflicting query holds the replay now.
+  var isHeld: Bool
+  /// A receiver has run since the start, so the server knows the end of its WAL.
+  var hasReceived: Bool
+  /// The address from which it streams.
+  var sender: String?
+  var isDetached: Bool
+  var isPaused: Bool
+  /// The reason why it replays late on purpose.
+  var delay: String?
+
+  init(_ connection: Connection) throws(HookEnd) {
+    let row = try connection.row(
+      """
+      select current_setting('primary_conninfo') = '', pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0'),
+        (select wait_event from pg_stat_activity where backend_type = 'startup'),
+        pg_last_wal_receive_lsn() is not null, (select sender_host from pg_stat_wal_receiver where status = 'streaming'),
+        exists(select from pg_stat_activity where backend_type = 'walreceiver'), pg_is_wal_replay_paused(),
+        current_setting('recovery_min_apply_delay')
+      """)
+    guard let applied = UInt64(row[1]) else { throw .tryAgain("PostgreSQL has no replay position") }
+    self.applied = applied
+    waitsForWAL = ["RecoveryWalStream", "RecoveryRetrieveRetryInterval"].contains(row[2])
+    isHeld = ["RecoveryApplyDelay", "RecoveryPause", "RecoveryConflict"].contains { row[2].hasPrefix($0) }
+    hasReceived = row[3] == "t"
+    sender = row[4].isEmpty ? nil : row[4]
+    isDetached = row[0] == "t" && row[5] == "f"
+    isPaused = row[6] == "t"
+    delay = isPaused ? "its replay is paused" : row[7] == "0" ? nil : "recovery_min_apply_delay is \(row[7])"
   }
 }

@@ -1,33 +1,48 @@
-// `promote`, `demote` and `sync`: what a leader is told, and how one ends.
+// `promote`, `demote`, `restart` and `sync`: what a leader is told, and how one ends.
 
 internal import Kernel
 internal import Primitives
 internal import Services
 
 extension DebianCluster {
+  private static let lockNotAvailable = "55P03"
+
   /// Leads as the leader of `term`. Done again, it changes nothing.
   func promote() throws(HookEnd) {
     guard let term = terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
-    let isNew = try prepare()
+    try prepare()
     if postmaster == nil { throw .tryAgain("PostgreSQL is not running: demote starts it") }
-    var connection = try connect()
-    if try ServerState(connection).isLeader {
-      if isNew { reload() }
-      // Only before its first term may a leader lack settings that take a restart.
-      if try ServerState(connection).marks.stretches.isEmpty, try needsRestart(connection) {
-        try run("/usr/bin/systemctl", ["restart", unit], within: .seconds(20))
-        connection = try connect()
-      }
+    let state = try ServerState(connect())
+    if state.isLeader {
+      if state.marks.areInherited, try needsRestart(connect()) { try restart() }
     } else {
-      // To wait in the server would take a tenth of a second at least.
-      try connection.ask("select pg_promote(false)")
-      guard try connection.wait(until: "not pg_is_in_recovery()", within: .seconds(30)) else {
-        throw .tryAgain("the promotion takes long")
-      }
+      if state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
+      try adoptTransferredSlots()
+      try endRecovery(connect())
     }
+    let connection = try connect()
+    if terms.acceptsLoss { try dropUnsoundSlots(connection) }
+    try forgetLeadersSlots()
     try mark(connection, term)
   }
 
+  private func endRecovery(_ connection: Connection) throws(HookEnd) {
+    // To wait in the server would take a tenth of a second at least.
+    try connection.ask("select pg_promote(false)")
+    for _ in 0..<100 {
+      if try connection.wait(until: "not pg_is_in_recovery()", within: .milliseconds(300)) { return }
+      // The replay would wait for a conflicting query as long as max_standby_streaming_delay allows.
+      try connection.ask(
+        """
+        select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
+          and exists(select from pg_stat_activity where backend_type = 'startup'
+            and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
+        """)
+    }
+    throw .tryAgain("the promotion takes long")
+  }
+
+  /// Only before its first term may a leader lack settings that take a restart.
   private func needsRestart(_ connection: Connection) throws(HookEnd) -> Bool {
     // The server reads its files a moment after it was told.
     _ = try connection.wait(until: "current_setting('restart_after_crash') = 'off'", within: .milliseconds(500))
@@ -38,59 +53,66 @@ extension DebianCluster {
   private func mark(_ connection: Connection, _ term: Term) throws(HookEnd) {
     let state = try ServerState(connection)
     var marks = state.marks
-    guard marks.add(term, switches: switches, end: state.end) else { return }
-    let role = Self.role
-    var statements: [String] = []
+    guard marks.add(term, switches: wal.history.switches, end: state.end) else { return }
     // To hash a password takes longer than all the rest.
-    if state.marks.stretches.isEmpty || session.provenSecret != terms.secret {
-      let exists = try connection.holds("exists(select from pg_roles where rolname = '\(role)')")
-      let password = try connection.encrypted(terms.secret, of: role)
-      statements = [
-        "\(exists ? "alter" : "create") role \(role) login replication password '\(password)'",
-        "grant connect on database postgres to \(role)", "grant pg_checkpoint to \(role)",
-        "grant execute on function \(Self.functionsOfRebuild) to \(role)",
-      ]
-    }
-    // Statements that are sent together are one transaction.
-    try connection.ask((statements + ["comment on role \(role) is '\(marks.comment)'"]).joined(separator: "; "))
-  }
-
-  /// A leader keeps what its followers lack. A follower has the slots too, for the day when it leads.
-  func makeSlots(_ connection: Connection, reserve: Bool) throws(HookEnd) {
-    if session.isInHurry { return }
-    let there = try connection.ask(
-      "select slot_name, active, restart_lsn is null from pg_replication_slots where slot_type = 'physical'")
-    let wanted = terms.members.keys.filter { $0 != terms.node }.map { Self.slot(of: $0.text) }
-    for slot in there.compactMap({ $0[0] }) where slot.hasPrefix(Self.slot(of: "")) && !wanted.contains(slot) {
-      _ = try? connection.ask("select pg_drop_replication_slot('\(slot)')")
-    }
-    for slot in wanted {
-      if let row = there.first(where: { $0[0] == slot }) {
-        // Inactive slots of a follower would keep everything; those of a new leader keep nothing yet.
-        guard row[1] == "f", (row[2] == "t") == reserve else { continue }
-        _ = try? connection.ask("select pg_drop_replication_slot('\(slot)')")
-      }
-      _ = try? connection.ask("select pg_create_physical_replication_slot('\(slot)', \(reserve))")
+    let isProven = session.provenSecret == terms.secret && state.marks.areStored && !state.marks.stretches.isEmpty
+    let role = isProven ? [] : try roleStatements(connection)
+    do throws(HookEnd) {
+      // Statements that are sent together are one transaction.
+      try connection.ask((role + [marks.ownStatement, marks.releasedStatement]).joined(separator: "; "))
+    } catch {
+      // A prepared transaction may hold a lock on the role. The reconciliation tries again.
+      guard error.sqlState == Self.lockNotAvailable else { throw error }
+      try connection.ask(marks.ownStatement)
     }
   }
 
-  /// Runs as a follower that follows nobody.
-  func demote() throws(HookEnd) {
-    try prepare()
-    if isTorn { return try stop(inOrder: false) }
+  /// Runs as a follower that follows nobody. In a handover it only stops the server, and reports that with the logical slots.
+  @discardableResult
+  func demote() throws(HookEnd) -> CopyReport? {
+    // An operator's broken file must not keep a deposed leader running.
+    try? prepare()
+    if isTorn {
+      try stop(inOrder: false)
+      return nil
+    }
     if postmaster != nil, let connection = try? connect(), let state = try? ServerState(connection), !state.isLeader {
-      _ = try setSource(nil)
-      try leave(connection)
-      return
+      try change(to: nil, connection)
+      return nil
     }
     if runsAsFollower {
       // Stopped now, it would begin its replay anew, and might never get to its end.
       if try setSource(nil) { reload() }
-      return
+      return nil
     }
-    try stop(inOrder: terms.isPlanned)
-    _ = try setSource(nil)
+    if terms.isPlanned, shutDown(within: .seconds(10)) {
+      var report = CopyReport(role: .stopped, isFit: false, reason: "PostgreSQL has shut down for a handover")
+      report.transfer = slotTransfer
+      return report
+    }
+    try stop(inOrder: false)
+    try setSource(nil)
     try startFollowing()
+    return nil
+  }
+
+  /// A leader starts as a leader again: as a standby it could not lower `max_connections` and the like.
+  func restart() throws(HookEnd) {
+    try prepare()
+    try waitForPackage()
+    let connection = try? connect()
+    let isLeader = connection.flatMap { try? ServerState($0) }?.isLeader ?? false
+    if let error = try connection.map(configurationErrors)?.first {
+      throw .notHere("PostgreSQL would not start again: \(error)")
+    }
+    try stop(inOrder: true, within: .seconds(60))
+    guard isLeader else {
+      try setSource(nil)
+      return try startFollowing()
+    }
+    try cleanAutomaticSettings()
+    try prepare()
+    try start()
   }
 
   /// Has `count` of the copies acknowledge each write; returns when the server goes by it.
@@ -99,20 +121,21 @@ extension DebianCluster {
       throw .nowhere("sync takes a number and at least as many copies: sync 1 n2 n3")
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
-    let copies = count == 0 ? [] : words.dropFirst()
+    let copies = count == 0 ? [] : Array(words.dropFirst())
     let names = count == 0 ? "" : "ANY \(count) (\(copies.map { "\"\($0)\"" }.joined(separator: ", ")))"
     let connection = try connect()
-    try setAcknowledging(names, isKnown: commitsWait)
+    try setAcknowledging(names, replicas: copies, isKnown: commitsWait)
     try apply("synchronous_standby_names", names, connection)
     // The processes that send to the copies follow a moment later.
     let listed = "application_name = any('{\(copies.map { "\"\($0)\"" }.joined(separator: ","))}')"
     let differing = "select from pg_stat_replication where state <> 'startup' and (sync_priority > 0) <> (\(listed))"
-    guard try connection.wait(until: "not exists(\(differing))", within: .seconds(2)) else {
+    let physical = "and pid not in (select active_pid from pg_replication_slots where slot_type = 'logical' and active)"
+    guard try connection.wait(until: "not exists(\(differing) \(physical))", within: .seconds(2)) else {
       throw .tryAgain("the connections of the copies do not go by synchronous_standby_names yet")
     }
     guard count > 0, !commitsWait else { return }
     // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.
     try connectAnew().ask("checkpoint")
-    try setAcknowledging(names, isKnown: true)
+    try setAcknowledging(names, replicas: copies, isKnown: true)
   }
 }

@@ -11,34 +11,41 @@ extension DebianCluster {
   /// A rewind has begun and not ended. The data is a mix of two states, and only a new copy mends it.
   var isTorn: Bool { Files.exists(tornMark) }
 
-  /// True if the copy follows the leader afterwards.
-  func rewind(to address: String) -> Bool {
+  /// True if the copy follows the leader afterwards. Otherwise an event has the reason.
+  func rewind(_ here: History, at fork: UInt64, to peer: Peer, _ leader: Connection) -> Bool {
     do throws(HookEnd) {
-      let leader = try connect(to: address)
-      let other = try ServerState(leader)
-      guard other.isLeader, let here = try check().history, let fork = other.marks.fork(of: here) else { return false }
       // The leader's control file names its new timeline only after a checkpoint.
       try leader.ask("checkpoint")
-      guard try keepsLog(leader, from: fork) else { return false }
+      guard try LocalReplica.keepsLog(leader, from: fork) else { throw .rebuild(Self.message(for: .tooOld, peer.name)) }
       try stop(inOrder: true)
       let arguments = [
         "--target-pgdata=\(data)", "--no-ensure-shutdown",
-        "--source-server=\(access(to: address, as: "afloat-copy")) dbname=postgres",
+        "--source-server=\(access(to: peer, as: "afloat-copy")) dbname=postgres options=-cidle_session_timeout=0",
       ]
       try runTool("pg_rewind", arguments + ["--dry-run"])
+      // The leader's file would replace this node's own settings.
+      let own = read(automaticFile)
       try write(tornMark, "", mode: 0o644)
       try runTool("pg_rewind", arguments)
-      _ = try setSource(address)
+      if let own { try write(automaticFile, own, mode: 0o600, isTheirs: true) }
+      forgetArchiveBacklog()
+      try setSource(peer)
       try replay(from: leader)
       try remove([tornMark])
       // `pg_rewind` also ends well where it sees nothing to do.
-      return try ServerState(connect()).marks.stretches.last != here.stretches.last
-    } catch { return false }
+      guard try ServerState(connect()).marks.stretches.last != here.stretches.last else {
+        throw .rebuild("pg_rewind found nothing to do")
+      }
+      return true
+    } catch {
+      session.notify("the rewind failed, so the replica gets a new copy: \(error.reason)")
+      return false
+    }
   }
 
   /// The server answers once it has replayed up to the end of the rewind. It may take long, as long as it is on its way there.
   private func replay(from leader: Connection) throws(HookEnd) {
-    if (try? startFollowing()) != nil { return }
+    do throws(HookEnd) { return try startFollowing() } catch { if postmaster == nil { throw error } }
     let deadline = Clock.monotonic + .seconds(3600)
     while postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
       if (try? waitForAnswer()) != nil { return }

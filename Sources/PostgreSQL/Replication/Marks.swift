@@ -1,31 +1,44 @@
-// Which term wrote which part of the data. The marks stand in the comment on the role that replicates: there they are part of the data
-// themselves, so that a copy has a mark exactly if it has what the mark speaks of. Timelines cannot tell, since two promotions that
-// begin at one place get the same number.
+// Which term wrote which part of the data. The marks are part of the data themselves, so that a copy has a mark exactly if it has
+// what the mark speaks of. Timelines cannot tell, since two promotions that begin at one place get the same number.
+//
+// They stand in the comment on the tablespace pg_global, which replicates and which no dump contains. Older releases read and write
+// the comment on the role that replicates, so that one gets the same text.
 
 internal import Kernel
 internal import Services
 
-struct Marks {
+struct Marks: Sendable {
   static let prefix = "Afloat: written by "
 
   /// `5.n1@22020256 7.n2@50332008`, oldest first.
   var stretches: [Stretch] = []
+  /// Both comments have these marks.
+  private(set) var areStored = true
+  /// Only the role has marks: they are of an older release, or came with a dump of another cluster.
+  private(set) var areInherited = false
 
-  init() {}
+  /// The role's marks count only where they continue the others, because a restored dump sets them back.
+  init(comment: String? = nil, released: String? = nil) {
+    let (own, ofRole) = (Self.stretches(in: comment), Self.stretches(in: released))
+    stretches = own.last.map(ofRole.contains) ?? true ? ofRole : own
+    areStored = own == ofRole
+    areInherited = own.isEmpty
+  }
 
-  init(comment: String?) {
-    guard let comment, comment.hasPrefix(Self.prefix) else { return }
-    for word in comment.dropFirst(Self.prefix.count).split(separator: " ") {
+  private static func stretches(in comment: String?) -> [Stretch] {
+    guard let comment, comment.hasPrefix(prefix) else { return [] }
+    return comment.dropFirst(prefix.count).split(separator: " ").compactMap { word in
       let parts = word.split(separator: "@")
-      if parts.count == 2, let start = UInt64(parts[1]) {
-        stretches.append(Stretch(term: Term(parts[0]), start: start))
-      }
+      return parts.count == 2 ? UInt64(parts[1]).map { Stretch(term: Term(parts[0]), start: $0) } : nil
     }
   }
 
   /// A new leader writes from the newest of its timelines on. Those between that and the last mark are of promotions that died before
   /// they could mark them. False: everything is marked already.
   mutating func add(_ term: Term, switches: [UInt64], end: UInt64) -> Bool {
+    if areInherited, stretches.contains(where: { $0.start > end || $0.term.map { $0 > term } ?? false }) {
+      stretches = []
+    }
     let marked = stretches.last?.start ?? 0
     let begun = switches.filter { $0 > marked }
     guard stretches.last?.term != term || !begun.isEmpty else { return false }
@@ -50,8 +63,25 @@ struct Marks {
         separator: " ")
   }
 
-  static let question =
-    "shobj_description((select oid from pg_roles where rolname = '\(DebianCluster.role)'), 'pg_authid')"
+  static let question = """
+    shobj_description((select oid from pg_tablespace where spcname = 'pg_global'), 'pg_tablespace'),
+    shobj_description((select oid from pg_roles where rolname = '\(DebianCluster.role)'), 'pg_authid')
+    """
+
+  var ownStatement: String { "comment on tablespace pg_global is '\(comment)'" }
+  var releasedStatement: String { "comment on role \(DebianCluster.role) is '\(comment)'" }
+
+  /// The marks of WAL up to `end` that is received and not yet replayed, taken from the leader that sent it. Nil: they are unknown.
+  func continued(by leader: Marks?, switches: [UInt64], end: UInt64) -> Marks? {
+    var all = self
+    if let leader, let last = stretches.last, let place = leader.stretches.lastIndex(of: last) {
+      let later = leader.stretches[(place + 1)...].filter { $0.start < end }
+      guard later.allSatisfy({ switches.contains($0.start) }) else { return nil }
+      all.stretches += later
+    }
+    let marked = all.stretches.last?.start ?? 0
+    return switches.contains { $0 > marked && $0 < end } ? nil : all
+  }
 
   /// With the timelines that began later than the last mark and before `applied`: a promotion that died before it could mark them.
   func history(_ identity: String, switches: [UInt64], end: UInt64, applied: UInt64) -> History {
@@ -63,37 +93,10 @@ struct Marks {
 }
 
 extension DebianCluster {
-  /// The name of the history file of the newest timeline that has a segment here.
-  private var ownHistory: String? {
-    Files.entries(of: "\(data)/pg_wal").filter { $0.utf8.count == 24 && $0.allSatisfy(\.isHexDigit) }.max()
-      .map { "\($0.prefix(8)).history" }
-  }
-
   /// A follower also fetches the history files of timelines that it cannot enter, and would refuse to start with them.
   func forgetLaterTimelines() throws(HookEnd) {
-    guard let ownHistory else { return }
-    let later = Files.entries(of: "\(data)/pg_wal").filter { $0.hasSuffix(".history") && $0 > ownHistory }
-    try remove(later.map { "\(data)/pg_wal/\($0)" })
+    guard let timeline = wal.segments.map(\.timeline).max() else { return }
+    let own = WALDirectory.historyFile(of: timeline)
+    try remove(Files.entries(of: wal.path).filter { $0.hasSuffix(".history") && $0 > own }.map { "\(wal.path)/\($0)" })
   }
-
-  /// Where the timelines of this copy began.
-  var switches: [UInt64] {
-    guard let ownHistory, let bytes = try? Files.read("\(data)/pg_wal/\(ownHistory)") else { return [] }
-    return Self.switches(in: String(decoding: bytes, as: UTF8.self))
-  }
-
-  /// Lines of `TIMELINE<tab>HIGH/LOW<tab>reason`.
-  static func switches(in text: String) -> [UInt64] {
-    text.split(separator: "\n").compactMap { line in
-      let parts = line.split(separator: "\t")
-      guard parts.count >= 2, UInt32(parts[0]) != nil else { return nil }
-      let halves = parts[1].split(separator: "/").compactMap { UInt64($0, radix: 16) }
-      return halves.count == 2 ? halves[0] << 32 | halves[1] : nil
-    }
-  }
-}
-
-extension Files {
-  /// The names in a folder; none if it cannot be read.
-  static func entries(of folder: String) -> [String] { (try? names(in: folder)) ?? [] }
 }

@@ -1,91 +1,167 @@
-// The settings that replication needs, in files of their own beside the operator's: `conf.d/afloat*.conf`, lines in pg_hba.conf between
-// two marks, and the password in a file that only PostgreSQL reads.
+// The settings that replication needs, in files of their own beside the operator's: `conf.d/afloat*.conf`, a block in pg_hba.conf,
+// and the password in a file that only PostgreSQL reads. The operator's settings win, except the required ones.
 
 internal import Glibc
 internal import Kernel
 internal import Primitives
 
 extension DebianCluster {
-  private static let begin = "# Afloat: replication between the members. These lines are rewritten."
-  private static let end = "# Afloat: end"
+  /// Safety and replication need these. A server that restarts by itself would show writes that no replica has.
+  static let required = [
+    ("listen_addresses", "*"), ("hot_standby", "on"), ("wal_log_hints", "on"), ("restart_after_crash", "off"),
+  ]
+  /// These hold where the operator sets nothing.
+  private static let defaults = [
+    ("recovery_init_sync_method", "syncfs"), ("wal_keep_size", "512MB"), ("max_slot_wal_keep_size", "4GB"),
+    ("wal_receiver_status_interval", "1s"), ("max_standby_streaming_delay", "1s"), ("max_standby_archive_delay", "1s"),
+  ]
 
-  /// Defaults of PostgreSQL would cost up to a minute each when a leader is lost.
-  private static let general = """
-    # Written by Afloat. Settings in other files of this folder with a later name win.
-    listen_addresses = '*'
-    hot_standby = on
-    wal_log_hints = on
-    restart_after_crash = off
-    recovery_init_sync_method = syncfs
-    wal_keep_size = 512MB
-    max_slot_wal_keep_size = 4GB
-    wal_receiver_timeout = 2s
-    wal_receiver_status_interval = 1s
-    wal_sender_timeout = 5s
-    max_standby_streaming_delay = 1s
-    max_standby_archive_delay = 1s
+  private var directory: String { "\(configuration)/conf.d" }
+  var accessFile: String {
+    let named = settings["hba_file"] ?? "\(configuration)/pg_hba.conf"
+    return (try? Files.resolved(named)) ?? named
+  }
 
-    """
-
-  /// Everything but who leads. Not started by Debian at boot any more: it would start an old leader as a leader.
-  /// True if a server that runs has to be told.
-  @discardableResult
-  func prepare() throws(HookEnd) -> Bool {
+  /// Writes everything but who leads, and tells a running server. Debian must not start the server at boot: it may be an old leader.
+  func prepare() throws(HookEnd) {
     try write("\(configuration)/start.conf", "manual\n", mode: 0o644)
     try write(passwordFile, "*:*:*:\(Self.role):\(terms.secret)\n", mode: 0o600, isTheirs: true)
-    let isNew = try write("\(configuration)/conf.d/afloat.conf", Self.general, mode: 0o644)
-    return try writeAccess() || isNew
+    let changes = try [includeDirectory(), writeConfiguredSettings(), writeOwnSettings(), writeAccess()]
+    if changes.contains(true) { reload() }
+  }
+
+  /// A replaced postgresql.conf may lack Debian's line.
+  private func includeDirectory() throws(HookEnd) -> Bool {
+    let resolved = try? Files.resolved(directory)
+    if resolved != nil, settings.directories.contains(where: { (try? Files.resolved($0)) == resolved }) { return false }
+    do {
+      try Files.makeDirectories(directory, mode: 0o755)
+      var again = ServerSettings()
+      again.read("\(configuration)/postgresql.conf")
+      if again.directories.contains(directory) { return true }
+      try account.acting {
+        try Files.openToAppend("\(configuration)/postgresql.conf").writeAll(Array("\ninclude_dir = 'conf.d'\n".utf8))
+      }
+    } catch { throw .tryAgain("postgresql.conf needs the line include_dir = 'conf.d': \(error)") }
+    session.notify("added include_dir = 'conf.d' to \(configuration)/postgresql.conf")
+    return true
+  }
+
+  /// An address list that admits everybody already serves the members and the VIP.
+  static func satisfies(_ name: String, _ value: String, _ required: String) -> Bool {
+    guard name == "listen_addresses" else { return ServerSettings.isSame(value, required) }
+    return value.split { $0 == "," || $0 == " " }.contains { $0 == "*" || $0 == "0.0.0.0" || $0 == "::" }
+  }
+
+  private func writeOwnSettings() throws(HookEnd) -> Bool {
+    var all = Self.required.map { name, value in
+      let own = settings.operatorsEntry(name)?.value
+      return (
+        name, name == "listen_addresses" && own.map { Self.satisfies(name, $0, value) } ?? false ? own ?? value : value
+      )
+    }
+    all += Self.defaults.filter { name, _ in
+      settings.operatorsEntry(name) == nil && !configuredSettings.contains { $0.name == name }
+    }
+    // Checkpoints must not remove segments that wait for the archive.
+    if !owedSegments.isEmpty { all.append(("wal_keep_size", "1000TB")) }
+    // A standby would stop at the target of an earlier restore, and promote itself.
+    let targets = settings.entries.filter {
+      $0.name.hasPrefix("recovery_target") && !$0.isAfloats && $0.file != automaticFile
+    }
+    let usual = [
+      "recovery_target_timeline": "latest", "recovery_target_action": "pause", "recovery_target_inclusive": "on",
+    ]
+    all += Set(targets.map(\.name)).sorted().map { ($0, usual[$0] ?? "") }
+    let text = "# Written by Afloat.\n" + all.map(ServerSettings.line).joined()
+    return try write("\(directory)/afloat.conf", text, mode: 0o644)
+  }
+
+  private var settingsFile: String { "\(directory)/afloat-settings.conf" }
+
+  /// A hook that an operator runs by hand does not know the configuration, and keeps the file.
+  var configuredSettings: [(name: String, value: String)] {
+    terms.settings ?? settings.entries.filter { $0.file == settingsFile }.map { ($0.name, $0.value) }
+  }
+
+  /// A wrong setting would keep every node from starting, so PostgreSQL judges the list first, and the last good one stays.
+  private func writeConfiguredSettings() throws(HookEnd) -> Bool {
+    guard let wanted = terms.settings else { return false }
+    let text = wanted.map { ServerSettings.line($0.name, $0.value) }.joined()
+    if text != session.refusedSettings?.text { session.refusedSettings = nil }
+    guard session.refusedSettings == nil, Array(text.utf8) != (try? Files.read(settingsFile)) ?? [] else {
+      return false
+    }
+    do throws(HookEnd) {
+      let file = ["--config-file=/dev/null", "-D", configuration]
+      try runTool("postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] })
+    } catch {
+      session.refusedSettings = (text, error.reason)
+      return false
+    }
+    return try write(settingsFile, text, mode: 0o640, isTheirs: true)
   }
 
   private func writeAccess() throws(HookEnd) -> Bool {
-    let path = "\(configuration)/pg_hba.conf"
-    guard let bytes = try? Files.read(path) else { throw .notHere("\(path) cannot be read") }
-    var lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n", omittingEmptySubsequences: false).map(
-      String.init)
-    if let first = lines.firstIndex(of: Self.begin), let last = lines[first...].firstIndex(of: Self.end) {
-      lines.removeSubrange(first...last)
+    let path = accessFile
+    let members = terms.members.sorted { $0.key < $1.key }.map(\.value)
+    // A program that replaces the file in place may be half done.
+    for _ in 0..<5 {
+      guard let before = read(path) else { throw .notHere("\(path) cannot be read") }
+      let rules = AccessRules(before)
+      let wanted = rules.file(members: members, configured: terms.accessRules ?? rules.configured)
+      if wanted == before { return false }
+      Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
+      if read(path) == before { return try write(path, wanted, mode: 0o640, isTheirs: true) }
     }
-    let access = terms.members.sorted { $0.key < $1.key }.map { _, address in
-      "host replication,postgres \(Self.role) \(address)/\(address.contains(":") ? 128 : 32) scram-sha-256"
-    }
-    lines = [Self.begin] + access + [Self.end] + lines
-    return try write(path, lines.joined(separator: "\n"), mode: 0o640, isTheirs: true)
+    throw .tryAgain("\(path) keeps changing")
   }
 
-  private var sourceFile: String { "\(configuration)/conf.d/afloat-source.conf" }
+  // MARK: The source
 
-  func source(at address: String?) -> String { address.map { access(to: $0, as: terms.node.text) } ?? "" }
+  /// The time-out holds for this connection alone, so logical consumers keep the operator's. Slot synchronisation needs the database.
+  func source(_ peer: Peer?) -> String {
+    peer.map { access(to: $0, as: terms.node.text) + " dbname=postgres options=-cwal_sender_timeout=5s" } ?? ""
+  }
 
   /// Nil: follow nobody. True if that is new.
-  func setSource(_ address: String?) throws(HookEnd) -> Bool {
-    let slot = address == nil ? "" : Self.slot(of: terms.node.text)
+  @discardableResult
+  func setSource(_ peer: Peer?) throws(HookEnd) -> Bool {
+    let slot = peer == nil ? "" : Self.slot(of: terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
-    let retry = address == nil ? "5s" : "100ms"
+    let retry = peer == nil ? "5s" : "100ms"
     let lines = [
-      ("primary_conninfo", source(at: address)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
+      ("primary_conninfo", source(peer)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
     ]
-    return try write(sourceFile, lines.map { "\($0.0) = '\($0.1)'\n" }.joined(), mode: 0o644)
+    return try write("\(directory)/afloat-source.conf", lines.map(ServerSettings.line).joined(), mode: 0o644)
   }
 
-  /// Slots have fewer letters than nodes: two names that fall together share one, and then only one of them can stream.
-  static func slot(of node: String) -> String {
-    "afloat_"
-      + String(
-        decoding: node.lowercased().utf8.map { byte in
-          (byte >= 97 && byte < 123) || (byte >= 48 && byte < 58) ? byte : 95
-        }.prefix(56), as: UTF8.self)
+  /// Feedback holds back vacuum on the leader, so a replica synchronises slots only while the leader has some with `failover`.
+  func setSlotSynchronisation(_ isOn: Bool) throws(HookEnd) {
+    let path = "\(directory)/afloat-slots.conf"
+    guard isOn || Files.exists(path) else { return }
+    let text = isOn ? "sync_replication_slots = on\nhot_standby_feedback = on\n" : ""
+    if try write(path, text, mode: 0o644) { reload() }
   }
 
-  private var syncFile: String { "\(configuration)/conf.d/afloat-sync.conf" }
+  // MARK: Synchronous replicas
+
+  private var syncFile: String { "\(directory)/afloat-sync.conf" }
   private static let waitsMark = "# Commits wait for copies.\n"
 
   /// Whether the server's checkpointer is sure to know that commits wait. Sessions wait for no copy until it does.
   var commitsWait: Bool { (try? Files.read(syncFile))?.starts(with: Self.waitsMark.utf8) ?? false }
 
-  /// - Parameter isKnown: the checkpointer has a list of copies already, or reads this one at its start.
-  func setAcknowledging(_ names: String, isKnown: Bool) throws(HookEnd) {
-    let mark = isKnown && !names.isEmpty ? Self.waitsMark : ""
-    try write(syncFile, "\(mark)synchronous_standby_names = '\(names)'\n", mode: 0o644)
+  /// - Parameters:
+  ///   - replicas: a consumer of a slot with `failover` gets a change only after these have it.
+  ///   - isKnown: the checkpointer has a list of copies already, or reads this one at its start.
+  func setAcknowledging(_ names: String, replicas: [String] = [], isKnown: Bool) throws(HookEnd) {
+    var text =
+      (isKnown && !names.isEmpty ? Self.waitsMark : "") + ServerSettings.line("synchronous_standby_names", names)
+    if terms.version >= 17, settings["wal_level"] == "logical" {
+      text += ServerSettings.line("synchronized_standby_slots", replicas.map(Self.slot).joined(separator: ","))
+    }
+    try write(syncFile, text, mode: 0o644)
   }
 
   /// A setting that lets a leader acknowledge writes alone, in words. A list of copies from `ALTER SYSTEM` is removed.
@@ -98,7 +174,10 @@ extension DebianCluster {
         or name = 'synchronous_commit' and lower(setting) in ('off', 'local', 'false', 'no', '0'))
       order by name desc
       """)
-    guard let row = rows.first?.map({ $0 ?? "" }) else { return nil }
+    guard let row = rows.first?.map({ $0 ?? "" }) else {
+      let isEmpty = try connection.holds("current_setting('synchronous_standby_names') = ''")
+      return isEmpty ? "synchronous_standby_names is empty" : nil
+    }
     if row[0] == "synchronous_standby_names", row[2].hasSuffix("/postgresql.auto.conf") {
       _ = try? connection.ask("alter system reset synchronous_standby_names")
       reload()
@@ -109,16 +188,30 @@ extension DebianCluster {
   /// Has the server read its files, and returns when it goes by this value of the setting.
   func apply(_ name: String, _ value: String, _ connection: Connection) throws(HookEnd) {
     let isSet = "current_setting('\(name)') = '\(value)'"
-    reload()
-    if try connection.wait(until: isSet, within: .milliseconds(200)) { return }
     // Settings of the server's own file win over Afloat's; a copy brings them along.
-    for name in ["primary_conninfo", "primary_slot_name", "synchronous_standby_names"] {
-      try connection.ask("alter system reset \(name)")
+    for own in ["primary_conninfo", "primary_slot_name", "synchronous_standby_names"]
+    where settings.entry(own)?.file == automaticFile {
+      try connection.ask("alter system reset \(own)")
     }
     reload()
     if try connection.wait(until: isSet, within: .seconds(2)) { return }
+    let other = settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) sets it too" }
+    let errors = try configurationErrors(connection)
     throw .tryAgain(
-      "PostgreSQL does not take \(name) from \(configuration)/conf.d: another file sets it, or has an error")
+      "PostgreSQL does not take \(name) from \(directory): \(errors.first ?? other ?? "its reload is slow")")
+  }
+
+  /// Errors in the files, with which the server would not start again.
+  func configurationErrors(_ connection: Connection) throws(HookEnd) -> [String] {
+    try connection.values(
+      """
+      select format('%s, line %s: %s', sourcefile, sourceline, concat_ws(': ', name, error)) from pg_file_settings
+        where error is not null and not exists(
+          select from pg_settings known where known.name = lower(pg_file_settings.name) and pending_restart)
+      union all select format('%s, line %s: %s', current_setting('hba_file'), line_number, error)
+        from pg_hba_file_rules where error is not null
+      limit 3
+      """)
   }
 
   func reload() {

@@ -1,4 +1,4 @@
-// Questions to a server over libpq.
+// Questions to a server over libpq, in sessions that depend on no setting of the operator.
 
 internal import CPostgreSQL
 internal import Glibc
@@ -6,24 +6,35 @@ internal import Kernel
 internal import Primitives
 
 final class Connection {
-  /// Our writes wait for no copy, and limits that an operator has set for applications do not end our statements.
-  private static let options = "-c synchronous_commit=local -c statement_timeout=0 -c default_transaction_read_only=off"
+  /// Options of a connection win over files, roles and databases. The empty path keeps users' functions from a superuser's session.
+  private static let fixed = [
+    "search_path=", "role=none", "synchronous_commit=local", "statement_timeout=0", "lock_timeout=1s",
+    "idle_session_timeout=0", "idle_in_transaction_session_timeout=0", "default_transaction_read_only=off",
+    "default_transaction_isolation=read\\ committed", "standard_conforming_strings=on", "bytea_output=hex",
+    "client_min_messages=error", "exit_on_error=off", "jit=off",
+  ]
   private let raw: OpaquePointer
 
-  /// `settings`: libpq's keywords. The server sees the user that asks: locally it trusts `postgres` by that alone.
-  init(_ settings: [(String, String)], as user: Account) throws(HookEnd) {
-    seteuid(user.id)
-    defer { seteuid(0) }
-    let all =
-      settings + [
-        ("application_name", "afloat"), ("connect_timeout", "2"), ("client_encoding", "UTF8"),
-        ("options", Self.options),
-      ]
-    let text = all.map { "\($0.0)='\($0.1)'" }.joined(separator: " ")
+  /// libpq's keywords for a session of Afloat on a server of this major version.
+  static func session(version: Int) -> [(String, String)] {
+    let all = fixed + (version >= 17 ? ["transaction_timeout=0"] : [])
+    // SQL_ASCII turns conversions off, so that every encoding of the database works.
+    return [
+      ("dbname", "postgres"), ("client_encoding", "SQL_ASCII"),
+      ("options", all.map { "-c \($0)" }.joined(separator: " ")),
+    ]
+  }
+
+  /// `settings`: libpq's keywords. A local server admits `postgres` by the user of the connecting thread.
+  init(_ settings: [(String, String)], as user: Account? = nil) throws(HookEnd) {
+    let all = settings + [("application_name", "afloat"), ("connect_timeout", "2")]
+    let text = all.map { "\($0.0)='\($0.1.escaping(with: "\\"))'" }.joined(separator: " ")
     if let fault = afloat_pq_load() { throw .notHere("libpq cannot be loaded: \(String(cString: fault))") }
-    guard let raw = afloat_pq_connect(text) else { throw .tryAgain("no memory for a connection") }
+    let opened = user.map { $0.acting { afloat_pq_connect(text) } } ?? afloat_pq_connect(text)
+    guard let raw = opened else { throw .tryAgain("no memory for a connection") }
     guard afloat_pq_is_connected(raw) == 1 else {
-      let message = Self.line(afloat_pq_error(raw))
+      // libpq tries with TLS and without, and reports both attempts.
+      let message = Self.lines(afloat_pq_error(raw)).first ?? "no response"
       afloat_pq_finish(raw)
       throw .tryAgain(message)
     }
@@ -37,10 +48,23 @@ final class Connection {
   func ask(_ statement: String) throws(HookEnd) -> [[String?]] {
     let result = afloat_pq_exec(raw, statement)
     defer { afloat_pq_clear(result) }
-    guard afloat_pq_is_good(result) == 1 else { throw .tryAgain(Self.line(afloat_pq_result_error(result))) }
+    guard afloat_pq_is_good(result) == 1 else {
+      var end = HookEnd.tryAgain(Self.lines(afloat_pq_error(raw)).joined(separator: " "))
+      end.sqlState = afloat_pq_sql_state(result).map { String(cString: $0) }
+      throw end
+    }
     return (0..<afloat_pq_rows(result)).map { row in
       (0..<afloat_pq_columns(result)).map { column in afloat_pq_value(result, row, column).map { String(cString: $0) } }
     }
+  }
+
+  /// The first column of each row, without nulls.
+  func values(_ statement: String) throws(HookEnd) -> [String] { try ask(statement).compactMap { $0.first ?? nil } }
+
+  /// The only row, with empty text for null.
+  func row(_ statement: String) throws(HookEnd) -> [String] {
+    guard let row = try ask(statement).first else { throw .tryAgain("PostgreSQL returned no row") }
+    return row.map { $0 ?? "" }
   }
 
   /// Whether the condition is true.
@@ -59,15 +83,14 @@ final class Connection {
   /// As a server stores it, so that no log shows the password itself.
   func encrypted(_ password: String, of user: String) throws(HookEnd) -> String {
     guard let text = afloat_pq_encrypt(raw, password, user) else {
-      throw .tryAgain("encrypt the password: \(Self.line(afloat_pq_error(raw)))")
+      throw .tryAgain("encrypt the password: \(Self.lines(afloat_pq_error(raw)).joined(separator: " "))")
     }
     defer { free(text) }
     return String(cString: text)
   }
 
-  private static func line(_ text: UnsafePointer<CChar>?) -> String {
-    let words = text.map { String(cString: $0) } ?? "no answer"
-    return words.split(separator: "\n").joined(separator: " ")
+  private static func lines(_ text: UnsafePointer<CChar>?) -> [String] {
+    (text.map { String(cString: $0) } ?? "").split(separator: "\n").map(String.init)
   }
 }
 
@@ -80,5 +103,24 @@ struct Account: Sendable {
     guard let entry = getpwnam(name) else { throw .notHere("there is no user \(name): install postgresql") }
     id = entry.pointee.pw_uid
     group = entry.pointee.pw_gid
+  }
+
+  /// Does the work as this user, on the calling thread. Links that the user controls then lead nowhere that only root may write.
+  func acting<Value, Failure>(_ work: () throws(Failure) -> Value) throws(Failure) -> Value {
+    afloat_act_as(id)
+    defer { afloat_act_as(0) }
+    return try work()
+  }
+}
+
+extension String {
+  /// With `sign` before each quote, and backslashes doubled. libpq wants a backslash there, and postgresql.conf a second quote.
+  func escaping(with sign: Unicode.Scalar) -> String {
+    var text = String.UnicodeScalarView()
+    for scalar in unicodeScalars {
+      if scalar == "'" { text.append(sign) } else if scalar == "\\" { text.append(scalar) }
+      text.append(scalar)
+    }
+    return String(text)
   }
 }

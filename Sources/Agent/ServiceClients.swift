@@ -1,0 +1,57 @@
+// Ends the connections of a service's clients. Behind a shut gate they would wait for a response until their own keepalive ends.
+
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct ServiceClients: Sendable {
+  var ports: [UInt16]
+  /// The addresses of its VIP.
+  var addresses: [IPAddress]
+  /// Their connections to this node's own address replicate, and stay.
+  var members: Set<IPAddress>
+  var slot: Int?
+
+  /// The elector needs a moment to shut the gate and to remove the VIP.
+  private static let shutTimeout = TimeSpan.milliseconds(100)
+  private static let loopback: UInt32 = 1
+
+  /// On a node that no longer serves. Does nothing while the gate is open.
+  func reset(behind deadlines: GateDeadlines) throws(SystemError) {
+    guard let slot, !ports.isEmpty else { return }
+    let limit = Clock.monotonic + Self.shutTimeout
+    while Clock.boot < deadlines.deadline(of: slot) {
+      guard Clock.monotonic < limit else { return }
+      Threads.sleep(.milliseconds(1))
+    }
+    // The kernel sends nothing from an IPv4 address that it does not have. The shut gate keeps the borrowed one silent.
+    let netlink = try NetlinkConnection()
+    let borrowed = addresses.filter { $0.family == .v4 }.compactMap { AddressPrefix(address: $0, length: 32) }
+      .map { InterfaceAddress(interface: Self.loopback, prefix: $0, isOurs: false, noPrefixRoute: true) }
+    defer { for address in borrowed { try? netlink.remove(address) } }
+    for address in borrowed { try netlink.add(address, lifetime: .seconds(1)) }
+    let spared = members.union([IPAddress("127.0.0.1"), IPAddress("::1")].compactMap(\.self))
+    let own = Set(NetlinkConnection.ownAddresses()).subtracting(addresses).filter { !$0.isLoopback }
+    _ = try ConnectionReset.reset(ends(at: addresses) + ends(at: addresses, isRemote: true))
+    _ = try ConnectionReset.reset(ends(at: own.sorted()), sparing: spared.union(own).sorted())
+  }
+
+  /// On every member when the leader has changed: its programs and its balancer would wait for a leader that lost power.
+  func resetOutgoing() throws(SystemError) { _ = try ConnectionReset.reset(ends(at: addresses, isRemote: true)) }
+
+  private func ends(at addresses: [IPAddress], isRemote: Bool = false) -> [ConnectionReset.End] {
+    addresses.flatMap { address in ports.map { ConnectionReset.End(address, port: $0, isRemote: isRemote) } }
+  }
+}
+
+extension GuardedParts {
+  func clients(of name: String, slots: [String: Int]) -> ServiceClients? {
+    services.first { $0.name == name }.map { service in
+      // Only a VIP behind the gate may be borrowed.
+      let vip = vips.first { $0.name == service.vip && slots[$0.name] != nil }
+      return ServiceClients(
+        ports: service.ports, addresses: vip?.addresses.map(\.address) ?? [], members: members,
+        slot: slots[service.slotName])
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// A node's part in a service, as operators see it.
+
+internal import Control
+internal import Primitives
+internal import Services
+
+extension ServiceView {
+  init(_ name: String, of node: ServiceNode, isOpen: Bool, diskError: String?, hookError: String?, checkError: String) {
+    let record = node.chosen?.record ?? node.voter.accepted?.record
+    let report = node.copy.report
+    let phase: Phase =
+      switch node.phase {
+      case .following: .following
+      case .standing: .standing
+      case .leading: isOpen ? .leading : .promoting
+      }
+    let role: Role =
+      switch report?.role {
+      case _ where !node.setup.databases.contains(node.me): .witness
+      case .leader: .leader
+      case .follower: .follower
+      case .stopped, nil: .stopped
+      case .some(.none): .none
+      }
+    var shortage = node.shortage == .copies([node.me], missing: 1) ? "waits for its own copy" : node.shortage?.words
+    if node.isRolledBack { shortage = Shortage.restored.words }
+    if node.waitsForReplica { shortage = "strict mode waits for a synchronous replica" }
+    var reasons = [diskError, shortage, hookError ?? report?.reason].compactMap { $0 }.filter { !$0.isEmpty }
+    if node.holdsForeignData { reasons.append("its data is of another origin, and stays until you remove it") }
+    if node.knowsLostWrites { reasons.append("it knows of writes that the leader has lost") }
+    if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
+    self.init(
+      name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
+      position: report?.history?.end, isFit: report?.isFit == true && !node.holdsForeignData,
+      isStreaming: report?.isStreaming ?? false,
+      copies: record?.copies ?? [], acknowledgements: report?.commitsAlone == true ? 0 : record?.acknowledgements ?? 0,
+      isPaused: node.isPaused, reason: reasons.joined(separator: "; "), hook: node.copy.running?.words)
+    knowsLostWrites = node.knowsLostWrites
+    isRolledBack = node.isRolledBack || node.shortage == .restored
+    isDelayed = report?.isDelayed
+    unreplayed = report?.history.map { $0.end - $0.applied }
+    connected = phase == .leading ? report?.flushed.keys.sorted() : nil
+  }
+}

@@ -1,0 +1,150 @@
+// `afloat service` – restarts a service's databases in a safe order, or makes one replica anew.
+
+internal import ArgumentParser
+internal import Control
+internal import Kernel
+internal import Primitives
+
+extension APIServiceCommand.Kind: ExpressibleByArgument {}
+
+struct ServiceCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "service", abstract: "Restart the databases of a service, or make a replica anew.",
+    discussion: """
+      restart takes the replicas one after another, moves the service, and then
+      restarts the old leader. If max_connections or the like was lowered, the
+      leader goes first. With a node, only that database restarts, in its role.
+      reinit replaces the data of a replica by a new copy of the leader's.
+      Both wait until the databases stream again. If you interrupt the command,
+      the present step still ends.
+      Examples: afloat service db restart
+                afloat service db reinit n3
+      """)
+
+  @Argument(help: "The service.")
+  var service: String
+
+  @Argument(help: "The action.")
+  var action: APIServiceCommand.Kind
+
+  @Argument(help: "The member; reinit needs one.")
+  var node: String?
+
+  @OptionGroup var connection: ConnectionOptions
+
+  /// For a database to start, replay and stream again. A copy has no limit.
+  private static let readyTimeout = TimeSpan.seconds(600)
+  /// For the member to begin.
+  private static let beginTimeout = TimeSpan.seconds(60)
+  private static let pollInterval = TimeSpan.milliseconds(200)
+
+  func validate() throws {
+    if action == .reinit, node == nil { throw ValidationError("reinit needs the node whose replica is made anew") }
+  }
+
+  func run() throws {
+    if let node { try command(node) } else { try restartAll() }
+    if connection.json { Terminal.write(try JSONLine.text(try state())) }
+  }
+
+  private func restartAll() throws {
+    let first = try state()
+    let databases = first.members.filter { $0.role != "witness" }
+    guard let leader = databases.first(where: { $0.name == first.leader }) else {
+      throw failure("no node leads \(service) (afloat services \(service) says why)")
+    }
+    if let member = databases.first(where: { !isReady($0) }) {
+      throw failure("\(member.name) is not ready (\(member.reason)); name a node to restart only that one")
+    }
+    let replicas = databases.filter { $0.name != leader.name }
+    if leader.database?.restartsFirst == true {
+      for member in [leader] + replicas { try command(member.name) }
+      return
+    }
+    for member in replicas { try command(member.name) }
+    try moveAway(from: leader.name)
+    try command(leader.name)
+  }
+
+  /// The leader restarts in place if no replica can take over with all its logical slots.
+  private func moveAway(from leader: String) throws {
+    let now = try state()
+    guard now.leader == leader else { return }
+    let client = connection.client(timeout: MoveCommand.timeout)
+    var refusal = "no replica is synchronous"
+    for member in now.members where member.name != leader && member.counts == true && member.promptSuccessor == true {
+      do {
+        _ = try client.post("/v1/move", APIMoveRequest(vip: service, to: member.name))
+        say("\(service) moved from \(leader) to \(member.name)")
+        return try wait(for: leader, "follow \(member.name)", within: Self.readyTimeout) { isReady($1) }
+      } catch {
+        refusal = "\(error)"
+        guard try state().leader == leader else { throw error }
+      }
+    }
+    say("\(leader) restarts as the leader: \(refusal)")
+  }
+
+  private func command(_ node: String) throws {
+    let client = connection.client()
+    let bytes = try client.post(
+      "/v1/service", APIServiceCommand(service: service, command: action, node: node, by: Operator.name))
+    let before: APIServiceMember = try client.decode(bytes, "/v1/service")
+    say(action == .restart ? "restarting \(node)" : "copying the leader's data to \(node)")
+    var (shown, deadline) = (0, Clock.monotonic + Self.beginTimeout)
+    try wait(for: node, "finish", within: .seconds(7 * 24 * 3600)) { service, member in
+      let percent = service.members.compactMap { $0.database?.copyProgress[node] }.first ?? 0
+      if percent >= shown + 5 {
+        shown = percent
+        say("\(node) has \(percent) % of the data")
+      }
+      if member.commandRuns == true { deadline = Clock.monotonic + Self.beginTimeout }
+      if Clock.monotonic >= deadline { throw failure("\(node) has not done the \(action.rawValue) (\(member.reason))") }
+      guard let count = member.commandsDone, count > before.commandsDone ?? 0 else { return false }
+      if let error = member.commandError { throw failure("the \(action.rawValue) of \(node) failed: \(error)") }
+      return true
+    }
+    try wait(for: node, "stream again", within: Self.readyTimeout) {
+      isReady($1) && (before.counts != true || $1.counts == true)
+    }
+    say("\(node) is ready")
+  }
+
+  private func isReady(_ member: APIServiceMember) -> Bool {
+    member.fit == true && (member.role == "leader" || member.streaming == true)
+  }
+
+  private func wait(
+    for node: String, _ goal: String, within limit: TimeSpan,
+    until isDone: (APIService, APIServiceMember) throws -> Bool
+  ) throws {
+    let deadline = Clock.monotonic + limit
+    while true {
+      let service = try state()
+      guard let member = service.members.first(where: { $0.name == node }) else {
+        throw failure("\(node) is no member any more")
+      }
+      if try isDone(service, member) { return }
+      guard Clock.monotonic < deadline else { throw failure("\(node) does not \(goal) (\(member.reason))") }
+      Threads.sleep(Self.pollInterval)
+    }
+  }
+
+  private func state() throws -> APIService { try connection.client().service(named: service) }
+
+  private func say(_ line: String) {
+    if !connection.json { Terminal.write(Words.printable(line) + "\n") }
+  }
+
+  private func failure(_ message: String) -> CommandFailure { CommandFailure(Words.printable(message)) }
+}
+
+extension AgentClient {
+  func service(named name: String) throws -> APIService {
+    let services: [APIService] = try get("/v1/services", [APIService].self)
+    if let found = services.first(where: { $0.name == name }) { return found }
+    let known = services.map(\.name).joined(separator: ", ")
+    throw CommandFailure(
+      Words.printable("there is no service \(name)\(known.isEmpty ? "" : " (services are \(known))")"))
+  }
+}

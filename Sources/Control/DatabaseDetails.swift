@@ -1,0 +1,75 @@
+// The state of one PostgreSQL server beyond its role and position. The hooks report it, agents exchange it, and the API shows it.
+
+package struct DatabaseDetails: Codable, Equatable, Sendable {
+  package struct Slot: Codable, Equatable, Sendable {
+    package var name: String
+    /// physical or logical.
+    package var kind: String
+    package var active: Bool
+    /// The oldest WAL position that the slot needs; absent if it needs none, or was invalidated.
+    package var restartPosition: UInt64?
+
+    package init(name: String, kind: String, active: Bool, restartPosition: UInt64?) {
+      self.name = name
+      self.kind = kind
+      self.active = active
+      self.restartPosition = restartPosition
+    }
+
+    package var isLogical: Bool { kind == "logical" }
+
+    enum CodingKeys: String, CodingKey {
+      case name, kind, active
+      case restartPosition = "restart_position"
+    }
+  }
+
+  /// A report lists at most this many slots, logical ones first. A move keeps at most this many.
+  package static let maximumSlotCount = 32
+
+  package var timeline: UInt32?
+  /// Of a replica: how far it has replayed.
+  package var replayedPosition: UInt64?
+  /// The start of the oldest WAL segment on its disk.
+  package var oldestPosition: UInt64?
+  /// Settings that wait for a restart, and `program` if the program on disk is newer than the running one.
+  package var pendingRestart: [String] = []
+  /// Of a leader: a pending setting is lowered, and replicas can follow that only after the leader.
+  package var restartsFirst = false
+  package var slots: [Slot] = []
+  /// Files that wait for the archive; absent without archiving.
+  package var archiveBacklog: Int?
+  /// Of a leader: the percentage that each new copy has reached, by member.
+  package var copyProgress: [String: Int] = [:]
+  /// Of a replica: PostgreSQL's error for each member that refuses a fresh connection.
+  package var signInErrors: [String: String] = [:]
+  /// These make the status DEGRADED.
+  package var problems: [String] = []
+  /// These are warnings.
+  package var notes: [String] = []
+
+  package init() {}
+
+  enum CodingKeys: String, CodingKey {
+    case timeline, slots, problems, notes
+    case replayedPosition = "replayed_position"
+    case oldestPosition = "oldest_position"
+    case pendingRestart = "pending_restart"
+    case restartsFirst = "restarts_first"
+    case archiveBacklog = "archive_backlog"
+    case copyProgress = "copy_progress"
+    case signInErrors = "sign_in_errors"
+  }
+}
+
+/// The keys that `afloat-postgresql check` prints besides the report of every service.
+package struct DatabaseFindings: Codable, Equatable, Sendable {
+  package var database: DatabaseDetails?
+  /// Each becomes one event.
+  package var notices: [String]?
+
+  package init(database: DatabaseDetails?, notices: [String]) {
+    self.database = database
+    self.notices = notices.isEmpty ? nil : notices
+  }
+}

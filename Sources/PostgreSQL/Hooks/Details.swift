@@ -1,0 +1,123 @@
+// The part of `check` that tells operators about the server: pending restarts, slots, the archive, and everything that would keep
+// a failover from working.
+
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Services
+
+extension DebianCluster {
+  func details(_ report: CopyReport, _ connection: Connection, problems: [String]) -> DatabaseDetails {
+    var details = DatabaseDetails()
+    details.problems = problems
+    details.timeline = wal.history.timeline
+    details.oldestPosition = wal.segments.first?.start(size: wal.segmentSize)
+    describeOverrides(&details)
+    describeArchive(&details)
+    do throws(HookEnd) {
+      try describeSettings(connection, isLeader: report.role == .leader, &details)
+      details.slots = try slots(connection)
+      if report.role == .leader {
+        try describeLeader(connection, &details)
+      } else {
+        try describeReplica(report, connection, &details)
+      }
+    } catch { details.problems.append(error.reason) }
+    return details
+  }
+
+  private func describeOverrides(_ details: inout DatabaseDetails) {
+    for (name, required) in Self.required {
+      guard let own = settings.operatorsEntry(name), !Self.satisfies(name, own.value, required) else { continue }
+      if settings.entry(name) != own {
+        details.notes.append("Afloat overrides \(name) = '\(own.value)' of \(own.file) with '\(required)'")
+      } else if name == "listen_addresses" {
+        details.notes.append(
+          "\(own.file) sets \(name) = '\(own.value)', which must include the node's address and the VIP")
+      } else {
+        details.problems.append("\(own.file) sets \(name) = '\(own.value)', and Afloat needs '\(required)'")
+      }
+    }
+    for (name, value) in configuredSettings {
+      guard let winner = settings.entry(name.lowercased()), !winner.isAfloats, winner.value != value else { continue }
+      details.notes.append("\(winner.file) overrides the configured \(name) with '\(winner.value)'")
+    }
+    if let refused = session.refusedSettings {
+      details.problems.append("PostgreSQL refuses postgresql.settings, so the previous ones stay: \(refused.error)")
+    }
+    if AccessRules((try? Files.read(accessFile)) ?? []).block.contains(AccessRules.localRule) {
+      details.notes.append(
+        "Afloat overrides \(accessFile) with '\(AccessRules.localRule)', which its own sessions need")
+    }
+    if !terms.ports.isEmpty, !terms.ports.contains(port) {
+      details.problems.append("PostgreSQL has port \(port), which is not among the service's ports")
+    }
+  }
+
+  private func describeSettings(_ connection: Connection, isLeader: Bool, _ details: inout DatabaseDetails)
+    throws(HookEnd)
+  {
+    details.problems += try configurationErrors(connection).map { "PostgreSQL would not start again: \($0)" }
+    for row in try connection.ask("select name, setting from pg_settings where pending_restart order by 1") {
+      guard let name = row[0] else { continue }
+      details.pendingRestart.append(name)
+      guard isLeader, let limit = Self.limits.first(where: { $0.name == name }),
+        let running = row[1].flatMap({ Int($0) })
+      else { continue }
+      if settings[name].flatMap({ Int($0) }) ?? limit.usual < running { details.restartsFirst = true }
+    }
+    if let pid = postmaster, Files.linkTarget(of: "/proc/\(pid)/exe")?.hasSuffix(" (deleted)") ?? false {
+      details.pendingRestart.append("program")
+    }
+  }
+
+  private func slots(_ connection: Connection) throws(HookEnd) -> [DatabaseDetails.Slot] {
+    try connection.ask(
+      """
+      select slot_name, slot_type, active, case when wal_status <> 'lost' then pg_wal_lsn_diff(restart_lsn, '0/0') end
+      from pg_replication_slots where not temporary order by 2, 1 limit \(DatabaseDetails.maximumSlotCount)
+      """
+    ).map {
+      .init(name: $0[0] ?? "", kind: $0[1] ?? "", active: $0[2] == "t", restartPosition: $0[3].flatMap { UInt64($0) })
+    }
+  }
+
+  private func describeLeader(_ connection: Connection, _ details: inout DatabaseDetails) throws(HookEnd) {
+    let copies = try connection.ask(
+      """
+      select host(client_addr), least(99, coalesce(100 * backup_streamed / nullif(backup_total, 0), 0))
+      from pg_stat_progress_basebackup join pg_stat_activity using (pid) where usename = '\(Self.role)'
+      """)
+    for row in copies {
+      guard let member = terms.members.first(where: { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } }) else {
+        continue
+      }
+      details.copyProgress[member.key.text] = row[1].flatMap { Int($0) }
+    }
+    let missing = lostSlots.filter { name in !details.slots.contains { $0.name == name } }
+    details.notes += missing.map { Self.loss(of: $0) }
+    for slot in details.slots where slot.isLogical && slot.restartPosition == nil {
+      details.notes.append("PostgreSQL has invalidated the logical slot \(slot.name): see max_slot_wal_keep_size")
+    }
+    let isFull = try connection.holds(
+      """
+      count(*) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+      from pg_stat_activity where backend_type = 'client backend'
+      """)
+    if isFull { details.notes.append("all ordinary connections are in use, so new clients are refused") }
+  }
+
+  private func describeReplica(_ report: CopyReport, _ connection: Connection, _ details: inout DatabaseDetails)
+    throws(HookEnd)
+  {
+    let replay = try ReplayState(connection)
+    details.replayedPosition = replay.applied
+    if let delay = replay.delay { details.notes.append("\(delay), so its promotion may take long") }
+    for member in terms.members.keys where member != terms.node {
+      details.signInErrors[member.text] = session.probes.lastingError(of: member)
+    }
+    if let leader = leaderPeer, let relation = leaderFacts?.relation, !report.isStreaming, relation != .canFollow {
+      details.problems.append(Self.message(for: relation, leader.name))
+    }
+  }
+}

@@ -1,0 +1,143 @@
+// The part of `check` that keeps Afloat's share of the database as it should be: role, password, marks, slots and leftovers.
+// A pause suspends all of it but the guard of the stream.
+
+internal import Glibc
+internal import Kernel
+internal import Primitives
+internal import Services
+
+extension DebianCluster {
+  /// Returns the errors. One failed step does not hold up the others.
+  func reconcile(_ report: CopyReport, _ connection: Connection) -> [String] {
+    // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
+    guard report.history?.stretches.contains(where: { $0.term != nil }) ?? (report.role == .follower),
+      Files.exists(passwordFile)
+    else { return [] }
+    var errors: [String] = []
+    func attempt(_ step: () throws -> Void) {
+      do { try step() } catch { errors.append((error as? HookEnd)?.reason ?? "\(error)") }
+    }
+    attempt { try removeLeftovers(connection) }
+    attempt { try rememberWALDisk() }
+    attempt { try makeSlots(connection, reserve: report.role == .leader) }
+    if report.role == .leader {
+      // A database that an operator has started by hand may not be the leader's.
+      guard report.history?.stretches.last?.term?.node == terms.node, terms.term?.node == terms.node else {
+        return errors
+      }
+      attempt { try reconcileRole(connection) }
+      attempt { try inherit(connection) }
+      attempt { try archiveAsLeader(connection) }
+    } else {
+      attempt { try restartIfUnusable(connection) }
+      guard report.isStreaming, let leader = leaderFacts else { return errors }
+      attempt { try dropLeadersSlots(connection) }
+      attempt { try setSlotSynchronisation(leader.hasFailoverSlots) }
+      attempt { try remember(leader) }
+      archiveAsReplica(leader)
+    }
+    return errors
+  }
+
+  private func removeLeftovers(_ connection: Connection) throws(HookEnd) {
+    if hasTemporarySettings {
+      try cleanAutomaticSettings()
+      return reload()
+    }
+    let names = settings.entries.filter { entry in
+      let required = Self.required.first { $0.0 == entry.name }
+      let isUnwanted =
+        required.map { !Self.satisfies($0.0, entry.value, $0.1) } ?? entry.name.hasPrefix("recovery_target")
+      return entry.file == automaticFile && isUnwanted && entry.name.allSatisfy { $0.isLetter || $0 == "_" }
+    }.map(\.name)
+    guard !names.isEmpty else { return }
+    for name in names { try connection.ask("alter system reset \(name)") }
+    session.notify("removed \(names.joined(separator: ", ")) from \(automaticFile)")
+    reload()
+  }
+
+  // MARK: The role
+
+  /// The role needs these for `pg_rewind`, and to see how far back the log goes.
+  private static let functions = [
+    "pg_ls_waldir()", "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)", "pg_read_binary_file(text)",
+    "pg_read_binary_file(text, bigint, bigint, boolean)",
+  ]
+
+  /// They make the role, or give it back its password and rights.
+  func roleStatements(_ connection: Connection) throws(HookEnd) -> [String] {
+    let role = Self.role
+    let exists = try connection.holds("exists(select from pg_roles where rolname = '\(role)')")
+    let password = try connection.encrypted(terms.secret, of: role)
+    session.storedPassword = password
+    return [
+      "\(exists ? "alter" : "create") role \(role) login replication inherit connection limit -1 valid until 'infinity' "
+        + "password '\(password)'",
+      "grant connect on database postgres to \(role)", "grant pg_checkpoint, pg_read_all_stats to \(role)",
+      "grant execute on function \(Self.functions.joined(separator: ", ")) to \(role)",
+    ]
+  }
+
+  private func reconcileRole(_ connection: Connection) throws(HookEnd) {
+    let rights = Self.functions.map { "and has_function_privilege(oid, '\($0)', 'execute')" }.joined(separator: " ")
+    let password = try connection.values(
+      """
+      select rolpassword from pg_authid where rolname = '\(Self.role)' and rolcanlogin and rolreplication and rolconnlimit = -1
+        and coalesce(rolvaliduntil, 'infinity') = 'infinity' and has_database_privilege(oid, 'postgres', 'connect')
+        and pg_has_role(oid, 'pg_checkpoint', 'usage') and pg_has_role(oid, 'pg_read_all_stats', 'usage') \(rights)
+      """
+    ).first
+    if password == nil || password != session.storedPassword {
+      let wasKnown = session.storedPassword != nil
+      try connection.ask(roleStatements(connection).joined(separator: "; "))
+      if wasKnown { session.notify("restored the password and the rights of the role \(Self.role)") }
+    }
+    let marks = try ServerState(connection).marks
+    if !marks.areStored { try connection.ask("\(marks.ownStatement); \(marks.releasedStatement)") }
+  }
+
+  // MARK: A replica and its peers
+
+  /// Stops a replica that could not serve as a leader until a restart. The agent starts it again.
+  private func restartIfUnusable(_ connection: Connection) throws(HookEnd) {
+    let names = Self.required.map { "'\($0.0)'" }.joined(separator: ", ")
+    var causes = try connection.values("select name from pg_settings where pending_restart and name in (\(names))")
+    // A standby pauses its replay for good when the leader raises a limit above its own.
+    if try ReplayState(connection).isPaused {
+      for (name, value) in leadersLimits where try connection.holds("current_setting('\(name)')::int < \(value)") {
+        causes.append(name)
+      }
+    }
+    guard !causes.isEmpty, let pid = postmaster else { return }
+    session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
+    kill(pid, SIGINT)
+  }
+
+  /// The member that this node has promised to follow.
+  var leaderPeer: Peer? { terms.term.flatMap { try? peer($0.node.text) } }
+
+  var leaderFacts: LeaderFacts? {
+    leaderPeer.flatMap { session.probes.result(of: $0.name, since: session.comparedSince)?.leader }
+  }
+
+  /// Starts the probes that are due, and acts on the leader's last one.
+  func watchPeers(_ report: inout CopyReport) {
+    guard let leader = leaderPeer, let replay = try? ReplayState(connect()) else { return }
+    let replica = report.isStreaming ? nil : report.history.map { LocalReplica($0, wal) }
+    for peer in terms.members.keys.compactMap({ try? peer($0.text) }) {
+      session.probes.refresh(peer, comparing: peer == leader ? replica : nil)
+    }
+    let facts = leaderFacts
+    if replay.sender == leader.address, let facts { session.streamedMarks = facts.marks }
+    guard !report.isStreaming else { return }
+    report.isAhead = facts?.relation == .ahead
+    // A paused leader may come back with older data. A receiver that reconnected by itself would overwrite newer WAL with it.
+    guard terms.isPaused, runsAsFollower else { return }
+    let mayFollow = replay.isDetached && facts?.relation == .canFollow
+    if (try? setSource(mayFollow ? leader : nil)) == true {
+      reload()
+      session.comparedSince = Clock.monotonic
+    }
+    if mayFollow { report.isDetached = false }
+  }
+}

@@ -1,0 +1,151 @@
+// Keeps the WAL archive whole across a change of leader. A standby archives nothing, so PostgreSQL forgets the old leader's backlog.
+// Both the old and the new leader therefore mark those files as `NAME.owed` in archive_status, and Afloat archives them.
+
+internal import Control
+internal import Glibc
+internal import Kernel
+internal import Primitives
+
+extension DebianCluster {
+  private var statusDirectory: String { "\(wal.path)/archive_status" }
+  /// Owed files wait here after a rewind or a new copy.
+  private var spool: String { "\(store)/archive" }
+
+  /// Nil where Afloat has nothing to do: with `always` each standby archives, and a library is no command.
+  var archiveCommand: String? {
+    guard ServerSettings.isSame(settings["archive_mode"] ?? "off", "on"), settings["archive_library"] ?? "" == "" else {
+      return nil
+    }
+    return settings["archive_command"].flatMap { $0.isEmpty ? nil : $0 }
+  }
+
+  private func files(marked suffix: String) -> [String] {
+    Files.entries(of: statusDirectory).filter { $0.hasSuffix(suffix) }.map { String($0.dropLast(suffix.count)) }
+      .sorted()
+  }
+
+  var owedSegments: [String] { archiveCommand == nil ? [] : files(marked: ".owed") }
+
+  private func owe(_ name: String) -> Bool {
+    let file = account.acting { open("\(statusDirectory)/\(name).owed", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600) }
+    return file >= 0 && close(file) == 0
+  }
+
+  /// PostgreSQL's archiver then has nothing left, so a shutdown does not wait for a slow archive.
+  func takeOverArchiveBacklog() {
+    guard archiveCommand != nil else { return }
+    for name in files(marked: ".ready") where owe(name) {
+      try? move("\(statusDirectory)/\(name).ready", to: "\(statusDirectory)/\(name).done")
+    }
+  }
+
+  /// Of a new leader: marks the complete segments of earlier timelines, from the first one that the previous leader had not archived.
+  func oweSegments(from first: Segment) throws(HookEnd) {
+    guard archiveCommand != nil else { return }
+    let (history, size) = (wal.history, wal.segmentSize)
+    let owed = wal.segments.filter {
+      $0.start(size: size) >= first.start(size: size) && $0.timeline != history.timeline
+        && history.needs($0, size: size)
+    }
+    guard owed.allSatisfy({ owe($0.name) }) else { throw .tryAgain("\(statusDirectory) cannot be written") }
+    if let oldest = wal.segments.first, oldest.start(size: size) > first.start(size: size) {
+      session.notify(
+        "the archive may lack the WAL from \(first.name) to \(oldest.name) until the previous leader is back")
+    }
+    try? Files.synchronizeDirectory(of: "\(statusDirectory)/.")
+    try prepare()
+  }
+
+  /// A rewind and a new copy replace pg_wal, so the owed files are copied out first.
+  func spoolOwedSegments() throws(HookEnd) {
+    session.archiver.stop()
+    takeOverArchiveBacklog()
+    for name in owedSegments where Files.exists("\(wal.path)/\(name)") {
+      try makeDirectory(spool)
+      try keepCopy(of: "\(wal.path)/\(name)", as: "\(spool)/\(name)")
+      discard("\(statusDirectory)/\(name).owed")
+    }
+  }
+
+  /// `pg_rewind` brings the leader's marks along, and those files are the leader's to archive.
+  func forgetArchiveBacklog() {
+    for suffix in [".ready", ".owed"] {
+      for name in files(marked: suffix) { discard("\(statusDirectory)/\(name)\(suffix)") }
+    }
+  }
+
+  // MARK: Archiving
+
+  /// A failure counts as a duplicate once the server's own archiver has succeeded after it.
+  func archiveAsLeader(_ connection: Connection) throws(HookEnd) {
+    let failures = session.archiver.failures
+    var succeededAt: Int64 = 0
+    if let latest = failures.values.map(\.firstAt).max() {
+      let row = try connection.row(
+        """
+        select floor(extract(epoch from last_archived_time)) from pg_stat_archiver
+        where last_archived_time > coalesce(last_failed_time, '-infinity') union all select 0 order by 1 desc
+        """)
+      succeededAt = Int64(row[0]) ?? 0
+      // An idle server would give no such proof.
+      if succeededAt <= latest, files(marked: ".ready").isEmpty { try connection.ask("select pg_switch_wal()") }
+    }
+    archive { name in failures[name].map { $0.firstAt < succeededAt } ?? false }
+  }
+
+  /// A failure counts as a duplicate if the leader has the file too, and has archived up to a later one.
+  func archiveAsReplica(_ leader: LeaderFacts) {
+    let (failures, size) = (session.archiver.failures, wal.segmentSize)
+    archive { name in
+      guard failures[name] != nil else { return false }
+      guard let start = Segment(name)?.start(size: size), name.utf8.count == 24 else { return true }
+      guard let oldest = leader.oldest, let unarchived = leader.unarchived else { return false }
+      return oldest.start(size: size) <= start && start < unarchived.start(size: size)
+    }
+  }
+
+  private func archive(mayBeDuplicate: (String) -> Bool) {
+    guard let command = archiveCommand, let postmaster else { return }
+    let here = owedSegments.map { (name: $0, path: "pg_wal/\($0)", marker: "\(statusDirectory)/\($0).owed") }
+    let spooled = spooledFiles.map { (name: $0, path: "\(spool)/\($0)", marker: "\(spool)/\($0)") }
+    var jobs: [Archiver.Job] = []
+    if !here.isEmpty || !spooled.isEmpty {
+      let (history, size) = (wal.history, wal.segmentSize)
+      for (name, path, marker) in spooled + here {
+        // The tail of a deposed leader is not part of the history.
+        let isNeeded = name.utf8.count != 24 || Segment(name).map { history.needs($0, size: size) } ?? false
+        if isNeeded, Files.exists(path.hasPrefix("/") ? path : "\(data)/\(path)") {
+          jobs.append(.init(name: name, path: path, marker: marker, mayBeDuplicate: mayBeDuplicate(name)))
+        } else {
+          if isNeeded { session.notify("the WAL file \(name) was removed before this node could archive it") }
+          discard(marker)
+        }
+      }
+    }
+    session.archiver.start(jobs, command: command, data: data, postmaster: postmaster, as: account)
+  }
+
+  private var spooledFiles: [String] { Files.entries(of: spool).filter { !$0.hasSuffix(".new") }.sorted() }
+
+  // MARK: The backlog
+
+  private static let backlogWarningTime = TimeSpan.seconds(30)
+  private static let backlogWarningCount = 8
+  private static let backlogProblemTime = TimeSpan.seconds(300)
+
+  func describeArchive(_ details: inout DatabaseDetails) {
+    guard !ServerSettings.isSame(settings["archive_mode"] ?? "off", "off") else { return }
+    let lists = [
+      files(marked: ".ready").map { "\(statusDirectory)/\($0).ready" },
+      owedSegments.map { "\(statusDirectory)/\($0).owed" },
+      spooledFiles.map { "\(spool)/\($0)" },
+    ]
+    let count = lists.reduce(0) { $0 + $1.count }
+    details.archiveBacklog = count
+    let age = lists.compactMap { $0.first.flatMap(Files.age) }.max() ?? .zero
+    guard age >= Self.backlogWarningTime || count >= Self.backlogWarningCount else { return }
+    let cause = session.archiver.failures.min { $0.key < $1.key }?.value.reason ?? "see /var/log/postgresql"
+    let message = "the archive has a backlog of \(count) WAL file\(count == 1 ? "" : "s") (\(cause))"
+    if age >= Self.backlogProblemTime { details.problems.append(message) } else { details.notes.append(message) }
+  }
+}

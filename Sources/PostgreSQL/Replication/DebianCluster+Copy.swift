@@ -1,0 +1,209 @@
+// The places of a new copy. The data directory, a separate WAL disk and each tablespace get it in a subdirectory `afloat.new`, on
+// their own file system. Every obstacle is found first, and the old data goes only when the copy is whole.
+
+internal import Glibc
+internal import Kernel
+internal import Primitives
+
+struct CopyPlaces {
+  /// For `pg_basebackup`.
+  var arguments: [String] = []
+  var staging: [String] = []
+}
+
+extension DebianCluster {
+  private static let staged = "afloat.new"
+  private var newData: String { "\(data)/\(Self.staged)" }
+  /// The new folder is whole, and the old data goes.
+  private var swapMark: String { "\(data)/afloat.swap" }
+  /// The old data is gone, and the new one is on its way to its place.
+  private var movingMark: String { "\(data)/afloat.moving" }
+  /// The target of the link pg_wal, for the day when an operator empties the data directory.
+  private var walDiskFile: String { "\(configuration)/afloat.wal" }
+
+  var isSwapping: Bool { Files.exists(swapMark) || Files.exists(movingMark) }
+
+  func rememberWALDisk() throws(HookEnd) {
+    if Files.isLink(wal.path), let target = try? Files.resolved(wal.path) {
+      try write(walDiskFile, "\(target)\n", mode: 0o644)
+    } else if Files.exists(walDiskFile) {
+      try remove([walDiskFile])
+    }
+  }
+
+  /// Mount points below the data directory, relative to it.
+  private var mounts: [String] {
+    lines(of: "/proc/self/mountinfo").compactMap { line in
+      let point = line.split(separator: " ").dropFirst(4).first ?? ""
+      return point.hasPrefix("\(data)/") ? String(point.dropFirst(data.count + 1)) : nil
+    }
+  }
+
+  /// Links and mount points in the data directory. They stay, with their content.
+  private var attachments: [String] { Files.entries(of: data).filter { Files.isLink("\(data)/\($0)") } + mounts }
+
+  // MARK: Obstacles
+
+  func placesOfCopy(from leader: Connection) throws(HookEnd) -> CopyPlaces {
+    // An operator may have removed the folder itself. Without the one above it, a disk is missing.
+    if mkdir(data, 0o700) == 0 { chown(data, account.id, account.group) }
+    if Files.status(of: wal.path) == nil, let disk = lines(of: walDiskFile).first, Files.exists(disk) {
+      _ = account.acting { symlink(disk, wal.path) }
+    }
+    for name in attachments where name != "pg_wal" {
+      let isPostgreSQLs =
+        name.contains("/") || name.hasPrefix("pg_") && name != "pg_log" || name == "base" || name == "global"
+      guard isPostgreSQLs, !name.hasSuffix(".conf"), name != "pg_stat_tmp" else { continue }
+      throw .notHere("\(data)/\(name) is a link or a mount point, which a copy cannot keep: use a tablespace instead")
+    }
+    var places = CopyPlaces(arguments: ["--pgdata=\(newData)"])
+    var needs = [(directory: data, bytes: size(of: "pg_default", leader))]
+    if attachments.contains("pg_wal") {
+      guard let disk = try? Files.resolved(wal.path) else {
+        throw .notHere("the link \(wal.path) leads nowhere: is its disk mounted?")
+      }
+      places.arguments.append("--waldir=\(disk)/\(Self.staged)")
+      needs.append((disk, 0))
+    }
+    for row in try leader.ask("select spcname, pg_tablespace_location(oid) from pg_tablespace where oid >= 16384") {
+      guard let name = row[0], let location = row[1], location.hasPrefix("/") else { continue }
+      try checkTablespace(name, at: location)
+      let escaped = location.replacing("=", with: "\\=")
+      places.arguments.append("--tablespace-mapping=\(escaped)=\(escaped)/\(Self.staged)")
+      needs.append((location, size(of: name, leader)))
+    }
+    places.staging = needs.map { "\($0.directory)/\(Self.staged)" }
+    try checkRoom(needs, staging: places.staging)
+    return places
+  }
+
+  /// 0 where the leader does not tell.
+  private func size(of tablespace: String, _ leader: Connection) -> UInt64 {
+    let name = tablespace.replacing("'", with: "''")
+    return (try? leader.row("select pg_tablespace_size('\(name)')")).flatMap { UInt64($0[0]) } ?? 0
+  }
+
+  /// The directories of this major version in a tablespace's location, which other versions may share.
+  private func versionDirectories(in location: String) -> [String] {
+    Files.entries(of: location).filter { $0.hasPrefix("PG_\(terms.version)_") }.map { "\(location)/\($0)" }
+  }
+
+  private func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
+    Files.entries(of: "\(directory)/pg_tblspc").compactMap { name in
+      Files.linkTarget(of: "\(directory)/pg_tblspc/\(name)").map { ("\(directory)/pg_tblspc/\(name)", $0) }
+    }
+  }
+
+  private func checkTablespace(_ name: String, at location: String) throws(HookEnd) {
+    guard let resolved = try? Files.resolved(location) else {
+      throw .notHere(
+        "the tablespace \(name) needs the directory \(location) here: install -d -o postgres -m 700 \(location)")
+    }
+    guard !(resolved + "/").hasPrefix(data + "/") else {
+      throw .notHere("the tablespace \(name) lies inside the data directory, which a copy cannot keep: move it out")
+    }
+    let isOwn = tablespaceLinks(in: data).contains { (try? Files.resolved($0.link)) == resolved }
+    if let used = versionDirectories(in: location).first(where: { !Files.entries(of: $0).isEmpty }), !isOwn, !isTorn {
+      throw .notHere("\(used) holds files that the data here does not know: remove them if no other cluster uses them")
+    }
+  }
+
+  private func checkRoom(_ needs: [(directory: String, bytes: UInt64)], staging: [String]) throws(HookEnd) {
+    for (directory, _) in needs {
+      guard Files.exists(directory) else { throw .notHere("\(directory) cannot be made: is its disk mounted?") }
+      if account.acting({ faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) }) != 0 {
+        throw .notHere(
+          "the user postgres cannot write to \(directory): check its owner, and ReadWritePaths of afloat.service")
+      }
+    }
+    try remove(staging)
+    func device(_ directory: String) -> dev_t? { Files.status(of: "\(directory)/.")?.st_dev }
+    for (directory, _) in needs {
+      let needed = needs.filter { device($0.directory) == device(directory) }.reduce(Self.leastRoom) { $0 + $1.bytes }
+      guard let free = Files.freeBytes(in: directory), free < needed else { continue }
+      throw .notHere(
+        "a new copy needs \(needed >> 20) MiB in \(directory), and \(free >> 20) MiB are free: make room, or remove the old data"
+      )
+    }
+  }
+
+  // MARK: The swap
+
+  func beginSwap(from leader: NodeName) throws(HookEnd) {
+    // The leader's file would replace this node's own settings.
+    if ControlFile(in: data)?.identity == ControlFile(in: newData)?.identity, !isTorn, let own = read(automaticFile) {
+      try write("\(newData)/postgresql.auto.conf", own, mode: 0o600, isTheirs: true)
+    }
+    try write(swapMark, "\(leader)\n", mode: 0o600, isTheirs: true)
+  }
+
+  /// Goes on where a replacement of the data was cut short; the server must be stopped. Each step can be repeated: what has moved is not
+  /// in the new folder any more.
+  func finishSwap() throws(HookEnd) {
+    guard isSwapping else { return }
+    if !Files.exists(movingMark) {
+      guard Files.exists("\(newData)/global/pg_control") else {
+        throw .notHere(
+          "\(newData) was to replace the data and is not whole: remove \(swapMark) if the data in \(data) is good")
+      }
+      try removeOldData()
+      try write(movingMark, "", mode: 0o600, isTheirs: true)
+    }
+    for (link, target) in tablespaceLinks(in: newData) {
+      guard let location = Self.parent(ofStaged: target) else { continue }
+      try moveUp(into: location)
+      // The link beside pg_tblspc is never taken for a tablespace.
+      let next = "\(newData)/afloat.link"
+      _ = account.acting { (unlink(next), symlink(location, next)) }
+      try move(next, to: link)
+    }
+    if let disk = Files.linkTarget(of: "\(newData)/pg_wal").flatMap(Self.parent) {
+      try moveUp(into: disk)
+      try remove(["\(newData)/pg_wal"])
+    }
+    try moveUp(into: data, except: attachments)
+    try remove([swapMark, tornMark])
+    try forgetLeadersSlots()
+    try remove([movingMark])
+  }
+
+  private static func parent(ofStaged path: String) -> String? {
+    path.hasSuffix("/\(staged)") ? String(path.dropLast(staged.count + 1)) : nil
+  }
+
+  private func content(of directory: String) throws(HookEnd) -> [String] {
+    // A copy also has what its leader's own replacement may have left behind.
+    do { return try Files.names(in: directory).filter { !$0.hasPrefix("afloat.") && $0 != "lost+found" } } catch {
+      throw .tryAgain("\(error)")
+    }
+  }
+
+  private func removeOldData() throws(HookEnd) {
+    let locations =
+      tablespaceLinks(in: data).map(\.link)
+      + tablespaceLinks(in: newData).compactMap { Self.parent(ofStaged: $0.target) }
+    try remove(locations.flatMap(versionDirectories))
+    var kept = attachments.filter { $0 != "pg_wal" }
+    if let disk = Files.linkTarget(of: "\(newData)/pg_wal").flatMap(Self.parent) {
+      kept.append("pg_wal")
+      // The disk may hold other things too, such as the data directory itself.
+      let isWAL: (String) -> Bool = {
+        Segment($0) != nil || $0.hasSuffix(".history") || ["archive_status", "summaries"].contains($0)
+      }
+      try remove(content(of: disk).filter(isWAL).map { "\(disk)/\($0)" })
+    }
+    try remove(content(of: data).filter { !kept.contains($0) }.map { "\(data)/\($0)" })
+    // A removal on another file system must not come undone after the mark.
+    for location in locations + [wal.path] { try? Files.synchronizeDirectory(of: "\(location)/.") }
+  }
+
+  private func moveUp(into directory: String, except kept: [String] = []) throws(HookEnd) {
+    let staging = "\(directory)/\(Self.staged)"
+    guard Files.exists(staging) else { return }
+    for name in try content(of: staging) where !kept.contains(name) {
+      try move("\(staging)/\(name)", to: "\(directory)/\(name)")
+    }
+    try? Files.synchronizeDirectory(of: staging)
+    try remove([staging])
+  }
+}

@@ -1,0 +1,108 @@
+// A replica signs in to every other member with fresh connections, because an old stream hides a changed password or pg_hba.conf.
+// Each probe has a thread of its own: a dead peer must not hold up the hooks of a failover.
+
+internal import Kernel
+internal import Primitives
+internal import Services
+internal import Synchronization
+
+/// The facts that a replica needs from its leader.
+struct LeaderFacts: Sendable {
+  var marks: Marks
+  /// Nil if the replica was not compared.
+  var relation: LocalReplica.Relation?
+  /// The oldest segment that the leader has not archived.
+  var unarchived: Segment?
+  /// The oldest segment on the leader's disk.
+  var oldest: Segment?
+  var logicalSlots: [String]
+  var hasFailoverSlots: Bool
+
+  init(_ state: ServerState, _ remote: Connection, _ peer: Peer, _ replica: LocalReplica?) throws(HookEnd) {
+    marks = state.marks
+    relation = try replica?.relation(to: peer, state, remote)
+    let names = try remote.row(
+      """
+      select (select name from (select pg_walfile_name(pg_current_wal_flush_lsn()) union all
+          select left(name, 24) from pg_ls_dir('pg_wal/archive_status', true, false) name
+          where name ~ '^[0-9A-F]{24}\\.(ready|owed)$') waiting (name) order by substr(name, 9) collate "C" limit 1),
+        (select name from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$' order by substr(name, 9) collate "C" limit 1)
+      """)
+    (unarchived, oldest) = (Segment(names[0]), Segment(names[1]))
+    let slots = try remote.ask(
+      """
+      select slot_name, \(peer.version >= 17 ? "failover" : "false") from pg_replication_slots
+      where slot_type = 'logical' and not temporary order by 1
+      """)
+    logicalSlots = slots.compactMap { $0[0] }
+    hasFailoverSlots = slots.contains { $0[1] == "t" }
+  }
+}
+
+final class PeerProbes: Sendable {
+  struct Result: Sendable {
+    var beganAt: Instant
+    var error: String?
+    /// Nil unless the peer leads.
+    var leader: LeaderFacts?
+  }
+  private struct State {
+    var runsSince: Instant?
+    var result: Result?
+    var failures = 0
+  }
+
+  private static let interval = TimeSpan.seconds(4)
+  /// After a failure, and while the replica does not stream.
+  private static let shortInterval = TimeSpan.milliseconds(500)
+  /// A probe that runs longer counts as failed.
+  private static let timeout = TimeSpan.seconds(8)
+
+  private let states = Mutex<[NodeName: State]>([:])
+
+  /// Starts a probe if one is due. With `replica` it also compares the data.
+  func refresh(_ peer: Peer, comparing replica: LocalReplica?) {
+    let now = Clock.monotonic
+    let isDue = states.withLock { states in
+      var state = states[peer.name] ?? State()
+      let interval = state.failures > 0 || replica != nil ? Self.shortInterval : Self.interval
+      guard state.runsSince == nil, state.result.map({ now >= $0.beganAt + interval }) ?? true else { return false }
+      state.runsSince = now
+      states[peer.name] = state
+      return true
+    }
+    guard isDue else { return }
+    do {
+      try Threads.start("probe") { [self] in finish(peer.name, Self.probe(peer, replica, now)) }
+    } catch { finish(peer.name, Result(beganAt: now, error: "\(error)")) }
+  }
+
+  private func finish(_ node: NodeName, _ result: Result) {
+    states.withLock {
+      $0[node] = State(result: result, failures: result.error == nil ? 0 : ($0[node]?.failures ?? 0) + 1)
+    }
+  }
+
+  private static func probe(_ peer: Peer, _ replica: LocalReplica?, _ now: Instant) -> Result {
+    var result = Result(beganAt: now)
+    do throws(HookEnd) {
+      let remote = try peer.connect()
+      let state = try ServerState(remote)
+      if state.isLeader { result.leader = try LeaderFacts(state, remote, peer, replica) }
+      try peer.testReplication()
+    } catch { result.error = error.reason }
+    return result
+  }
+
+  /// The last result, if its probe began at `since` or later.
+  func result(of node: NodeName, since: Instant) -> Result? {
+    states.withLock { $0[node]?.result }.flatMap { $0.beganAt >= since ? $0 : nil }
+  }
+
+  /// One failure may be a restart of the peer, so only the second counts.
+  func lastingError(of node: NodeName) -> String? {
+    guard let state = states.withLock({ $0[node] }) else { return nil }
+    if let since = state.runsSince, Clock.monotonic > since + Self.timeout { return "its PostgreSQL does not respond" }
+    return state.failures >= 2 ? state.result?.error : nil
+  }
+}

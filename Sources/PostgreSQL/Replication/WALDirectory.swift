@@ -1,0 +1,93 @@
+// The files of pg_wal: segments, their positions, and the history of timelines.
+
+internal import Glibc
+internal import Kernel
+
+/// The name of a segment.
+struct Segment: Comparable, Sendable {
+  let name: String
+  let timeline: UInt32
+  private let high: UInt64
+  private let low: UInt64
+
+  /// Also of `NAME.partial` and the like.
+  init?(_ name: some StringProtocol) {
+    let digits = Array(name.utf8.prefix(24))
+    func part(_ index: Int) -> UInt64? {
+      UInt64(String(decoding: digits[index..<(index + 8)], as: UTF8.self), radix: 16)
+    }
+    guard digits.count == 24, let timeline = part(0), let high = part(8), let low = part(16) else { return nil }
+    (self.name, self.timeline, self.high, self.low) = (String(name), UInt32(timeline), high, low)
+  }
+
+  func start(size: UInt64) -> UInt64 { high << 32 &+ low &* size }
+
+  /// The last 16 digits of the name of the segment with this position.
+  static func number(of position: UInt64, size: UInt64) -> String {
+    (position >> 32).hexadecimal(digits: 8) + ((position & 0xffff_ffff) / size).hexadecimal(digits: 8)
+  }
+
+  static func < (left: Segment, right: Segment) -> Bool {
+    (left.high, left.low, left.timeline) < (right.high, right.low, right.timeline)
+  }
+}
+
+/// A timeline with its ancestors.
+struct TimelineHistory: Equatable {
+  var timeline: UInt32 = 1
+  /// Each ancestor, oldest first.
+  private(set) var ancestors: [UInt32] = []
+  /// The position at which each ancestor ends.
+  private(set) var switches: [UInt64] = []
+
+  /// `text` has lines of `TIMELINE<tab>HIGH/LOW<tab>reason`.
+  init(timeline: UInt32, text: String) {
+    self.timeline = timeline
+    for parts in text.split(separator: "\n").map({ $0.split(separator: "\t") }) where parts.count >= 2 {
+      let halves = parts[1].split(separator: "/").compactMap { UInt64($0, radix: 16) }
+      guard let ancestor = UInt32(parts[0]), halves.count == 2 else { continue }
+      ancestors.append(ancestor)
+      switches.append(halves[0] << 32 | halves[1])
+    }
+  }
+
+  /// Whether a recovery along this history reads the segment. It reads the segment of a switch from the newer timeline.
+  func needs(_ segment: Segment, size: UInt64) -> Bool {
+    let end = segment.start(size: size) &+ size
+    return segment.timeline == switches.firstIndex { end <= $0 }.map { ancestors[$0] } ?? timeline
+  }
+}
+
+struct WALDirectory: Sendable {
+  static let pageSize: UInt64 = 8192
+
+  let path: String
+
+  /// In order. Recycled files, which wait under future names, are among them.
+  var segments: [Segment] { Files.entries(of: path).filter { $0.utf8.count == 24 }.compactMap { Segment($0) }.sorted() }
+
+  /// `initdb --wal-segsize` sets it.
+  var segmentSize: UInt64 {
+    let sizes = segments.suffix(3).compactMap { Files.status(of: "\(path)/\($0.name)")?.st_size }
+    return UInt64(sizes.first { $0 >= 1 << 20 && $0.nonzeroBitCount == 1 } ?? 16 << 20)
+  }
+
+  /// Of the newest timeline that has a segment here.
+  var history: TimelineHistory {
+    let timeline = segments.map(\.timeline).max() ?? 1
+    let bytes = try? Files.read("\(path)/\(Self.historyFile(of: timeline))")
+    return TimelineHistory(timeline: timeline, text: String(decoding: bytes ?? [], as: UTF8.self))
+  }
+
+  static func historyFile(of timeline: UInt32) -> String { UInt64(timeline).hexadecimal(digits: 8) + ".history" }
+
+  /// Each page begins with its own position, so a recycled file gives nil.
+  func page(at start: UInt64, in segment: Segment, size: UInt64) -> [UInt8]? {
+    let file = open("\(path)/\(segment.name)", O_RDONLY | O_CLOEXEC)
+    guard file >= 0 else { return nil }
+    defer { close(file) }
+    var page = [UInt8](repeating: 0, count: Int(Self.pageSize))
+    guard pread(file, &page, page.count, off_t(start % size)) == page.count else { return nil }
+    return page.number(at: 8, count: 8) == start ? page : nil
+  }
+}

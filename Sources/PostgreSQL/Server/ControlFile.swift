@@ -1,0 +1,43 @@
+// The head of global/pg_control, whose layout is the same in all supported versions.
+
+internal import Kernel
+
+struct ControlFile {
+  /// The system identifier, with a sign as SQL shows it.
+  let identity: String
+  /// The server ran as a primary, and has written its shutdown checkpoint.
+  let isShutDownPrimary: Bool
+  /// Seconds since 1970.
+  let changedAt: Int64
+  let checkpoint: UInt64
+
+  init?(in data: String) {
+    guard let bytes = try? Files.read("\(data)/global/pg_control"), bytes.count >= 40 else { return nil }
+    identity = String(Int64(bitPattern: bytes.number(at: 0, count: 8)))
+    isShutDownPrimary = bytes.number(at: 16, count: 4) == 1
+    changedAt = Int64(clamping: bytes.number(at: 24, count: 8))
+    checkpoint = bytes.number(at: 32, count: 8)
+  }
+}
+
+extension [UInt8] {
+  /// Little-endian, as on every processor that Afloat runs on.
+  func number(at offset: Int, count: Int) -> UInt64 {
+    self[offset..<(offset + count)].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+  }
+
+  var hexadecimal: String { map { UInt64($0).hexadecimal(digits: 2) }.joined() }
+
+  init?(hexadecimal text: some StringProtocol) {
+    let digits = text.compactMap(\.hexDigitValue)
+    guard digits.count == text.count, digits.count % 2 == 0 else { return nil }
+    self = stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
+  }
+}
+
+extension UInt64 {
+  func hexadecimal(digits: Int) -> String {
+    let text = String(self, radix: 16, uppercase: true)
+    return String(repeating: "0", count: Swift.max(0, digits - text.count)) + text
+  }
+}

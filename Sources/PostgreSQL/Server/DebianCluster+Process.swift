@@ -1,0 +1,172 @@
+// Starting and stopping the server, through Debian's unit.
+
+internal import Glibc
+internal import Kernel
+internal import Primitives
+
+extension DebianCluster {
+  /// Always as a follower: only `promote` makes a leader. Returns when it answers.
+  func startFollowing() throws(HookEnd) {
+    try waitForPackage()
+    try killLeftovers()
+    try finishSwap()
+    try forgetLaterTimelines()
+    if !Files.exists("\(data)/standby.signal") { try noteLeadersSlots() }
+    try write("\(data)/standby.signal", "", mode: 0o600, isTheirs: true)
+    // No write after a promotion is acknowledged alone before `sync` has said so.
+    try setAcknowledging("ANY 1 (*)", isKnown: true)
+    // A new copy has brought the leader's postgresql.auto.conf along.
+    let fresh = try DebianCluster(terms, session)
+    fresh.takeOverArchiveBacklog()
+    try fresh.prepare()
+    try fresh.cleanAutomaticSettings(adding: fresh.limitsBelowLeaders)
+    try start()
+  }
+
+  /// In the role that the data directory asks for.
+  func start() throws(HookEnd) {
+    // Debian's unit waits for ever for a server that did not start.
+    for words in [["kill", "--signal=KILL"], ["stop"], ["reset-failed"]] {
+      _ = try? Self.run("/usr/bin/systemctl", words + [unit], within: .seconds(5))
+    }
+    try Self.run("/usr/bin/systemctl", ["start", "--no-block", unit], within: .seconds(5))
+    try waitForAnswer()
+  }
+
+  func waitForAnswer() throws(HookEnd) {
+    let deadline = Clock.monotonic + .seconds(20)
+    var reason = "it did not start: see journalctl -u \(unit) and /var/log/postgresql"
+    var lookAt = Clock.monotonic + .seconds(1)
+    while Clock.monotonic < deadline {
+      Threads.sleep(.milliseconds(20))
+      guard postmaster != nil else {
+        guard Clock.monotonic >= lookAt else { continue }
+        if let failure = startFailure {
+          throw .tryAgain("PostgreSQL does not start: \(failure) (journalctl -u \(unit))")
+        }
+        lookAt = Clock.monotonic + .milliseconds(500)
+        continue
+      }
+      do throws(HookEnd) {
+        _ = try connect()
+        return
+      } catch { reason = error.reason }
+    }
+    throw .tryAgain(reason)
+  }
+
+  /// The server's last complaints, once systemd has given up its unit.
+  private var startFailure: String? {
+    guard (try? Self.run("/usr/bin/systemctl", ["is-failed", unit], within: .seconds(2))) != nil else { return nil }
+    let journal = try? Self.run(
+      "/usr/bin/journalctl", ["--unit=\(unit)", "--lines=20", "--output=cat"], within: .seconds(2))
+    let complaints = (journal ?? "").split(separator: "\n").filter { line in
+      !line.contains("starting up")
+        && ["FATAL:", "DETAIL:", " in file ", "Error: invalid"].contains { line.contains($0) }
+    }
+    let words = complaints.suffix(2).compactMap { $0.split(separator: ":  ", maxSplits: 1).last }
+    return words.isEmpty ? "its unit has failed" : words.joined(separator: "; ")
+  }
+
+  /// A server that starts between the package's stop and its new files would run the old program with the new libraries.
+  func waitForPackage() throws(HookEnd) {
+    guard ["lock-frontend", "lock"].contains(where: { Self.isLocked("/var/lib/dpkg/\($0)") }) else { return }
+    let package = "postgresql-\(terms.version)"
+    let state = try? Self.run("/usr/bin/dpkg-query", ["-W", "-f=${db:Status-Status}", package], within: .seconds(3))
+    if ["half-installed", "half-configured", "unpacked"].contains(state) {
+      throw .tryAgain("dpkg is replacing \(package)")
+    }
+  }
+
+  private static func isLocked(_ path: String) -> Bool {
+    let file = open(path, O_RDONLY | O_CLOEXEC)
+    guard file >= 0 else { return false }
+    defer { close(file) }
+    var lock = flock()
+    lock.l_type = Int16(F_WRLCK)
+    return fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
+  }
+
+  // MARK: Stopping
+
+  /// Processes of this cluster, also those whose postmaster is gone: as long as one lives, no other server starts.
+  private var processes: [Int32] {
+    Files.entries(of: "/proc").compactMap { Int32($0) }.filter { pid in
+      (try? Files.read("/proc/\(pid)/comm"))?.starts(with: "postgres".utf8) ?? false
+        && (try? Files.resolved("/proc/\(pid)/cwd")) == data
+    }
+  }
+
+  /// The postmaster's children with their titles, such as `postgres: 15/main: walsender afloat 192.0.2.12(4711) streaming`.
+  private func children(of pid: Int32) -> [(pid: Int32, title: String)] {
+    let list = (try? Files.read("/proc/\(pid)/task/\(pid)/children")) ?? []
+    let pids = String(decoding: list, as: UTF8.self).split(separator: " ").compactMap { Int32($0) }
+    return (pids.isEmpty ? processes.filter { $0 != pid } : pids).map {
+      ($0, String(decoding: (try? Files.read("/proc/\($0)/cmdline")) ?? [], as: UTF8.self))
+    }
+  }
+
+  private func killLeftovers() throws(HookEnd) {
+    let deadline = Clock.monotonic + .seconds(2)
+    while true {
+      let left = processes
+      if left.isEmpty { return }
+      for pid in left { kill(pid, SIGKILL) }
+      guard Clock.monotonic < deadline else {
+        throw .tryAgain("process \(left[0]) of PostgreSQL does not end, not even by SIGKILL: its disk hangs")
+      }
+      Threads.sleep(.milliseconds(5))
+    }
+  }
+
+  /// An archive command that still runs this long after the shutdown checkpoint is killed.
+  private static let archiverGracePeriod: Int64 = 60
+
+  /// In order, a leader's followers get everything first. Otherwise it ends at once, and replays at its next start.
+  func stop(inOrder: Bool, within limit: TimeSpan = .seconds(10)) throws(HookEnd) {
+    guard let pid = postmaster else { return }
+    if inOrder, shutDown(within: limit), waitForEnd(limit) { return }
+    // A killed archive command may leave half a file in the archive.
+    if onlyArchives(pid), let control = ControlFile(in: data),
+      Clock.unixNanoseconds / 1_000_000_000 - control.changedAt < Self.archiverGracePeriod
+    {
+      if waitForEnd(.seconds(2)) { return }
+      throw .tryAgain("PostgreSQL has shut down, and waits for its last archive command")
+    }
+    kill(pid, SIGQUIT)
+    // Otherwise it was stopped, or waits for a disk.
+    if !waitForEnd(.seconds(2)) { try killLeftovers() }
+  }
+
+  /// A fast shutdown. True once the replicas have everything; the archiver may still finish its present file.
+  func shutDown(within limit: TimeSpan) -> Bool {
+    guard let pid = postmaster else { return true }
+    takeOverArchiveBacklog()
+    kill(pid, SIGINT)
+    let deadline = Clock.monotonic + limit
+    while postmaster != nil, !onlyArchives(pid) {
+      if Clock.monotonic >= deadline { return false }
+      // The shutdown would wait for logical consumers and backups, which the gate has cut off.
+      for child in children(of: pid) where child.title.contains(": walsender ") {
+        if !child.title.contains(": walsender \(Self.role) ") { kill(child.pid, SIGTERM) }
+      }
+      Threads.sleep(.milliseconds(3))
+    }
+    return true
+  }
+
+  private func onlyArchives(_ pid: Int32) -> Bool {
+    guard ControlFile(in: data)?.isShutDownPrimary ?? false else { return false }
+    let titles = children(of: pid).map(\.title).filter { !$0.contains(": logger") }
+    return !titles.isEmpty && titles.allSatisfy { $0.contains(": archiver") }
+  }
+
+  private func waitForEnd(_ limit: TimeSpan) -> Bool {
+    let deadline = Clock.monotonic + limit
+    while postmaster != nil {
+      if Clock.monotonic >= deadline { return false }
+      Threads.sleep(.milliseconds(5))
+    }
+    return true
+  }
+}
