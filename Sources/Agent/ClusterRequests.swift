@@ -65,7 +65,8 @@ package actor ClusterRequests: OperatorRequests, Service {
   let bootID = DrainBoot.kernelBoot
   private var reported: NodeReport?
   /// The orders follow from these and from the plan. Making them walks every server of every pool.
-  private var ordersMadeOf: (intents: UInt64, zone: UInt64, forced: Set<NodeName>, excluded: Set<ServerName>)?
+  private var ordersMadeOf:
+    (intents: UInt64, zone: UInt64, forced: Set<NodeName>, excluded: [ServerName: ServicePools.Exclusion])?
   private var switchesSent: [RouteSwitch]?
   private var digestSent: UInt64?
   /// When each server of a draining member was last seen in use, by the count of its requests.
@@ -302,7 +303,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   private func act(on intents: Intents, _ drains: [NodeName: DrainIntent], _ state: ZoneState, _ now: Instant) {
     drainClock.follow(drains, now: now)
     let (digest, forced) = (intents.digest, drainClock.forced(drains, now: now))
-    let excluded = ServicePools.excluded(from: (plan.balancer?.pools ?? []) + comingPools, serviceViews())
+    let excluded = excludedServers(of: (plan.balancer?.pools ?? []) + comingPools)
     if ordersMadeOf.map({ $0 != (digest, state.revision, forced, excluded) }) ?? true {
       ordersMadeOf = (digest, state.revision, forced, excluded)
       var named: Set<ServerName> = []

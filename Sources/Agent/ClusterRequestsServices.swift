@@ -24,6 +24,11 @@ extension ClusterRequests {
     return ServiceViews(byNode, leaderless: leaderlessSince.mapValues { now - $0 })
   }
 
+  func excludedServers(of pools: [PoolConfiguration]) -> [ServerName: ServicePools.Exclusion] {
+    guard pools.contains(where: { $0.ofService != nil }) else { return [:] }
+    return ServicePools.excluded(from: pools, views, dead: Set(members.filter { !$0.alive }.map(\.name)))
+  }
+
   func servicesLed(by node: NodeName) -> [String] {
     let views = views
     return plan.services.map(\.name).filter { views.leader(of: $0) == node }

@@ -26,7 +26,8 @@ extension ClusterRequests {
   func serversDown(of node: NodeName) -> ServersDown {
     var down = ServersDown()
     let ordered = store.intents.servers
-    for pool in plan.balancer?.pools ?? [] {
+    // The roles of a service decide about the servers of its pools.
+    for pool in plan.balancer?.pools ?? [] where pool.ofService == nil {
       let seen = controls.view.balancer?.pools.first { $0.name == pool.name }?.servers ?? []
       for server in pool.servers where server.member == node {
         guard let state = seen.first(where: { $0.name == server.name }) else { continue }

@@ -11,9 +11,11 @@ struct ServiceClients: Sendable {
   /// Their connections to this node's own address replicate, and stay.
   var members: Set<IPAddress>
   var slot: Int?
+  /// Only a VIP behind the gate may be borrowed.
+  var isVIPGuarded: Bool
 
   /// The elector needs a moment to shut the gate and to remove the VIP.
-  private static let shutTimeout = TimeSpan.milliseconds(100)
+  private static let shutTimeout = TimeSpan.seconds(2)
   private static let loopback: UInt32 = 1
 
   /// On a node that no longer serves. Does nothing while the gate is open.
@@ -24,16 +26,26 @@ struct ServiceClients: Sendable {
       guard Clock.monotonic < limit else { return }
       Threads.sleep(.milliseconds(1))
     }
+    try resetAtVIP()
+    let own = Set(NetlinkConnection.ownAddresses()).subtracting(addresses).filter { !$0.isLoopback }
+    _ = try ConnectionReset.reset(ends(at: own.sorted()), sparing: members.union(own).sorted())
+  }
+
+  /// The VIP has left, so every socket with it as its own address is dead: the server's, and those of clients on this host.
+  private func resetAtVIP() throws(SystemError) {
+    guard isVIPGuarded, try ConnectionTable.openCount(addresses: Set(addresses), ports: nil) > 0 else { return }
+    let ends = addresses.map { ConnectionReset.End($0) }
     // The kernel sends nothing from an IPv4 address that it does not have. The shut gate keeps the borrowed one silent.
     let netlink = try NetlinkConnection()
     let borrowed = addresses.filter { $0.family == .v4 }.compactMap { AddressPrefix(address: $0, length: 32) }
       .map { InterfaceAddress(interface: Self.loopback, prefix: $0, isOurs: false, noPrefixRoute: true) }
-    defer { for address in borrowed { try? netlink.remove(address) } }
-    for address in borrowed { try netlink.add(address, lifetime: .seconds(1)) }
-    let spared = members.union([IPAddress("127.0.0.1"), IPAddress("::1")].compactMap(\.self))
-    let own = Set(NetlinkConnection.ownAddresses()).subtracting(addresses).filter { !$0.isLoopback }
-    _ = try ConnectionReset.reset(ends(at: addresses) + ends(at: addresses, isRemote: true))
-    _ = try ConnectionReset.reset(ends(at: own.sorted()), sparing: spared.union(own).sorted())
+    do {
+      defer { for address in borrowed { try? netlink.remove(address) } }
+      for address in borrowed { try netlink.add(address, lifetime: .seconds(1)) }
+      _ = try ConnectionReset.reset(ends)
+    }
+    // A client of this host that reconnected at once has taken the borrowed address as its source.
+    _ = try ConnectionReset.reset(ends)
   }
 
   /// On every member when the leader has changed: its programs and its balancer would wait for a leader that lost power.
@@ -47,11 +59,10 @@ struct ServiceClients: Sendable {
 extension GuardedParts {
   func clients(of name: String, slots: [String: Int]) -> ServiceClients? {
     services.first { $0.name == name }.map { service in
-      // Only a VIP behind the gate may be borrowed.
-      let vip = vips.first { $0.name == service.vip && slots[$0.name] != nil }
+      let vip = vips.first { $0.name == service.vip }
       return ServiceClients(
         ports: service.ports, addresses: vip?.addresses.map(\.address) ?? [], members: members,
-        slot: slots[service.slotName])
+        slot: slots[service.slotName], isVIPGuarded: vip.map { slots[$0.name] != nil } ?? false)
     }
   }
 }

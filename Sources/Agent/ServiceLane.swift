@@ -359,14 +359,12 @@ final class ServiceLane: @unchecked Sendable {
       name, of: node, isOpen: wish.openIn != 0 && wish.openIn == lease, diskError: diskFault,
       hookError: startFault?.reason,
       checkError: hookFault)
-    if wantsLease, !around.isFenced(name) {
-      view.reason += (view.reason.isEmpty ? "" : "; ") + "its ports are not behind the kernel gate"
-    }
+    let unfenced = wantsLease && !around.isFenced(name) ? "its ports are not behind the kernel gate" : nil
+    if let unfenced { view.reason += (view.reason.isEmpty ? "" : "; ") + unfenced }
+    view.problems = [diskFault, unfenced, watermarks.error.map { "the leader's position cannot be stored: \($0)" }]
+      .compactMap(\.self)
     view.sinceUnixNanoseconds = sinceUnixNanoseconds
     view.database = database
-    if let error = watermarks.error {
-      view.database?.problems.append("the leader's position cannot be stored: \(error)")
-    }
     (view.commandsDone, view.commandError) = commands
     return view
   }

@@ -101,10 +101,11 @@ package final class ProgramHooks: ServiceHooks {
       "AFLOAT_ROLE=\(mark.term == nil ? "follower" : "leader")",
     ]
     if service.kind == .postgresql {
-      let flags = [("PAUSED", context.isPaused), ("ACCEPT_LOSS", context.acceptsLoss), ("REINIT", context.isReinit)]
+      let flags = [("PAUSED", context.isPaused), ("LEADING", context.isLeading), ("REINIT", context.isReinit)]
       all += flags.map { "AFLOAT_\($0)=\($1 ? "yes" : "no")" }
       all += [
         "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",
+        "AFLOAT_LOSS_ACCEPTED=\(context.lossAccepted?.description ?? "")",
         "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
         "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
         "AFLOAT_HBA=\(service.postgresql.hba.joined(separator: "\n"))",
@@ -135,7 +136,6 @@ package final class ProgramHooks: ServiceHooks {
     }
     if !service.hasCopies { report.history = .withoutData(report.role == .leader ? mark.term : nil) }
     report.reason = reason
-    if service.kind == .run, service.hasCopies, report.role == .leader { report.committed = report.history?.applied }
     var result = HookResult(outcome, report: report, reason: reason)
     if service.kind == .postgresql {
       result.findings = try? JSONDecoder().decode(DatabaseFindings.self, from: Data(end.output))

@@ -39,6 +39,8 @@ extension ServiceView {
     isRolledBack = node.isRolledBack || node.shortage == .restored
     isDelayed = report?.isDelayed
     unreplayed = report?.history.map { $0.end - $0.applied }
-    connected = phase == .leading ? report?.flushed.keys.sorted() : nil
+    if phase == .leading, let report, let end = report.history?.end {
+      connected = Dictionary(uniqueKeysWithValues: report.flushed.map { ($0.key.text, end - min(end, $0.value)) })
+    }
   }
 }

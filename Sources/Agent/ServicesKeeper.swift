@@ -242,6 +242,7 @@ package final class ServicesKeeper: Sendable {
       voters: lists, databases: databases, synchronous: service.synchronousCount(of: databases.count))
     setup.neverLeading = Set(service.postgresql.neverPromoted)
     setup.isStrict = service.postgresql.strict
+    setup.marksEachStart = service.kind == .postgresql
     setup.isAutomatic = service.isAutomatic
     setup.stopsWithLease = !service.hasCopies
     setup.endsWithin = service.demoteTimeout + timeToKill

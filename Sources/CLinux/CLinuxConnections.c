@@ -39,6 +39,7 @@ static const unsigned closed = 1u << TCP_FIN_WAIT1 | 1u << TCP_LAST_ACK | 1u << 
 
 static int is_end(const struct afloat_connection_end *end, const struct inet_diag_msg *socket) {
   if (end->is_closed && !(1u << socket->idiag_state & closed)) return 0;
+  if (socket->idiag_state == TCP_SYN_SENT && (end->is_remote || end->port)) return 0;
   if (end->user >= 0 && end->user != socket->idiag_uid) return 0;
   uint16_t port = end->is_remote ? socket->id.idiag_dport : socket->id.idiag_sport;
   if (end->port && end->port != ntohs(port)) return 0;
@@ -52,7 +53,7 @@ static int is_end(const struct afloat_connection_end *end, const struct inet_dia
 static int list_family(int netlink, uint8_t family, const struct afloat_connection_end *ends, int end_count,
                        struct found *list, int count) {
   struct request request = make_request(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, family);
-  request.body.idiag_states = 1u << TCP_ESTABLISHED | 1u << TCP_CLOSE_WAIT | closed;
+  request.body.idiag_states = 1u << TCP_ESTABLISHED | 1u << TCP_CLOSE_WAIT | 1u << TCP_SYN_SENT | closed;
   if (send(netlink, &request, sizeof request, 0) < 0) return -errno;
   _Alignas(struct nlmsghdr) char room[32768];
   while (1) {

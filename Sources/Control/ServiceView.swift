@@ -48,8 +48,10 @@ package struct ServiceView: Codable, Equatable, Sendable {
   package var knowsLostWrites: Bool?
   /// Its data is older than acknowledged writes.
   package var isRolledBack: Bool?
-  /// Of a leader that serves: the replicas that stream from it.
-  package var connected: [NodeName]?
+  /// Of a leader that serves: the replicas that stream from it, with the bytes that each has yet to receive.
+  package var connected: [String: UInt64]?
+  /// Errors of the agent that keep it from voting or leading.
+  package var problems: [String]?
   /// Of a replica: the bytes that it has received and not replayed.
   package var unreplayed: UInt64?
   /// It holds its replay back.

@@ -35,7 +35,8 @@ package struct HookTerms: Sendable {
   /// An operator may be at work, so nothing is reconciled.
   package var isPaused: Bool
   /// See `HookContext`.
-  package var acceptsLoss: Bool
+  package var isLeading: Bool
+  package var lossAccepted: Term?
   package var isReinit: Bool
   package var transfer: String
   /// The ports behind the gate.
@@ -74,7 +75,8 @@ package struct HookTerms: Sendable {
     term = environment["AFLOAT_TERM"].flatMap { Term($0) }
     isPlanned = environment["AFLOAT_PLANNED"] == "yes"
     isPaused = environment["AFLOAT_PAUSED"] == "yes"
-    acceptsLoss = environment["AFLOAT_ACCEPT_LOSS"] == "yes"
+    isLeading = environment["AFLOAT_LEADING"] != "no"
+    lossAccepted = environment["AFLOAT_LOSS_ACCEPTED"].flatMap { Term($0) }
     isReinit = environment["AFLOAT_REINIT"] == "yes"
     transfer = environment["AFLOAT_TRANSFER"] ?? ""
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)

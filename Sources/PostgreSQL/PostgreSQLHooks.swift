@@ -13,7 +13,8 @@ package enum PostgreSQLHooks {
   /// The environment variables that it reads.
   package static let variables = [
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
-    "AFLOAT_PAUSED", "AFLOAT_ACCEPT_LOSS", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS", "AFLOAT_SETTINGS",
+    "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
+    "AFLOAT_SETTINGS",
     "AFLOAT_HBA",
   ]
   private static let usage = """

@@ -82,16 +82,21 @@ package struct Candidacy: Hashable, Sendable {
 
   /// - Parameters:
   ///   - chosen: the node whose data an operator named for the first start.
-  ///   - hasServed: the database process here has served clients under the newest record, so its disk was not replaced.
+  ///   - knowsProcess: the database process here has led under the newest record, so its disk was not replaced.
   ///   - waited: the time for which this node has waited for positions.
   package func verdict(
-    _ me: NodeName, _ setup: ServiceSetup, chosen: NodeName? = nil, hasServed: Bool = false, waited: TimeSpan = .zero,
+    _ me: NodeName, _ setup: ServiceSetup, chosen: NodeName? = nil, knowsProcess: Bool = false,
+    waited: TimeSpan = .zero,
     faults: ServiceFaults = []
   ) -> Verdict {
     guard setup.voters.isQuorum(votes.keys) else { return .wait(.votes) }
     guard let record = newest else { return firstStart(me, setup, chosen) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
-    if own.leads(record.term), hasServed || reachesWatermarks(own, record, faults) { return .resume(record) }
+    if own.leads(record.term), knowsProcess || !setup.marksEachStart || !own.isFit,
+      reachesWatermarks(own, record, since: knowsProcess ? record.term : nil, faults)
+    {
+      return .resume(record)
+    }
     if faults.contains(.resumesDeposed), own.role == .leader, let history = own.history,
       let term = history.stretches.last?.term
     {
@@ -115,6 +120,10 @@ package struct Candidacy: Hashable, Sendable {
     guard record.copies.contains(me) else {
       return handOnOrWait(me, record, .notCounted(leader: record.leader), faults)
     }
+    // Its own position says nothing once it has written over the place of lost entries.
+    if record.leader == me, copies.values.contains(where: \.isAhead) {
+      return handOnOrWait(me, record, .restored, faults)
+    }
     if let shortage = shortage(record, others, faults) {
       return handOnOrWait(me, record, record.leader == me ? .restored : shortage, faults)
     }
@@ -128,9 +137,19 @@ package struct Candidacy: Hashable, Sendable {
     return .promote(successor(of: record, me, history, setup))
   }
 
-  private func reachesWatermarks(_ copy: CopyReport, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+  /// Whether `next` only gives the running leader a new term.
+  func onlyMarks(_ next: ServiceRecord, _ me: NodeName) -> Bool {
+    next.lossAccepted != next.term && newest.map { copies[me]?.leads($0.term) ?? false } ?? false
+  }
+
+  /// - Parameter first: watermarks of earlier terms do not count.
+  private func reachesWatermarks(
+    _ copy: CopyReport, _ record: ServiceRecord, since first: Term? = nil, _ faults: ServiceFaults
+  ) -> Bool {
     guard let history = copy.history, history.identity == record.history.identity else { return false }
-    return faults.contains(.ignoresWatermark) || watermarks.allSatisfy { !record.honours($0) || history.contains($0) }
+    if faults.contains(.ignoresWatermark) { return true }
+    return !copy.isRolledBack
+      && watermarks.allSatisfy { $0.term < first ?? $0.term || !record.honours($0) || history.contains($0) }
   }
 
   /// Whether the registered leader's copy has everything that it wrote, as far as the answers tell.
@@ -139,9 +158,11 @@ package struct Candidacy: Hashable, Sendable {
       return false
     }
     return faults.contains(.skipsComparison)
-      || !copies.keys.contains { node in
-        node != record.leader
-          && position(of: node)?.hasEntries(since: record.leadsSince ?? record.term, missingFrom: history) ?? false
+      || !copies.contains { node, copy in
+        // A running leader's report is older than the positions of the replicas that stream from it.
+        guard node != record.leader, leader.role != .leader || !copy.isStreaming else { return false }
+        return copy.isAhead
+          || position(of: node)?.hasEntries(since: record.leadsSince ?? record.term, missingFrom: history) ?? false
       }
   }
 
@@ -153,6 +174,7 @@ package struct Candidacy: Hashable, Sendable {
       guard let copy = copies[node] else {
         return votes[node] != nil || waited < setup.retry * ServiceNode.retriesPerLook
       }
+      if copies[me]?.role == .leader, copy.isStreaming { return false }
       return copy.history == nil && (copy.role == .follower || copy.role == .stopped)
     }
   }
@@ -170,10 +192,18 @@ package struct Candidacy: Hashable, Sendable {
   /// Every acknowledged write is in at least one of more than n − k copies.
   private func shortage(_ record: ServiceRecord, _ others: [NodeName], _ faults: ServiceFaults) -> Shortage? {
     if record.acknowledgements == 0 { return .onlyLeader(record.leader) }
-    let heard = others.filter { position(of: $0).flatMap(record.reach) != nil }
+    let heard = others.filter { position(of: $0).flatMap(record.reach) != nil && !wasRestored($0, record, faults) }
     let needed = others.count - record.acknowledgements + (faults.contains(.hearsTooFew) ? 0 : 1)
     guard heard.count < needed else { return nil }
     return .copies(others.filter { !heard.contains($0) }, missing: needed - heard.count)
+  }
+
+  /// Such a replica may have acknowledged writes that it no longer has, so its position proves nothing.
+  private func wasRestored(_ node: NodeName, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+    guard !faults.contains(.ignoresWatermark), let history = position(of: node),
+      let newest = watermarks.filter({ $0.term == record.term }).max(by: { $0.position < $1.position })
+    else { return false }
+    return newest.holders?.contains(node) ?? false && !history.contains(newest)
   }
 
   /// Of a copy besides the registered leader's. One that leads all the same may go on to have writes acknowledged until it is demoted, so
@@ -204,8 +234,7 @@ package struct Candidacy: Hashable, Sendable {
     _ me: NodeName, _ record: ServiceRecord, _ shortage: Shortage, _ faults: ServiceFaults
   ) -> Verdict {
     if let leader = copies[record.leader], record.leader != me,
-      leader.leads(record.term)
-        ? reachesWatermarks(leader, record, faults) : leader.isFit && isWhole(leader, record, faults)
+      leader.isFit || leader.leads(record.term), isWhole(leader, record, faults)
     {
       return .handOn(to: record.leader)
     }

@@ -8,6 +8,7 @@ extension CopyReport: Codable {
     case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid, alone
     case committed, detached, delayed, ahead, transfer
     case needsTransfer = "needs_transfer"
+    case rolledBack = "rolled_back"
     case userData = "user_data"
   }
   private struct Part: Codable {
@@ -74,7 +75,10 @@ extension CopyReport: Codable {
   }
 
   private static var flags: [(Key, WritableKeyPath<CopyReport, Bool>)] {
-    [(.detached, \.isDetached), (.delayed, \.isDelayed), (.ahead, \.isAhead), (.needsTransfer, \.needsTransfer)]
+    [
+      (.detached, \.isDetached), (.delayed, \.isDelayed), (.ahead, \.isAhead), (.rolledBack, \.isRolledBack),
+      (.needsTransfer, \.needsTransfer),
+    ]
   }
 
   /// A number alone will do.

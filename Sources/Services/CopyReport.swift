@@ -32,8 +32,10 @@ package struct CopyReport: Hashable, Sendable {
   package var isDetached = false
   /// Of a replica: it holds replay back, so its promotion would take long.
   package var isDelayed = false
-  /// Of a replica: it has entries of the leader's present term that the leader lacks.
+  /// Of a replica: its content shows that the leader has lost entries, whatever the positions say.
   package var isAhead = false
+  /// Set by the agent: this process began below the watermark, wherever it has written itself to since.
+  package var isRolledBack = false
   /// Of a leader: it has state that does not replicate, such as logical slots. `demote` then returns it as `transfer`.
   package var needsTransfer = false
   package var transfer: String?

@@ -8,8 +8,11 @@ package struct HookContext: Hashable, Sendable {
   /// The password with which replicas sign in at the leader.
   package var secret: String
   package var isPaused = false
-  /// Of `promote`: an operator has given up writes that this data may lack.
-  package var acceptsLoss = false
+  /// The node leads, or is about to. Only then may a check write.
+  package var isLeading = false
+  /// The last term that began with `--accept-loss`.
+  package var lossAccepted: Term?
+
   /// Of `rebuild`: an operator has asked for a full copy.
   package var isReinit = false
   /// Of `promote`: the previous leader's `CopyReport.transfer`.
@@ -33,9 +36,10 @@ extension ServiceNode {
     var context = HookContext(term: knownTerm, isPlanned: isHandingOver, secret: secret)
     context.isPaused = isPaused
     context.isReinit = copy.command == .reinit
-    if case .leading(let leadership) = phase, !leadership.isPromoted {
-      context.acceptsLoss = leadership.record.lossAccepted == leadership.record.term
-      context.transfer = transfer?.payload ?? ""
+    context.lossAccepted = voter.accepted?.record.lossAccepted
+    if case .leading(let leadership) = phase {
+      context.isLeading = true
+      if !leadership.isPromoted { context.transfer = transfer?.payload ?? "" }
     }
     return context
   }

@@ -29,7 +29,7 @@ package struct Leadership: Hashable, Sendable {
   private var awaySince: [NodeName: Instant] = [:]
   /// Enough replicas have everything up to here, so every later leader has it too.
   private(set) var acknowledged: UInt64?
-  /// The end of an entry that the replicas had not reached at the last check.
+  /// The end of an entry from an earlier check. Every replica that keeps up has it by the next one.
   private var unacknowledged: UInt64?
 
   /// - Parameter openAt: 0 where the same process served under this record before.
@@ -107,11 +107,11 @@ package struct Leadership: Hashable, Sendable {
   private mutating func noteAcknowledged(_ report: CopyReport) {
     guard isOpen, isChosen else { return }
     let rules = [record.commitRule, next?.commitRule].compactMap(\.self)
-    let reached = [report.committed, unacknowledged].compactMap(\.self).first { position in
-      rules.allSatisfy { $0.holds(upTo: position, flushed: report.flushed) }
+    if let position = unacknowledged {
+      guard rules.allSatisfy({ $0.holds(upTo: position, flushed: report.flushed) }) else { return }
+      acknowledged = position
     }
-    if let reached { acknowledged = reached }
-    if reached != nil || unacknowledged == nil { unacknowledged = report.committed }
+    unacknowledged = report.committed
   }
 
   /// The copies that should count: those that keep up, and for a while those that did.

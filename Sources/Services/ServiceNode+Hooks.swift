@@ -25,6 +25,8 @@ package struct LocalCopy: Hashable, Sendable {
   var needsTransfer = false
   /// An operator's command that waits or runs.
   package internal(set) var command: MemberCommand?
+  /// A command that has not begun by then is dropped.
+  var commandEnds = Instant.distantFuture
   var checkAt = Instant(nanoseconds: .min)
   var retryAt = Instant(nanoseconds: .min)
   /// In a row, of hooks that change something.
@@ -69,7 +71,7 @@ extension ServiceNode {
     guard now >= copy.retryAt else { return copy.owed != nil || isDue ? .check : nil }
     if copy.command == .restart { return .restart }
     // A paused leader still tells its database which replicas acknowledge, or its commits would wait for one that is stopped.
-    if case .leading(let leadership) = phase, leadership.isPromoted || !isPaused {
+    if case .leading(let leadership) = phase, leadership.isPromoted || !isPaused || report.role == .leader {
       return nextHook(leadership, report, isDue)
     }
     if isPaused { return copy.owed != nil || isDue ? .check : nil }
@@ -130,7 +132,9 @@ extension ServiceNode {
   mutating func ended(_ hook: Hook, _ outcome: HookOutcome, _ report: CopyReport?, _ now: Instant) {
     copy.running = nil
     copy.note(outcome, of: hook, setup, now)
-    if outcome == .retry, now >= standsUntil, case .leading(let leadership) = phase {
+    if outcome == .retry || (outcome == .refused && hook == .demote), now >= standsUntil,
+      case .leading(let leadership) = phase
+    {
       // Another copy may be able to lead, and the successor of a handover can in any case.
       let isLeaving = leadership.handover?.hasBegun ?? false
       if !leadership.isPromoted || isLeaving { handOn(to: leadership.handover?.successor, now) }
@@ -175,7 +179,8 @@ extension ServiceNode {
     // A stopped replica follows nobody, and the check of a paused one may have changed its source.
     if report.role == .stopped || report.role == .none || isPaused { copy.source = nil }
     copy.listen(report, setup, now)
-    if let term = copy.owed, !copy.isRunningStale { pay(term, report) }
+    latchRollback()
+    if let term = copy.owed, !copy.isRunningStale { pay(term, copy.report ?? report) }
     guard case .leading(var leadership) = phase else { return }
     if leadership.isPromoted, report.role != .leader { return lostDatabase(now) }
     // Somebody restarted the database between two checks, perhaps with older data.
@@ -185,9 +190,12 @@ extension ServiceNode {
     {
       return stand(now)
     }
+    if leadership.isPromoted, report.leads(leadership.record.term) { promoted = (report.start, leadership.record.term) }
     leadership.update(report, setup, now: now, faults)
     if leadership.isHandoverDue(report) { begin(&leadership, now) }
-    if !leadership.isOpen || leadership.next != nil || leadership.handover != nil { copy.checkAt = now + setup.retry }
+    if (!leadership.isOpen && now < standsUntil) || leadership.next != nil || leadership.handover != nil {
+      copy.checkAt = now + setup.retry
+    }
     let proposal = leadership.isChosen ? leadership.proposal : nil
     phase = .leading(leadership)
     if proposal != nil { propose(now) }
@@ -199,7 +207,7 @@ extension ServiceNode {
     var report = report
     // A position counts only if the earlier leader cannot use this copy any more.
     let isFenced = report.role != .follower || report.isDetached || term.node == me || copy.source == term.node
-    if !mayLead, report.role != .leader { (report.isFit, report.reason) = (false, "it has promote: no") }
+    if !mayLead, voter.accepted?.record.leader != me { (report.isFit, report.reason) = (false, "it has promote: no") }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }
     if term.node != me {
       effects.append(.send(.copy(term, report), to: term.node))

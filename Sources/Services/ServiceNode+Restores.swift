@@ -20,14 +20,31 @@ extension ServiceNode {
     guard let record = voter.accepted?.record, record.leader == me, let history = copy.report?.history else {
       return false
     }
+    if copy.report?.isRolledBack == true { return true }
     guard let watermark, record.honours(watermark) else { return history.identity != record.history.identity }
     return !history.contains(watermark)
+  }
+
+  /// A restored primary soon writes past the watermark, so the finding holds for as long as its process runs in that term.
+  mutating func latchRollback() {
+    guard let report = copy.report, report.role == .leader, let term = voter.accepted?.record.term else { return }
+    if isRolledBack { rolledBack = (report.start, term) }
+    copy.report?.isRolledBack = rolledBack.map { $0 == (report.start, term) } ?? false
+  }
+
+  /// The running database process has led under this record, so its disk has not been replaced.
+  func knowsProcess(_ record: ServiceRecord) -> Bool {
+    guard let start = copy.report?.start else { return false }
+    return promoted.map { $0 == (start, record.term) } ?? false
+      || (watermark?.term == record.term && watermark?.start == start)
   }
 
   mutating func spreadWatermark(_ leadership: Leadership, _ now: Instant) {
     guard now >= watermarkAt, let position = leadership.acknowledged else { return }
     watermarkAt = now + setup.every * Self.checksPerWatermark
-    let next = Watermark(term: leadership.record.term, position: position)
+    var next = Watermark(term: leadership.record.term, position: position)
+    next.start = copy.report?.start
+    next.holders = copy.flushed.filter { $0.value >= position }.keys.sorted()
     raiseWatermark(to: next)
     tell(.acknowledged(next))
   }

@@ -57,6 +57,9 @@ package struct ServiceNode: Sendable {
   var served: (start: String, term: Term)?
   /// The leader sends its next watermark then.
   var watermarkAt = Instant(nanoseconds: .min)
+  /// The process that has led in a term, and one that began below that term's watermark.
+  var promoted: (start: String, term: Term)?
+  var rolledBack: (start: String, term: Term)?
   /// Since then this node has waited for its replicas' positions, in one candidacy or several.
   var comparesSince: Instant?
   /// From the leader of that term, for the next promotion.
@@ -101,7 +104,9 @@ package struct ServiceNode: Sendable {
       self.isPaused = isPaused
     case .draining(let isDraining): self.isDraining = isDraining
     case .choose(let node, let acceptsLoss): choose(node, acceptsLoss: acceptsLoss, now)
-    case .command(let command): if hasDatabase, !isPaused { (copy.command, copy.retryAt) = (command, now) }
+    case .command(let command):
+      guard hasDatabase, !isPaused else { break }
+      (copy.command, copy.commandEnds, copy.retryAt) = (command, now + Self.choiceLifetime, now)
     case .tick: break
     }
     proceed(now)
@@ -112,6 +117,7 @@ package struct ServiceNode: Sendable {
   /// Does whatever the state asks for now, and says when to look again.
   private mutating func proceed(_ now: Instant) {
     if now >= choiceEnds { (firstLeader, acceptsLoss) = (nil, false) }
+    if now >= copy.commandEnds, copy.running == nil { copy.command = nil }
     if now >= sendAt { sendAgain(now) }
     if case .standing(let candidacy) = phase { judge(candidacy, now) }
     if isDraining || !mayLead || (copy.report?.role == .leader && copy.report?.isFit == false) { leave(now) }
@@ -190,7 +196,8 @@ package struct ServiceNode: Sendable {
         Leadership(
           StampedRecord(Stamp(candidacy.term), record), isPromoted: true, openAt: hasServed(record) ? 0 : nil), now)
     case .promote(let record):
-      guard !isPaused else { return }
+      // A new mark in a running leader's data starts nothing, so a pause allows it.
+      guard !isPaused || candidacy.onlyMarks(record, me) else { return }
       if let last = candidacy.newest, !mayFollow(last), leasedAt >= invitedUntil {
         return handOn(to: last.leader, now)
       }
@@ -210,7 +217,7 @@ package struct ServiceNode: Sendable {
       return candidacy.verdictByLease(me, setup, isTimeOver: now >= leasedAt + setup.endsWithin, faults: faults)
     }
     let usual = candidacy.verdict(
-      me, setup, chosen: firstLeader, hasServed: candidacy.newest.map(hasServed) ?? false,
+      me, setup, chosen: firstLeader, knowsProcess: candidacy.newest.map(knowsProcess) ?? false,
       waited: comparesSince.map { now - $0 } ?? .zero, faults: faults)
     guard acceptsLoss, usual != .wait(.votes) else { return usual }
     // The last leader has come back whole, so the operator need not lose anything.
@@ -271,7 +278,8 @@ package struct ServiceNode: Sendable {
     }
     guard !leadership.isOpen, !waitsForReplica, leadership.mayOpen(copy.report, faults) else { return }
     // As long as no client has written here, the operator can still keep the newer data without any loss.
-    guard hasServed(leadership.record) || !standbys.knowOfLostWrites(now) else { return }
+    guard hasServed(leadership.record) || watermark?.term == leadership.record.term || !standbys.knowOfLostWrites(now)
+    else { return }
     leadership.isOpen = true
     phase = .leading(leadership)
     if let report = copy.report { served = (report.start, leadership.record.term) }

@@ -12,6 +12,8 @@ package struct ServiceSetup: Hashable, Sendable {
   package var neverLeading: Set<NodeName> = []
   /// Commits wait for a replica rather than go on with one copy.
   package var isStrict = false
+  /// A database that somebody restarted as a leader gets a new term, because its disk may be an older one.
+  package var marksEachStart = false
   /// `failover: automatic`. Otherwise only the registered leader leads by itself.
   package var isAutomatic = true
   /// The databases from the most preferred one down; empty where the order does not matter.

@@ -1,12 +1,16 @@
 // Protection against disks that return from a snapshot. Every voter stores how far the leader has acknowledged writes, and every
 // replica can tell whether it holds data that its leader wrote and lost.
 
-internal import Primitives
+package import Primitives
 
 /// The leader of `term` has acknowledged everything up to `position`, which is the end of a complete entry.
 package struct Watermark: Hashable, Codable, Sendable {
   package var term: Term
   package var position: UInt64
+  /// `CopyReport.start` of the leader, by which its next agent knows the process again.
+  package var start: String?
+  /// The replicas that had everything up to here. One of them that lacks it later was restored, and has lost what it acknowledged.
+  package var holders: [NodeName]?
 
   package init(term: Term, position: UInt64) {
     self.term = term

@@ -52,7 +52,7 @@ extension Reader {
     pool.ofService = ofService
     pool.cookieSetByServer = isSetByServer
     if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
-    if choice(fields["on_down"], ["finish": false, "reset": true]) == true { pool.onDown = .reset }
+    if choice(fields["on_down"], ["finish": false, "reset": true]) ?? (ofService != nil) { pool.onDown = .reset }
     let protocols = ["http2": "h2", "h2c": "h2", "grpc": "h2", "http": "http1", "http/1.1": "http1", "h1": "http1"]
     if choice(fields["protocol"], ["http1": false, "h2": true], meant: protocols) == true { pool.protocol = .h2 }
     pool.portOffset = fields["port"].flatMap(portOffset)

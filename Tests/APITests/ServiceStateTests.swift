@@ -86,6 +86,37 @@ import Testing
     #expect(sources.services[0].members[0].role == "fenced")
   }
 
+  @Test func `a replica that does not stream or cannot sign in degrades, with the cause`() throws {
+    #expect(
+      reasons(try sources { $0[n2]?.isStreaming = false }) == [
+        "service db: n2 is not ready (it does not stream from n1)"
+      ])
+    var database = DatabaseDetails()
+    database.signInErrors = ["n1": "password authentication failed"]
+    #expect(
+      reasons(try sources { $0[n2]?.database = database })
+        == ["service db: n2 is not ready (it cannot sign in at n1: password authentication failed)"])
+    #expect(reasons(try sources { $0[n2]?.problems = ["no gate"] }) == ["service db: n2: no gate"])
+  }
+
+  @Test func `commits that wait and a leader that lost writes are critical`() throws {
+    #expect(reasons(try sources { $0[n1]?.connected = [:] }).first?.contains("commits wait") == true)
+    let lost = try sources { $0[n2]?.knowsLostWrites = true }
+    #expect(lost.status.verdict == .critical && reasons(lost)[0].contains("--from NODE --accept-loss"))
+  }
+
+  @Test func `a pool of replicas takes those that stream within the lag`() throws {
+    let wanted = ServiceServers(service: "db", role: .replica, maxLag: 100)
+    func members(_ change: (inout [NodeName: ServiceView]) -> Void) throws -> [NodeName] {
+      let views = try sources("", change).serviceViews
+      return [n1, n2].filter { views.isReplica($0, as: wanted) }
+    }
+    #expect(try members { $0[n1]?.connected = ["n2": 100] } == [n2])
+    #expect(try members { ($0[n1]!.connected, $0[n2]!.unreplayed) = (["n2": 60], 60) } == [])
+    #expect(try members { $0[n2]?.isStreaming = false } == [])
+    #expect(try members { $0[n1] = nil } == [n2])
+  }
+
   @Test func `fewer copies, an unfit copy and a pause degrade`() throws {
     let sources = try sources { views in
       views[n1]?.acknowledgements = 0

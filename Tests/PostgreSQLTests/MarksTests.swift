@@ -51,6 +51,28 @@ import Testing
     #expect(marks("1.n1@0").history("7", switches: [], end: 500, applied: 500).isPrefix(of: there))
   }
 
+  @Test(arguments: [
+    ("1.n1@0 3.n2@500", "1.n1@0", "1.n1@0 3.n2@500"), ("1.n1@0", "1.n1@0 3.n2@500", "1.n1@0 3.n2@500"),
+    ("1.n1@0 3.n2@500", "8.db1@0 9.db2@70", "1.n1@0 3.n2@500"), ("", "1.n1@0", "1.n1@0"),
+  ])
+  func `ignore a restored dump, and follow a leader of an older release`(own: String, ofRole: String, counted: String) {
+    #expect(Marks(comment: Marks.prefix + own, released: Marks.prefix + ofRole).comment == Marks.prefix + counted)
+  }
+
+  @Test func `of another cluster's dump give way at the first start`() {
+    var marks = Marks(released: Marks.prefix + "8.db1@0 9.db2@7000")
+    _ = marks.add(term("1.n1"), switches: [], end: 300)
+    #expect(marks.stretches == [Stretch(term: term("1.n1"), start: 0)])
+  }
+
+  @Test func `of WAL that is not replayed yet come from the leader, or are unknown`() {
+    let (own, leader) = (marks("1.n1@0"), marks("1.n1@0 3.n2@500"))
+    #expect(own.continued(by: nil, switches: [], end: 900)?.stretches == own.stretches)
+    #expect(own.continued(by: nil, switches: [500], end: 900) == nil)
+    #expect(own.continued(by: leader, switches: [500], end: 900)?.stretches == leader.stretches)
+    #expect(own.continued(by: leader, switches: [], end: 900) == nil)
+  }
+
   @Test func `are told by the history files of timelines`() {
     let text = "1\t0/3000148\tno recovery target specified\n\n2\t1/A0\tno recovery target specified\n"
     #expect(TimelineHistory(timeline: 3, text: text).switches == [0x300_0148, 0x1_0000_00A0])

@@ -34,6 +34,32 @@ private func file(_ services: String, vip: String = "", members: String = member
     #expect(elector.services == configuration.services.map(LeasedService.init))
   }
 
+  @Test func databaseOptionsAndPoolsArrive() throws {
+    let options = """
+      strict: yes, settings: {Max_Connections: 300, log_line_prefix: "%m 'x'"}, hba: [host all all ::1/128 md5], \
+      members: {n3: {promote: no}}
+      """
+    let pools = """
+      pools: {w: {servers: {service: db, role: leader}}, r: {servers: {service: db, role: replica, max_lag: 1MiB}}}
+      """
+    let configuration = try parse(file("db: {kind: postgresql, vip: db, postgresql: {\(options)}}\n\(pools)"))
+    let read = configuration.services[0].postgresql
+    #expect(read.strict && read.settings == ["log_line_prefix=%m 'x'", "max_connections=300"] && read.hba.count == 1)
+    #expect(read.neverPromoted.map(\.text) == ["n3"] && configuration.services[0].synchronousCount(of: 3) == 1)
+    #expect(configuration.pools[0].servers.map(\.endpoint.description) == ["192.0.2.100:5432"])
+    #expect(configuration.pools[1].servers.map(\.name) == ["n1", "n2", "n3"])
+  }
+
+  @Test(arguments: [
+    ("strict: yes, synchronous: 0", "needs a synchronous replica"), ("settings: {port: 1}", "Afloat depends on it"),
+    ("settings: {a: \"x\\ny\"}", "line break"), ("settings: {\"a b\": 1}", "cannot name a setting"),
+    ("hba: [host all all 192.0.2.1 md5]", "prefix length"), ("hba: [host all all 192.0.2.0/24 scram]", "no method"),
+    ("hba: [all all md5]", "must begin with"), ("members: {n9: {promote: no}}", "no member with a database"),
+  ]) func aWrongDatabaseOptionIsNamed(_ option: String, _ words: String) {
+    let found = errors(file("db: {kind: postgresql, vip: db, postgresql: {\(option)}}"))
+    #expect(found.count == 1 && found[0].contains(words), "\(found)")
+  }
+
   @Test func everyKeyArrives() throws {
     let configuration = try parse(
       file(

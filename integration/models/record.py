@@ -4,15 +4,16 @@
 Databases write, copy from a leader and lead; witnesses only vote. The leases, which normally keep all nodes but one from trying,
 are left out, and an old leader goes on until its copies are sealed. A candidate seals a majority, reads the record, leads anew or
 goes on as before, and writes the record. The search plays random histories, each from its seed, in clusters of several sizes.
+A leader's disk may return from a snapshot that is older than the voters' watermarks.
 
---fault plants one of three faults: `memory`, `longest-log` and `early-gate`.
+--fault plants one of the faults that --help lists.
 """
 
 from __future__ import annotations
 
 import random
 import sys
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -22,6 +23,8 @@ FAULTS = {
     "memory": "instead of a record, voters remember the last candidate until they restart",
     "longest-log": "candidates compare the newest reign and the length of their logs, not the registered history",
     "early-gate": "the gate opens before the copies have all that the leader had at its promotion",
+    "restored-leader": "the last leader leads again with whatever its disk has, whatever the voters' watermarks say",
+    "marks-in-dumps": "a restored dump sets the marks back, so that copies cannot tell how much of the last reign they have",
 }
 STEPS = 250
 LONGEST_LOG = 9
@@ -65,6 +68,8 @@ class Node:
     leads: int | None = None
     # For the fault `memory`: the ballot of the last candidate.
     remembered: int | None = 0
+    # The newest write that clients had seen when this voter last heard from a leader.
+    watermark: Entry | None = None
 
 
 class Answer(NamedTuple):
@@ -75,6 +80,7 @@ class Answer(NamedTuple):
     remembered: int | None
     # It leads, by whatever ballot: copies may go on to acknowledge its writes, so its log says little.
     leads: bool
+    watermark: Entry | None
 
 
 @dataclass(slots=True)
@@ -96,10 +102,10 @@ def shared(one: Log, other: Log) -> int:
     return length
 
 
-def held(log: Log, record: Record) -> int:
+def held(log: Log, record: Record, unmarked: Container[int] = ()) -> int:
     """How much the log has of the registered history and of the reign after it."""
     length = shared(log, record.history)
-    if length == len(record.history):
+    if length == len(record.history) and record.reign not in unmarked:
         while length < len(log) and log[length].reign == record.reign:
             length += 1
     return length
@@ -124,12 +130,16 @@ class History:
         self.written = 0
         self.visible: set[Entry] = set()
         self.lost: set[Entry] = set()
+        # Reigns whose mark a dump has removed, and ballots whose candidate has lost power.
+        self.unmarked: set[int] = set()
+        self.ended: set[int] = set()
         self.events: list[tuple[str, tuple[Any, ...]]] = []
 
     def play(self) -> Story | None:
         moves = (
             self.stand, *[self.seal] * 4, *[self.decide] * 2, *[self.accept] * 3, self.write, *[self.copy] * 3,
-            *[self.restart] * (self.fault == "memory"),
+            *[self.restart] * (self.fault == "memory"), *[self.restore_dump] * (self.fault == "marks-in-dumps"),
+            *[self.restore_disk] * (self.fault in (None, "restored-leader")),
         )
         for _ in range(STEPS):
             self.chance.choice(moves)()
@@ -164,7 +174,8 @@ class History:
         node = self.nodes[number]
         if node.sealed < ballot:
             self.note("n{} is sealed by ballot {}", number + 1, ballot)
-            self.candidacies[ballot].answers[number] = Answer(node.record, node.log, node.remembered, node.leads is not None)
+            answer = Answer(node.record, node.log, node.remembered, node.leads is not None, node.watermark)
+            self.candidacies[ballot].answers[number] = answer
             node.sealed = node.remembered = ballot
 
     def decide(self) -> None:
@@ -173,7 +184,7 @@ class History:
         candidacy = self.candidacies[ballot]
         node = self.nodes[candidacy.candidate]
         ready = candidacy.candidate in candidacy.answers and node.sealed == ballot and self.has_majority(len(candidacy.answers))
-        if candidacy.record or not ready:
+        if candidacy.record or not ready or ballot in self.ended:
             return
         last = self.last_record(candidacy)
         mine = self.candidacies[node.leads].record if node.leads is not None else None
@@ -204,6 +215,9 @@ class History:
 
     def may_lead(self, candidacy: Candidacy, last: Record) -> bool:
         """Whether its copy has all that clients have seen: it led last, or no copy among enough of them has more."""
+        log = self.nodes[candidacy.candidate].log
+        if self.fault != "restored-leader" and any(one.watermark not in (None, *log) for one in candidacy.answers.values()):
+            return False
         if last.leader == candidacy.candidate and self.fault != "memory":
             return True
         copies = {number: answer.log for number, answer in candidacy.answers.items()
@@ -212,7 +226,8 @@ class History:
             return False
         if self.fault in ("memory", "longest-log"):
             return newest(copies[candidacy.candidate]) == max(map(newest, copies.values()))
-        return held(copies[candidacy.candidate], last) == max(held(log, last) for log in copies.values())
+        reach = {number: held(log, last, self.unmarked) for number, log in copies.items()}
+        return reach[candidacy.candidate] == max(reach.values())
 
     def accept(self) -> None:
         ballot = self.any_ballot()
@@ -278,6 +293,26 @@ class History:
         successor = self.candidacies[self.registered].candidate
         if ballot < self.registered and successor != leader:
             self.lost = fresh - set(self.nodes[successor].log)
+
+    def restore_dump(self) -> None:
+        record = self.candidacies[self.registered].record
+        assert record
+        self.unmarked.add(record.reign)
+        self.note("a dump removes the mark of reign {}", record.reign)
+
+    def restore_disk(self) -> None:
+        """The leader has led long enough for every voter to have its record and its watermark. Then its disk goes back in time."""
+        candidacy = self.candidacies[self.registered]
+        node = self.nodes[candidacy.candidate]
+        seen = [entry for entry in node.log if entry in self.visible]
+        is_settled = len(candidacy.accepted_by) == len(self.nodes) and all(one.sealed == self.registered for one in self.nodes)
+        if not seen or node.leads is None or not is_settled:
+            return
+        for voter in self.nodes:
+            voter.watermark = seen[-1]
+        node.log, node.leads, node.watermark = node.log[:self.chance.randrange(len(node.log))], None, None
+        self.ended |= {ballot for ballot, one in enumerate(self.candidacies) if one.candidate == candidacy.candidate}
+        self.note("n{} is restored with {} entries", candidacy.candidate + 1, len(node.log))
 
     def restart(self) -> None:
         """A voter loses its memory, not its disk."""

@@ -79,8 +79,9 @@ package struct ServiceViews: Equatable, Sendable {
     guard let leader = leader(of: wanted.service) else { return view.phase == .following }
     guard view.isStreaming, node != leader else { return false }
     guard let limit = wanted.maxLag else { return true }
-    guard let received = view.position, let end = self[leader, wanted.service]?.position else { return false }
-    return (view.unreplayed ?? 0) + (end > received ? end - received : 0) <= limit
+    // Each part is measured at one moment, so the age of a report does not count as lag.
+    guard view.position != nil else { return false }
+    return (view.unreplayed ?? 0) + (self[leader, wanted.service]?.connected?[node.text] ?? 0) <= limit
   }
 
   /// The newest term that any node knows.

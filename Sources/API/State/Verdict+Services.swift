@@ -21,9 +21,12 @@ extension Verdict {
         degraded.append(
           "service \(service.name) is paused: nobody takes over (afloat resume \(service.name) ends that)")
       }
-      degraded +=
-        (copies(of: service, configured, sources) + service.members.flatMap { problems(of: $0, service, configured) })
-        .map { "service \(service.name): \($0)" }
+      var found = copies(of: service, configured, sources)
+      for member in service.members {
+        let ofAgent = NodeName(member.name).flatMap { sources.serviceViews[$0, service.name]?.problems } ?? []
+        found += ofAgent.map { "\(member.name): \($0)" } + problems(of: member, service, configured)
+      }
+      degraded += found.map { "service \(service.name): \($0)" }
     }
   }
 
@@ -50,9 +53,9 @@ extension Verdict {
   /// Without strict mode this lasts a few seconds, until the leader goes on with fewer replicas.
   private static func stalledCommits(_ service: APIService, _ sources: APISources) -> String? {
     guard let leader = service.leader.flatMap({ NodeName($0) }), let view = sources.serviceViews[leader, service.name],
-      let connected = view.connected, connected.count(where: view.copies.contains) < view.acknowledgements
+      let connected = view.connected, view.copies.count(where: { connected[$0.text] != nil }) < view.acknowledgements
     else { return nil }
-    let missing = view.copies.filter { $0 != leader && !connected.contains($0) }.map(\.text).joined(separator: ", ")
+    let missing = view.copies.filter { $0 != leader && connected[$0.text] == nil }.map(\.text).joined(separator: ", ")
     return "service \(service.name): commits wait for a synchronous replica (not connected: \(missing))"
   }
 

@@ -29,9 +29,14 @@ extension DebianCluster {
     return report
   }
 
+  /// `pg_upgrade` and `pg_upgradecluster` start the server for themselves, and a further session would keep them from stopping it.
+  private var isPrivateServer: Bool {
+    lines(of: "\(data)/postmaster.opts").contains { $0.contains("\"-b\"") || $0.contains("hba_file=/tmp/") }
+  }
+
   func report() throws(HookEnd) -> CopyReport {
     if isTorn { return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy") }
-    guard postmaster != nil else {
+    guard postmaster != nil, !isPrivateServer else {
       let isThere = hasData
       return CopyReport(
         role: isThere ? .stopped : .none, holdsUserData: holdsUserData, isFit: false,
@@ -77,7 +82,7 @@ extension DebianCluster {
       try connection.ask("set statement_timeout = 0")
     }
     var report = CopyReport(role: .leader, process: postmaster)
-    if !session.isInHurry {
+    if !session.isInHurry, terms.isLeading {
       report.committed = UInt64(
         try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
     }
@@ -108,6 +113,7 @@ extension DebianCluster {
       let replay = try ReplayState(connection)
       var report = CopyReport(role: .follower, isStreaming: replay.sender != nil)
       (report.isDetached, report.isDelayed) = (replay.isDetached, replay.delay != nil)
+      report.isAhead = !report.isStreaming && leaderPeer.map { isAhead(of: $0) } ?? false
       let waited = Clock.monotonic - began
       let isCaughtUp = replay.waitsForWAL || (report.isStreaming && replay.applied >= state.end)
       if isCaughtUp || (replay.hasReceived && (replay.isHeld || waited >= Self.replayGracePeriod)) {

@@ -58,7 +58,9 @@ extension DebianCluster {
     throws(HookEnd)
   {
     details.problems += try configurationErrors(connection).map { "PostgreSQL would not start again: \($0)" }
-    for row in try connection.ask("select name, setting from pg_settings where pending_restart order by 1") {
+    for row in try connection.ask(
+      "select name, setting from pg_settings where pending_restart and name !~ '^recovery_target' order by 1")
+    {
       guard let name = row[0] else { continue }
       details.pendingRestart.append(name)
       guard isLeader, let limit = Self.limits.first(where: { $0.name == name }),

@@ -42,14 +42,19 @@ extension DebianCluster {
   /// Throws unless everything here is there as well.
   private func compare(_ own: ServerState, with peer: Peer) throws(HookEnd) {
     let report = try report()
-    let replica = report.history.map { LocalReplica($0, wal) }
+    let replica = localReplica(report)
     let remote = try connect(to: peer)
     let other = try ServerState(remote)
     guard own.identity == other.identity else {
       throw holdsUserData ? Self.foreignData(peer.name) : .rebuild(Self.message(for: .foreign, peer.name))
     }
     guard let replica else { throw .tryAgain(report.reason) }
-    let relation = try replica.relation(to: peer, other, remote)
+    let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
+    if relation == .tooOld, hasTemporarySettings {
+      try cleanAutomaticSettings()
+      Threads.sleep(.seconds(1))
+      throw .tryAgain("\(Self.message(for: relation, peer.name)), so it tries the archive")
+    }
     guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
   }
 

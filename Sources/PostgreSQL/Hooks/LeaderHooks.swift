@@ -18,10 +18,13 @@ extension DebianCluster {
     } else {
       if state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
       try adoptTransferredSlots()
+      // With restore_command back, PostgreSQL picks a timeline that the archive does not have yet.
+      if hasTemporarySettings { try cleanAutomaticSettings() }
       try endRecovery(connect())
     }
     let connection = try connect()
-    if terms.acceptsLoss { try dropUnsoundSlots(connection) }
+    if terms.lossAccepted == term { try dropUnsoundSlots(connection) }
+    forgetBeingAhead()
     try forgetLeadersSlots()
     try mark(connection, term)
   }
@@ -111,7 +114,7 @@ extension DebianCluster {
       return try startFollowing()
     }
     try cleanAutomaticSettings()
-    try prepare()
+    try keepArchiveBacklog()
     try start()
   }
 

@@ -48,7 +48,7 @@ extension DebianCluster {
       guard Clock.monotonic < deadline else { throw .tryAgain("\(peer.name) does not lead yet") }
       Threads.sleep(.milliseconds(20))
     }
-    let replica = (try? report())?.history.map { LocalReplica($0, wal) }
+    let replica = (try? report()).flatMap(localReplica)
     let other = try ServerState(remote)
     guard let control = ControlFile(in: data) else {
       guard !holdsUserData || isTorn || !Files.exists("\(data)/base") else {
@@ -62,14 +62,16 @@ extension DebianCluster {
       return false
     }
     if isTorn { return false }
-    let relation = try replica?.relation(to: peer, other, remote)
-    if relation == .ahead { throw .notHere(Self.message(for: .ahead, peer.name)) }
+    var relation: LocalReplica.Relation?
+    if let replica { relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer) }
+    if relation.map({ $0 == .ahead }) ?? isAhead(of: peer) { throw .notHere(Self.message(for: .ahead, peer.name)) }
     if relation == .canFollow, !terms.isReinit {
       try change(to: peer, connect())
       return true
     }
     let fork = replica.flatMap { other.marks.fork(of: $0.history) }
     if relation != .canFollow, relation != .tooOld { try keepDivergedWAL(from: fork) }
+    forgetBeingAhead()
     try spoolOwedSegments()
     guard relation == .diverged, !terms.isReinit, let fork, let replica else { return false }
     return rewind(replica.history, at: fork, to: peer, remote)

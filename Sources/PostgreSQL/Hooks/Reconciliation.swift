@@ -18,21 +18,26 @@ extension DebianCluster {
       do { try step() } catch { errors.append((error as? HookEnd)?.reason ?? "\(error)") }
     }
     attempt { try removeLeftovers(connection) }
+    if hasTemporarySettings, report.isStreaming || report.role == .leader { attempt { try cleanAutomaticSettings() } }
     attempt { try rememberWALDisk() }
     attempt { try makeSlots(connection, reserve: report.role == .leader) }
     if report.role == .leader {
       // A database that an operator has started by hand may not be the leader's.
-      guard report.history?.stretches.last?.term?.node == terms.node, terms.term?.node == terms.node else {
-        return errors
-      }
+      guard terms.isLeading, report.history?.stretches.last?.term?.node == terms.node else { return errors }
       attempt { try reconcileRole(connection) }
       attempt { try inherit(connection) }
+      attempt { try rememberOwnSlots() }
       attempt { try archiveAsLeader(connection) }
     } else {
       attempt { try restartIfUnusable(connection) }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       attempt { try dropLeadersSlots(connection) }
-      attempt { try setSlotSynchronisation(leader.hasFailoverSlots) }
+      attempt {
+        // Only the synchronisation itself can drop a slot that the leader no longer has.
+        let hasSynced =
+          try terms.version >= 17 && connection.holds("exists(select from pg_replication_slots where synced)")
+        try setSlotSynchronisation(leader.hasFailoverSlots || hasSynced)
+      }
       attempt { try remember(leader) }
       archiveAsReplica(leader)
     }
@@ -40,10 +45,6 @@ extension DebianCluster {
   }
 
   private func removeLeftovers(_ connection: Connection) throws(HookEnd) {
-    if hasTemporarySettings {
-      try cleanAutomaticSettings()
-      return reload()
-    }
     let names = settings.entries.filter { entry in
       let required = Self.required.first { $0.0 == entry.name }
       let isUnwanted =
@@ -123,14 +124,19 @@ extension DebianCluster {
   /// Starts the probes that are due, and acts on the leader's last one.
   func watchPeers(_ report: inout CopyReport) {
     guard let leader = leaderPeer, let replay = try? ReplayState(connect()) else { return }
-    let replica = report.isStreaming ? nil : report.history.map { LocalReplica($0, wal) }
+    let replica = report.isStreaming ? nil : localReplica(report)
     for peer in terms.members.keys.compactMap({ try? peer($0.text) }) {
       session.probes.refresh(peer, comparing: peer == leader ? replica : nil)
     }
     let facts = leaderFacts
-    if replay.sender == leader.address, let facts { session.streamedMarks = facts.marks }
+    if replay.sender == leader.address, let facts {
+      session.streamedMarks = facts.marks
+      forgetBeingAhead()
+    }
     guard !report.isStreaming else { return }
-    report.isAhead = facts?.relation == .ahead
+    if let relation = facts?.relation, let replica {
+      report.isAhead = remember(relation, of: replica, to: leader) == .ahead
+    }
     // A paused leader may come back with older data. A receiver that reconnected by itself would overwrite newer WAL with it.
     guard terms.isPaused, runsAsFollower else { return }
     let mayFollow = replay.isDetached && facts?.relation == .canFollow

@@ -15,6 +15,7 @@ final class Archiver: Sendable {
   }
   struct Failure: Sendable {
     var reason: String
+    var marker: String
     /// Seconds since 1970.
     var firstAt: Int64
   }
@@ -68,7 +69,10 @@ final class Archiver: Sendable {
 
   private func work(_ jobs: [Job], command: String, data: String, postmaster: Int32, as account: Account) {
     var inARow = 0
-    for job in jobs where inARow < Self.maximumFailuresInARow && !state.withLock({ $0.isCancelled }) {
+    // Files that keep failing must not hold up the others.
+    let failed = failures
+    for job in jobs.filter({ failed[$0.name] == nil }) + jobs.filter({ failed[$0.name] != nil })
+    where inARow < Self.maximumFailuresInARow && !state.withLock({ $0.isCancelled }) {
       let shell = ["/bin/bash", "-c", Self.script, "archive", "\(postmaster)", data, Self.expand(command, job)]
       do throws(HookEnd) {
         try DebianCluster.run(
@@ -79,7 +83,8 @@ final class Archiver: Sendable {
           inARow += 1
           let now = Clock.unixNanoseconds / 1_000_000_000
           state.withLock {
-            $0.failures[job.name] = Failure(reason: error.reason, firstAt: $0.failures[job.name]?.firstAt ?? now)
+            $0.failures[job.name] = Failure(
+              reason: error.reason, marker: job.marker, firstAt: $0.failures[job.name]?.firstAt ?? now)
           }
           continue
         }

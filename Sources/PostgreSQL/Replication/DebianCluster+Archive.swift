@@ -26,17 +26,27 @@ extension DebianCluster {
 
   var owedSegments: [String] { archiveCommand == nil ? [] : files(marked: ".owed") }
 
-  private func owe(_ name: String) -> Bool {
-    let file = account.acting { open("\(statusDirectory)/\(name).owed", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600) }
+  private func mark(_ name: String, as suffix: String = ".owed") -> Bool {
+    let file = account.acting { open("\(statusDirectory)/\(name)\(suffix)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600) }
     return file >= 0 && close(file) == 0
   }
 
-  /// PostgreSQL's archiver then has nothing left, so a shutdown does not wait for a slow archive.
+  /// PostgreSQL's archiver then has nothing left, so a shutdown does not wait for a slow archive. A primary keeps every file that
+  /// is not marked as done.
   func takeOverArchiveBacklog() {
     guard archiveCommand != nil else { return }
-    for name in files(marked: ".ready") where owe(name) {
-      try? move("\(statusDirectory)/\(name).ready", to: "\(statusDirectory)/\(name).done")
+    for name in files(marked: ".ready") {
+      try? move("\(statusDirectory)/\(name).ready", to: "\(statusDirectory)/\(name).owed")
     }
+  }
+
+  /// Before a start: from then on `wal_keep_size` keeps the owed files, and PostgreSQL's archiver leaves them to Afloat.
+  func keepArchiveBacklog() throws(HookEnd) {
+    takeOverArchiveBacklog()
+    try prepare()
+    // Afloat's value cannot win over this file.
+    if settings.entry("wal_keep_size")?.file == automaticFile, !owedSegments.isEmpty { try? spoolOwedSegments() }
+    for name in owedSegments { _ = mark(name, as: ".done") }
   }
 
   /// Of a new leader: marks the complete segments of earlier timelines, from the first one that the previous leader had not archived.
@@ -47,7 +57,13 @@ extension DebianCluster {
       $0.start(size: size) >= first.start(size: size) && $0.timeline != history.timeline
         && history.needs($0, size: size)
     }
-    guard owed.allSatisfy({ owe($0.name) }) else { throw .tryAgain("\(statusDirectory) cannot be written") }
+    // PostgreSQL archives a timeline's history file before its segments.
+    let timelines = zip(history.ancestors.dropFirst(), history.switches).filter { $1 >= first.start(size: size) }
+    let names = owed.map(\.name) + timelines.map { WALDirectory.historyFile(of: $0.0) }
+    for name in files(marked: ".inherited") { discard("\(statusDirectory)/\(name).inherited") }
+    // The previous leader reads this mark, when it finds that the archive refuses its own copy of a file.
+    if let oldest = wal.segments.first { _ = mark(oldest.name, as: ".inherited") }
+    guard names.allSatisfy({ mark($0) }) else { throw .tryAgain("\(statusDirectory) cannot be written") }
     if let oldest = wal.segments.first, oldest.start(size: size) > first.start(size: size) {
       session.notify(
         "the archive may lack the WAL from \(first.name) to \(oldest.name) until the previous leader is back")
@@ -63,13 +79,14 @@ extension DebianCluster {
     for name in owedSegments where Files.exists("\(wal.path)/\(name)") {
       try makeDirectory(spool)
       try keepCopy(of: "\(wal.path)/\(name)", as: "\(spool)/\(name)")
+      _ = mark(name, as: ".done")
       discard("\(statusDirectory)/\(name).owed")
     }
   }
 
   /// `pg_rewind` brings the leader's marks along, and those files are the leader's to archive.
   func forgetArchiveBacklog() {
-    for suffix in [".ready", ".owed"] {
+    for suffix in [".ready", ".owed", ".inherited"] {
       for name in files(marked: suffix) { discard("\(statusDirectory)/\(name)\(suffix)") }
     }
   }
@@ -93,7 +110,7 @@ extension DebianCluster {
     archive { name in failures[name].map { $0.firstAt < succeededAt } ?? false }
   }
 
-  /// A failure counts as a duplicate if the leader has the file too, and has archived up to a later one.
+  /// A failure counts as a duplicate if the leader had the file too, and has archived up to a later one.
   func archiveAsReplica(_ leader: LeaderFacts) {
     let (failures, size) = (session.archiver.failures, wal.segmentSize)
     archive { name in
@@ -144,7 +161,9 @@ extension DebianCluster {
     details.archiveBacklog = count
     let age = lists.compactMap { $0.first.flatMap(Files.age) }.max() ?? .zero
     guard age >= Self.backlogWarningTime || count >= Self.backlogWarningCount else { return }
-    let cause = session.archiver.failures.min { $0.key < $1.key }?.value.reason ?? "see /var/log/postgresql"
+    let failure = session.archiver.failures.min { $0.key < $1.key }?.value
+    let cause =
+      failure.map { "\($0.reason); remove \($0.marker) if the archive has this file" } ?? "see /var/log/postgresql"
     let message = "the archive has a backlog of \(count) WAL file\(count == 1 ? "" : "s") (\(cause))"
     if age >= Self.backlogProblemTime { details.problems.append(message) } else { details.notes.append(message) }
   }

@@ -1,6 +1,5 @@
 // Replication slots: one physical slot for each member, and the logical slots of consumers, which do not replicate.
 
-internal import Control
 internal import Glibc
 internal import Kernel
 internal import Primitives
@@ -40,13 +39,13 @@ extension DebianCluster {
     (try? connection.ask("select pg_drop_replication_slot('\(slot)')")) != nil
   }
 
-  private func logicalSlots(_ connection: Connection, where condition: String = "true") throws(HookEnd) -> [String] {
+  func logicalSlots(_ connection: Connection, where condition: String = "true") throws(HookEnd) -> [String] {
     try connection.values("select slot_name from pg_replication_slots where slot_type = 'logical' and \(condition)")
   }
 
   // MARK: Slots that a former leader leaves behind
 
-  private var leadersSlotsFile: String { "\(configuration)/afloat.slots" }
+  var leadersSlotsFile: String { "\(configuration)/afloat.slots" }
 
   /// The state file of each logical slot, by name.
   var logicalSlotFiles: [(name: String, state: SlotFile)] {
@@ -77,10 +76,21 @@ extension DebianCluster {
     try forgetLeadersSlots()
   }
 
+  private var ownSlotsFile: String { "\(store)/own-slots" }
+
+  /// Of a leader, for the day when its data is restored.
+  func rememberOwnSlots() throws(HookEnd) {
+    let names = logicalSlotFiles.map(\.name)
+    guard !names.isEmpty || Files.exists(ownSlotsFile) else { return }
+    try makeDirectory(store)
+    try write(ownSlotsFile, names.map { "\($0)\n" }.joined(), mode: 0o600)
+  }
+
   /// After an accepted loss a consumer may be ahead of the data, and would skip changes unnoticed.
   func dropUnsoundSlots(_ connection: Connection) throws(HookEnd) {
     let names = try logicalSlots(connection)
-    try noteLost(names)
+    // A restored backup has no slots at all.
+    try noteLost(Set(names + lines(of: ownSlotsFile)).sorted())
     for name in names {
       try connection.ask(
         "select pg_terminate_backend(active_pid, 1000) from pg_replication_slots where slot_name = '\(name)'")
@@ -102,7 +112,7 @@ extension DebianCluster {
     "the logical slot \(slot) was lost in a change of leader: create it again, and resynchronise its consumer"
   }
 
-  private func noteLost(_ names: [String]) throws(HookEnd) {
+  func noteLost(_ names: [String]) throws(HookEnd) {
     guard !names.isEmpty else { return }
     for name in names { session.notify(Self.loss(of: name)) }
     try makeDirectory(store)
@@ -115,6 +125,7 @@ extension DebianCluster {
 
   /// On the disk, since all nodes may lose power before this one is promoted.
   func remember(_ leader: LeaderFacts) throws(HookEnd) {
+    discard(ownSlotsFile)
     let unarchived = archiveCommand == nil ? nil : leader.unarchived
     guard unarchived != nil || !leader.logicalSlots.isEmpty || Files.exists(leaderFile) else { return }
     try makeDirectory(store)
@@ -130,70 +141,5 @@ extension DebianCluster {
     let present = try logicalSlots(connection)
     try noteLost(known.dropFirst().filter { !present.contains($0) })
     try remove([leaderFile])
-  }
-
-  // MARK: Moves
-
-  /// `CHECKPOINT NAME:STATE …` of a leader that has shut down in order. The files are final only then.
-  var slotTransfer: String? {
-    guard let control = ControlFile(in: data), control.isShutDownPrimary else { return nil }
-    let slots = logicalSlotFiles.prefix(DatabaseDetails.maximumSlotCount).map {
-      "\($0.name):\($0.state.bytes.hexadecimal)"
-    }
-    return slots.isEmpty ? nil : (["\(control.checkpoint)"] + slots).joined(separator: " ")
-  }
-
-  /// Installs the previous leader's slots, and restarts this standby, which reads slots only at its start.
-  func adoptTransferredSlots() throws(HookEnd) {
-    let words = terms.transfer.split(separator: " ")
-    guard let checkpoint = words.first.flatMap({ UInt64($0) }) else { return }
-    let connection = try connect()
-    let present = try logicalSlots(connection, where: "not temporary")
-    let offered: [(name: String, state: SlotFile)] = words.dropFirst().compactMap { word in
-      let parts = word.split(separator: ":").map(String.init)
-      guard parts.count == 2, SlotFile.isName(parts[0]), !present.contains(parts[0]) else { return nil }
-      return [UInt8](hexadecimal: parts[1]).flatMap(SlotFile.init).map { (parts[0], $0) }
-    }
-    guard !offered.isEmpty else { return }
-    let used = Int(try connection.row("select count(*) from pg_replication_slots where not temporary")[0]) ?? 0
-    let room = (settings["max_replication_slots"].flatMap { Int($0) } ?? 10) - used
-    // The server would refuse to start with a wrong level or too many slots. A restart is no use with an error in its files.
-    guard try ServerState(connection).end > checkpoint, settings["wal_level"] == "logical", room > 0,
-      try configurationErrors(connection).isEmpty, (try? waitForPackage()) != nil
-    else { return try noteLost(offered.map(\.name)) }
-    try setSource(nil)
-    try stop(inOrder: true)
-    let oldest = wal.segments.first?.start(size: wal.segmentSize) ?? .max
-    let kept = offered.filter { $0.state.restartPosition >= oldest }.prefix(room)
-    try write(leadersSlotsFile, kept.map { "\($0.name)\n" }.joined(), mode: 0o644)
-    for (name, state) in kept {
-      // PostgreSQL removes a directory with this suffix, so a crash leaves no half slot.
-      let path = "\(data)/pg_replslot/\(name)"
-      try makeDirectory("\(path).tmp")
-      try write("\(path).tmp/state", state.bytes, mode: 0o600, isTheirs: true)
-      try move("\(path).tmp", to: path)
-    }
-    try noteLost(offered.map(\.name).filter { name in !kept.contains { $0.name == name } })
-    try startFollowing()
-  }
-}
-
-/// `pg_replslot/NAME/state`, whose first fields are the same in all supported versions.
-struct SlotFile {
-  let bytes: [UInt8]
-
-  /// Nil for a physical or temporary slot.
-  init?(logical bytes: [UInt8]) {
-    guard bytes.count >= 104, bytes.number(at: 80, count: 4) != 0, bytes.number(at: 84, count: 4) == 0 else {
-      return nil
-    }
-    self.bytes = bytes
-  }
-
-  var restartPosition: UInt64 { bytes.number(at: 96, count: 8) }
-
-  static func isName(_ name: String) -> Bool {
-    (1...63).contains(name.utf8.count)
-      && name.utf8.allSatisfy { (97...122).contains($0) || (48...57).contains($0) || $0 == 95 }
   }
 }

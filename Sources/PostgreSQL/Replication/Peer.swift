@@ -65,7 +65,7 @@ struct LocalReplica: Sendable {
     case canFollow
     case foreign
     case diverged
-    /// It has complete records that this very leader wrote in its present term, and has lost.
+    /// It has complete records that the leader once had, and has lost.
     case ahead
     /// The leader has removed WAL that the replica lacks.
     case tooOld
@@ -75,9 +75,16 @@ struct LocalReplica: Sendable {
   /// The WAL page with the last replayed record, up to its end. Marks cannot tell two histories apart that one term wrote.
   var lastPage: [UInt8]?
   var segmentSize: UInt64
+  /// An operator has given up the writes of its last term that the leader lacks.
+  var isLossAccepted: Bool
+  /// It has complete records beyond the replayed ones.
+  var isDelayed: Bool
 
-  init(_ history: History, _ wal: WALDirectory) {
+  init(_ history: History, _ wal: WALDirectory, isDelayed: Bool, lossAccepted: Term?) {
+    self.isDelayed = isDelayed
     self.history = history
+    isLossAccepted =
+      lossAccepted.map { accepted in history.stretches.allSatisfy { $0.term.map { $0 < accepted } ?? true } } ?? false
     let (size, start) = (wal.segmentSize, Self.pageStart(history))
     segmentSize = size
     let segment = wal.segments.last { $0.name.hasSuffix(Segment.number(of: start, size: size)) }
@@ -98,12 +105,16 @@ struct LocalReplica: Sendable {
       // A follower there is about to lead, and may have yet to receive or to replay what is here.
       return history.isPrefix(of: there) || there.isPrefix(of: history) ? .canFollow : .diverged
     }
-    let hasSamePage = history.applied > other.end ? false : try hasSamePage(remote)
+    if other.marks.fork(of: history) != nil { return .diverged }
+    let isOwnTerm = history.stretches.last == there.stretches.last && there.stretches.last?.term?.node == peer.name
+    let hasSamePage =
+      (isDelayed && isOwnTerm ? history.end : history.applied) > other.end ? false : try hasSamePage(remote)
     if hasSamePage ?? history.isPrefix(of: there) {
       return try Self.keepsLog(remote, from: history.end) ? .canFollow : .tooOld
     }
-    let isOwnTerm = history.stretches.last == there.stretches.last && there.stretches.last?.term?.node == peer.name
-    return isOwnTerm ? .ahead : .diverged
+    // Where the marks agree and the content differs, one term was written twice.
+    let isRewritten = history.isPrefix(of: there) && there.stretches.last?.term?.node == peer.name
+    return (isOwnTerm || isRewritten) && !isLossAccepted ? .ahead : .diverged
   }
 
   /// Nil if one side lacks the page.

@@ -13,7 +13,7 @@ struct LeaderFacts: Sendable {
   var relation: LocalReplica.Relation?
   /// The oldest segment that the leader has not archived.
   var unarchived: Segment?
-  /// The oldest segment on the leader's disk.
+  /// The oldest segment that the leader had at its promotion.
   var oldest: Segment?
   var logicalSlots: [String]
   var hasFailoverSlots: Bool
@@ -26,7 +26,7 @@ struct LeaderFacts: Sendable {
       select (select name from (select pg_walfile_name(pg_current_wal_flush_lsn()) union all
           select left(name, 24) from pg_ls_dir('pg_wal/archive_status', true, false) name
           where name ~ '^[0-9A-F]{24}\\.(ready|owed)$') waiting (name) order by substr(name, 9) collate "C" limit 1),
-        (select name from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$' order by substr(name, 9) collate "C" limit 1)
+        (select max(name) from pg_ls_dir('pg_wal/archive_status', true, false) name where name ~ '\\.inherited$')
       """)
     (unarchived, oldest) = (Segment(names[0]), Segment(names[1]))
     let slots = try remote.ask(

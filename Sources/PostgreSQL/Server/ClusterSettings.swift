@@ -206,7 +206,7 @@ extension DebianCluster {
     try connection.values(
       """
       select format('%s, line %s: %s', sourcefile, sourceline, concat_ws(': ', name, error)) from pg_file_settings
-        where error is not null and not exists(
+        where error is not null and sourcefile is not null and not exists(
           select from pg_settings known where known.name = lower(pg_file_settings.name) and pending_restart)
       union all select format('%s, line %s: %s', current_setting('hba_file'), line_number, error)
         from pg_hba_file_rules where error is not null

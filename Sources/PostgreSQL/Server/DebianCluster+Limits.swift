@@ -1,4 +1,4 @@
-// Settings that would keep a server from running as a standby: limits below the leader's, and the targets of an earlier restore.
+// Settings that would keep a server from running as a standby: limits below the leader's, and the leftovers of a restore.
 
 internal import Kernel
 internal import Primitives
@@ -10,7 +10,6 @@ extension DebianCluster {
     ("max_wal_senders", "max_wal_senders", 10), ("max_prepared_transactions", "max_prepared_xacts", 0),
     ("max_locks_per_transaction", "max_locks_per_xact", 64),
   ]
-  private static let temporary = Array("# by Afloat, for one start".utf8)
 
   /// The values of the leader that wrote the data.
   var leadersLimits: [String: Int] {
@@ -23,34 +22,45 @@ extension DebianCluster {
     }
   }
 
-  /// The leader's values where the files set less. The lower value then shows as a pending restart.
-  var limitsBelowLeaders: [(name: String, value: Int)] {
+  var automaticFile: String { "\(data)/postgresql.auto.conf" }
+  /// The lines that Afloat has added to it. A comment would not survive `ALTER SYSTEM`.
+  private var temporaryFile: String { "\(configuration)/afloat.temporary" }
+  var hasTemporarySettings: Bool { Files.exists(temporaryFile) }
+
+  /// Before a start as a standby. The lines stay until the replica streams or is promoted; a lower limit then shows as pending.
+  func addTemporarySettings() throws(HookEnd) {
+    try cleanAutomaticSettings()
+    let own = try DebianCluster(terms, session).settings
     let leaders = leadersLimits
-    return Self.limits.compactMap { limit in
-      let own = settings[limit.name].flatMap { Int($0) } ?? limit.usual
-      // The line of an earlier attempt is about to be removed.
-      let isTemporary = hasTemporarySettings && settings.entry(limit.name)?.file == automaticFile
-      return leaders[limit.name].flatMap { $0 > own || ($0 == own && isTemporary) ? (limit.name, $0) : nil }
+    var added = Self.limits.compactMap { limit in
+      leaders[limit.name].flatMap {
+        $0 > own[limit.name].flatMap { Int($0) } ?? limit.usual ? ServerSettings.line(limit.name, "\($0)") : nil
+      }
     }
+    // A deposed leader would take the newest timeline from the archive, and then could neither start nor be compared.
+    if own["restore_command"] ?? "" != "" { added.append(ServerSettings.line("restore_command", "")) }
+    guard !added.isEmpty else { return }
+    try write(temporaryFile, added.joined(), mode: 0o644)
+    try write(
+      automaticFile, (read(automaticFile) ?? []) + Array("\n\(added.joined())".utf8), mode: 0o600, isTheirs: true)
   }
 
-  var automaticFile: String { "\(data)/postgresql.auto.conf" }
-  var hasTemporarySettings: Bool { read(automaticFile)?.contains(Self.temporary) ?? false }
-
-  /// Removes recovery targets and the lines of an earlier start from postgresql.auto.conf, which wins over all other files.
-  func cleanAutomaticSettings(adding limits: [(name: String, value: Int)] = []) throws(HookEnd) {
-    let before = read(automaticFile) ?? []
-    let lines = before.split(separator: UInt8(ascii: "\n"))
-    let kept = lines.filter {
-      !$0.contains(Self.temporary) && !(ServerSettings.setting(in: $0)?.name.hasPrefix("recovery_target") ?? false)
+  /// Removes the temporary lines and recovery targets from postgresql.auto.conf, which wins over all other files.
+  func cleanAutomaticSettings() throws(HookEnd) {
+    let lines = (read(automaticFile) ?? []).split(separator: UInt8(ascii: "\n"))
+    var kept = lines.filter { !(ServerSettings.setting(in: $0)?.name.hasPrefix("recovery_target") ?? false) }
+    if kept.count < lines.count {
+      session.notify("removed the recovery target of an earlier restore from \(automaticFile)")
     }
-    guard kept.count < lines.count || !limits.isEmpty else { return }
-    let added = limits.map { Array("\($0.name) = \($0.value) ".utf8) + Self.temporary }
-    try write(automaticFile, (kept.map(Array.init) + added).flatMap { $0 + [10] }, mode: 0o600, isTheirs: true)
-    let targets = settings.entries.filter { $0.file == automaticFile && $0.name.hasPrefix("recovery_target") }
-    if !targets.isEmpty {
-      session.notify(
-        "removed \(targets.map(\.name).joined(separator: ", ")) of an earlier restore from \(automaticFile)")
+    for added in self.lines(of: temporaryFile).compactMap({ ServerSettings.setting(in: Array($0.utf8)[...]) }) {
+      if let index = kept.lastIndex(where: { ServerSettings.setting(in: $0).map { $0 == added } ?? false }) {
+        kept.remove(at: index)
+      }
     }
+    if kept.count < lines.count {
+      try write(automaticFile, kept.flatMap { Array($0) + [10] }, mode: 0o600, isTheirs: true)
+      reload()
+    }
+    if hasTemporarySettings { try? Files.remove(temporaryFile) }
   }
 }

@@ -17,9 +17,8 @@ extension DebianCluster {
     try setAcknowledging("ANY 1 (*)", isKnown: true)
     // A new copy has brought the leader's postgresql.auto.conf along.
     let fresh = try DebianCluster(terms, session)
-    fresh.takeOverArchiveBacklog()
-    try fresh.prepare()
-    try fresh.cleanAutomaticSettings(adding: fresh.limitsBelowLeaders)
+    try fresh.keepArchiveBacklog()
+    try fresh.addTemporarySettings()
     try start()
   }
 
@@ -150,6 +149,8 @@ extension DebianCluster {
       for child in children(of: pid) where child.title.contains(": walsender ") {
         if !child.title.contains(": walsender \(Self.role) ") { kill(child.pid, SIGTERM) }
       }
+      // The shutdown checkpoint marks the owed files as ready again.
+      takeOverArchiveBacklog()
       Threads.sleep(.milliseconds(3))
     }
     return true

@@ -140,6 +140,7 @@ package struct ServiceSimulation {
     service.patience = .milliseconds(400)
     if setup.seed % 4 == 0 { (service.order, service.failback) = (service.databases, .milliseconds(100)) }
     service.comparisonTimeout = .seconds(2)
+    service.marksEachStart = setup.seed % 3 != 0
     if setup.seed % 7 == 0, databases > 2 {
       service.neverLeading = [names[databases - 1]]
       service.synchronous = min(service.synchronous, databases - 2)
