@@ -129,7 +129,11 @@ final class ServiceLane: @unchecked Sendable {
   /// - Parameter hooks: nil if they are as before.
   func take(_ setup: ServiceSetup, hooks: (any ServiceHooks)?) {
     queue.async { [self] in
-      if let hooks { self.hooks = hooks }
+      // The details of the previous configuration would hide a pending restart.
+      if let hooks {
+        (self.hooks, database) = (hooks, nil)
+        publish()
+      }
       var setup = setup
       setup.secret = node.setup.secret
       guard setup != node.setup else { return }

@@ -36,6 +36,9 @@ struct ServiceCommand: ParsableCommand {
   private static let readyTimeout = TimeSpan.seconds(600)
   /// For the member to begin.
   private static let beginTimeout = TimeSpan.seconds(60)
+  /// Members report at least this often.
+  private static let reportInterval = TimeSpan.seconds(1)
+  private static let detailsTimeout = TimeSpan.seconds(10)
   private static let pollInterval = TimeSpan.milliseconds(200)
 
   func validate() throws {
@@ -43,12 +46,36 @@ struct ServiceCommand: ParsableCommand {
   }
 
   func run() throws {
-    if let node { try command(node) } else { try restartAll() }
+    if let node { try command(node) } else { try restartUntilNothingIsPending() }
     if connection.json { Terminal.write(try JSONLine.text(try state())) }
   }
 
+  /// A member may report a changed setting only after the order was chosen, so there can be a second round.
+  private func restartUntilNothingIsPending() throws {
+    var pending: [String] = []
+    for _ in 0..<2 {
+      try restartAll()
+      pending = try settledState().members.flatMap { member in
+        (member.database?.pendingRestart ?? []).map { "\($0) on \(member.name)" }
+      }
+      if pending.isEmpty { return }
+    }
+    throw failure("a restart is still pending for \(pending.joined(separator: ", "))")
+  }
+
+  /// After a reload or a restart, a server's details come with its next checks.
+  private func settledState() throws -> APIService {
+    Threads.sleep(Self.reportInterval)
+    let deadline = Clock.monotonic + Self.detailsTimeout
+    while true {
+      let now = try state()
+      if Clock.monotonic >= deadline || now.members.allSatisfy({ $0.database != nil || $0.fit != true }) { return now }
+      Threads.sleep(Self.pollInterval)
+    }
+  }
+
   private func restartAll() throws {
-    let first = try state()
+    let first = try settledState()
     let databases = first.members.filter { $0.role != "witness" }
     guard let leader = databases.first(where: { $0.name == first.leader }) else {
       throw failure("no node leads \(service) (afloat services \(service) says why)")

@@ -34,12 +34,14 @@ package struct LocalCopy: Hashable, Sendable {
 
   /// Each failure in a row doubles the wait, up to the interval between looks.
   mutating func note(_ outcome: HookOutcome, of hook: Hook, _ setup: ServiceSetup, _ now: Instant) {
+    // A candidate asks for many checks. Those of a stopped database fail, and must not put its start off again and again.
+    guard hook != .check else { return }
     switch outcome {
-    case .done, .needsRebuild: if hook != .check { failures = 0 }
+    case .done, .needsRebuild: failures = 0
     case .retry:
       retryAt = now + max(setup.retry, min(setup.retry * (1 << min(failures, 16)), setup.every))
-      if hook != .check { failures += 1 }
-    case .refused: if hook != .check { retryAt = now + setup.patience }
+      failures += 1
+    case .refused: retryAt = now + setup.patience
     }
   }
 

@@ -24,7 +24,8 @@ extension DebianCluster {
     if report.role == .follower, report.start != "", !session.isInHurry { watchPeers(&report) }
     if isDue, report.start != "", let connection = try? connect() {
       if !terms.isPaused { problems += reconcile(report, connection) }
-      session.details = details(report, connection, problems: problems)
+      // The files may have changed meanwhile.
+      session.details = try? DebianCluster(terms, session).details(report, connection, problems: problems)
     }
     return report
   }

@@ -19,8 +19,11 @@ extension DebianCluster {
       if state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
       try adoptTransferredSlots()
       // With restore_command back, PostgreSQL picks a timeline that the archive does not have yet.
-      if hasTemporarySettings { try cleanAutomaticSettings() }
+      let hadTemporary = hasTemporarySettings
+      if hadTemporary { try cleanAutomaticSettings() }
       try endRecovery(connect())
+      // At the first start no client and no replica is there yet, so a lowered limit can come into force.
+      if hadTemporary, state.marks.stretches.isEmpty, try needsRestart(connect()) { try restart() }
     }
     let connection = try connect()
     if terms.lossAccepted == term { try dropUnsoundSlots(connection) }

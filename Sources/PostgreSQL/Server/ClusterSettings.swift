@@ -27,7 +27,10 @@ extension DebianCluster {
     try write("\(configuration)/start.conf", "manual\n", mode: 0o644)
     try write(passwordFile, "*:*:*:\(Self.role):\(terms.secret)\n", mode: 0o600, isTheirs: true)
     let changes = try [includeDirectory(), writeConfiguredSettings(), writeOwnSettings(), writeAccess()]
-    if changes.contains(true) { reload() }
+    guard changes.contains(true), postmaster != nil else { return }
+    reload()
+    // The sessions learn of it a moment later.
+    Threads.sleep(.milliseconds(50))
   }
 
   /// A replaced postgresql.conf may lack Debian's line.

@@ -1,0 +1,95 @@
+// The comparison of the replica here with another member's server: by the marks, and by the content of the WAL.
+
+internal import Primitives
+internal import Services
+
+/// The last WAL page before a position, up to that position. Marks cannot tell two histories apart that one term wrote.
+struct WALSample: Sendable {
+  private let start: UInt64
+  private let bytes: [UInt8]
+  private let segmentSize: UInt64
+
+  /// Nil if the segment is gone.
+  init?(before position: UInt64, in wal: WALDirectory) {
+    let (size, pageSize) = (wal.segmentSize, WALDirectory.pageSize)
+    let last = (max(position, 1) - 1) / pageSize * pageSize
+    guard let segment = wal.segments.last(where: { $0.name.hasSuffix(Segment.number(of: last, size: size)) }) else {
+      return nil
+    }
+    // A switch of segments leaves the remaining pages empty.
+    var (written, empty) = (segment.start(size: size), last + pageSize)
+    while empty - written > pageSize {
+      let middle = written + (empty - written) / pageSize / 2 * pageSize
+      if wal.page(at: middle, in: segment, size: size) == nil { empty = middle } else { written = middle }
+    }
+    guard let page = wal.page(at: written, in: segment, size: size), position > written else { return nil }
+    (start, bytes, segmentSize) = (written, Array(page.prefix(Int(position - written))), size)
+  }
+
+  /// Nil if the other server lacks the segment.
+  func matches(_ remote: Connection) throws(HookEnd) -> Bool? {
+    let found = try remote.values(
+      """
+      select encode(pg_read_binary_file('pg_wal/' || max(name collate "C"), \(start % segmentSize), \(bytes.count), true), 'hex')
+      from pg_ls_waldir() where name ~ '^[0-9A-F]{8}\(Segment.number(of: start, size: segmentSize))$'
+      """)
+    return found.first.flatMap { [UInt8](hexadecimal: $0) }.map { $0 == bytes }
+  }
+}
+
+struct LocalReplica: Sendable {
+  enum Relation: Sendable {
+    case canFollow
+    case foreign
+    case diverged
+    /// It has complete records that the leader wrote, and has lost.
+    case ahead
+    /// The leader has removed WAL that the replica lacks.
+    case tooOld
+  }
+
+  let history: History
+  /// Before the end of the last replayed record.
+  private let sample: WALSample?
+  /// An operator has given up the writes of its terms that the leader lacks.
+  private let isLossAccepted: Bool
+  /// It has complete records beyond the replayed ones.
+  private let isDelayed: Bool
+
+  init(_ history: History, _ wal: WALDirectory, isDelayed: Bool, lossAccepted: Term?) {
+    self.history = history
+    self.isDelayed = isDelayed
+    isLossAccepted =
+      lossAccepted.map { accepted in history.stretches.compactMap(\.term).allSatisfy { $0 < accepted } } ?? false
+    sample = WALSample(before: history.applied, in: wal)
+  }
+
+  /// Read `other` after this replica, since a leader goes on writing.
+  func relation(to peer: Peer, _ other: ServerState, _ remote: Connection) throws(HookEnd) -> Relation {
+    guard history.identity == other.identity else { return .foreign }
+    let there = other.marks.history(other.identity, switches: [], end: other.end, applied: other.end)
+    guard other.isLeader else {
+      // A follower there is about to lead, and may have yet to receive or to replay what is here.
+      return history.isPrefix(of: there) || there.isPrefix(of: history) ? .canFollow : .diverged
+    }
+    if other.marks.fork(of: history) != nil { return .diverged }
+    let isPresentTerm = history.stretches.last == there.stretches.last
+    let isBeyond = (isDelayed && isPresentTerm ? history.end : history.applied) > other.end
+    // A standby from before the first start has no marks, so the content decides alone.
+    if try isBeyond ? false : sample?.matches(remote) ?? history.isPrefix(of: there) {
+      return try Self.keepsLog(remote, from: history.end) ? .canFollow : .tooOld
+    }
+    // The leader itself wrote this term, the marks agree, and the data does not.
+    let wasLost = history.stretches.last?.term?.node == peer.name && (isPresentTerm || history.isPrefix(of: there))
+    return wasLost && !isLossAccepted ? .ahead : .diverged
+  }
+
+  /// Whether the server still has its write-ahead log from this position on. The name of a segment ends with its number.
+  static func keepsLog(_ server: Connection, from position: UInt64) throws(HookEnd) -> Bool {
+    try server.holds(
+      """
+      min(substr(name, 9) collate "C") <= substr(pg_walfile_name('0/1'::pg_lsn + \(position)), 9)
+      from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'
+      """)
+  }
+}
