@@ -21,4 +21,15 @@ services:
     prefer: [n1, n2]
     postgresql:
       cluster: 15/main               # as pg_lsclusters lists it
-      synchronous: 1                 # other copies that have each write before it is acknowledged
+      synchronous: 1                 # replicas that have each write before it is acknowledged
+      strict: no                     # yes: commits wait rather than go on with one copy
+      settings: {max_connections: 300}
+      hba: ["host all all 192.0.2.0/24 scram-sha-256"]
+      members: {n2: {promote: yes}}  # no: a replica that never leads
+
+listeners:
+  reads: {bind: ["*:6433"], mode: tcp, pool: reads}
+
+pools:
+  writes: {servers: {service: db, role: leader}}
+  reads: {servers: {service: db, role: replica, max_lag: 16MiB}, when_all_down: {pool: writes}}

@@ -29,7 +29,7 @@ listeners.NAME.routes:
   - [{static: {root: /srv}}]
 pools.NAME.affinity: [{cookie: {}}]
 pools.NAME.check: [{http: /}]
-pools.NAME.servers: [{dns: localhost, port: 8080}, {members: {label: app}, port: 8080}]
+pools.NAME.servers: [{dns: localhost, port: 8080}, {members: {label: app}, port: 8080}, {service: NAME, role: replica}]
 pools.NAME.tls: [{}]
 api: [{listen: "127.0.0.1:7780"}]
 alerts: [[{run: /bin/true}], [{mail: root, smtp: {server: localhost}}]]
