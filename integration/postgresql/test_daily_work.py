@@ -1,0 +1,76 @@
+"""Settings for all nodes, restarts, a new copy, members that never lead, strict mode, and the adoption of running standbys."""
+
+import json
+
+from database_operator import DATA, ETC, UNIT, Operated
+from database_system import NETWORK, TABLE, at_once
+
+from lab import wait_until
+
+
+def shown(system, name):
+    return {system.sql(one, f"show {name}") for one in system.machines}
+
+
+def test_settings_restarts_and_strict_mode(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    for connections, moves in ((150, True), (40, False)):
+        system.configure(f"settings: {{max_connections: {connections}, work_mem: 9MB}}, hba: [host all nobody {NETWORK} reject]")
+        system.wait_for_status(leader, "on n1, n2, n3: a restart is pending for max_connections")
+        leader.run("afloat", "service", "db", "restart", timeout=180)
+        assert shown(system, "max_connections") == {str(connections)} and shown(system, "work_mem") == {"9MB"}
+        before, leader = leader, system.wait_until_ok()
+        assert (leader is not before) == moves
+    assert "nobody" in system.sql(leader, "select user_name from pg_hba_file_rules")
+
+    system.configure("settings: {work_mem: plenty}")
+    system.wait_for_status(leader, '^DEGRADED.*invalid value for parameter "work_mem"')
+    assert shown(system, "work_mem") == {"9MB"}
+
+    synchronous, spare = system.others(leader)
+    system.configure(f"strict: yes, members: {{{spare.name}: {{promote: no}}}}")
+    wait_until(lambda: spare.name not in system.sql(leader, "show synchronous_standby_names"), 20, "one synchronous replica", every=0.5)
+    system.wait_until_ok()
+    assert "cannot lead" in leader.run("afloat", "move", "db", spare.name, check=False).stderr
+    assert "move the service first" in spare.run("afloat", "service", "db", "reinit", leader.name, check=False).stderr
+    stray = spare.path(f"{DATA}/stray")
+    stray.touch()
+    leader.run("afloat", "service", "db", "reinit", spare.name, timeout=180)
+    assert not stray.exists() and system.rows(spare) == 0
+
+    synchronous.cut_power()
+    system.wait_for_status(spare, "^CRITICAL.*commits wait")
+    assert system.ask("insert into judged (number) values (1)").returncode == 124
+    synchronous.boot()
+    system.wait_until_ok()
+    system.write(1)
+
+
+def test_running_standbys_are_adopted_and_a_slow_archive_stays_whole(stage):
+    archive = "/var/lib/postgresql/archive"
+    system = Operated(stage, f"listen_addresses = '*'\narchive_mode = on\n"
+                             f"archive_command = 'test ! -f {archive}/stuck && test ! -f {archive}/%f && cp %p {archive}/%f'")
+    system.boot()
+    system.install()
+    primary, *standbys = system.machines
+    at_once(lambda one: one.run("install", "-d", "-o", "postgres", archive), system.machines)
+    system.shell(primary, f"echo 'host replication postgres {NETWORK} trust' >> {ETC}/pg_hba.conf; systemctl start {UNIT}")
+    system.sql(primary, TABLE)
+    copy = f"runuser -u postgres -- pg_basebackup -h {primary.host.address} -D {DATA} -R -c fast"
+    at_once(lambda one: system.shell(one, f"rm -r {DATA}; {copy}; touch {DATA}/own; systemctl start {UNIT}"), standbys)
+    system.launch()
+    assert system.wait_until_ok() is primary
+    assert all(one.path(f"{DATA}/own").exists() for one in standbys), "a standby was copied anew"
+
+    primary.path(f"{archive}/stuck").touch()
+    closed = {system.sql(primary, "insert into judged (number) values (1); select pg_walfile_name(pg_switch_wal())") for _ in range(8)}
+    system.wait_for_status(standbys[0], "the archive has a backlog")
+    system.move(primary, standbys[0])
+    wait_until(lambda: closed <= {file.name for file in standbys[0].path(archive).iterdir()}, 60, "every segment", every=0.5)
+
+    def backlogs():
+        (service,) = json.loads(primary.run("afloat", "services", "--json").stdout)
+        return [member.get("database", {}).get("archive_backlog") for member in service["members"]]
+
+    wait_until(lambda: backlogs() == [0, 0, 0], 60, "no backlog", every=0.5)

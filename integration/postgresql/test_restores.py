@@ -1,0 +1,72 @@
+"""Snapshots and dumps never make older data replace newer data, unless an operator accepts the loss."""
+
+from database_operator import DATA, UNIT, Operated
+
+from lab import wait_until
+
+SAVE = f"tar -C / -cf /root/snapshot.tar var/lib/afloat {DATA[1:]} || [ $? = 1 ]"
+
+
+def set_back(system, leader):
+    """Starts the leader's old data by hand, on the same timeline, while the service is paused."""
+    system.shell(leader, f"afloat pause db; systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}")
+    system.wait_for_status(leader, "^CRITICAL")
+    code = leader.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--unix-socket", "/run/afloat/afloat.sock", "http://a/v1/leader/db")
+    assert code.stdout == "503"
+    system.shell(leader, f"systemctl start {UNIT}")
+    system.wait_for_status(leader, "went back in time")
+    assert system.holder() is None
+    assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
+
+
+def write_after_a_snapshot(system, leader):
+    system.shell(leader, f"runuser -u postgres -- psql -c checkpoint; {SAVE}")
+    system.write(1000)
+    position = int(system.sql(leader, "select pg_current_wal_lsn() - '0/0'"))
+    stored = "sed -E 's/.*\"position\":([0-9]+).*/\\1/' /var/lib/afloat/watermarks/db"
+    wait_until(lambda: all(int(system.shell(one, stored)) >= position for one in system.machines), 30, "the watermark", every=0.5)
+
+
+def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
+    system = Operated(stage)
+    first = system.ready_for_work()
+    write_after_a_snapshot(system, first)
+    for machine in system.machines:
+        machine.cut_power()
+    first.boot()
+    system.shell(first, f"systemctl stop afloat {UNIT}; rm -r /var/lib/afloat {DATA}; tar -C / -xf /root/snapshot.tar; systemctl start afloat")
+    second, third = system.others(first)
+    second.boot()
+    system.wait_for_status(second, "lacks acknowledged writes")
+    third.boot()
+    leader = system.wait_until_ok()
+    system.wait_for_rows(1000)
+
+    write_after_a_snapshot(system, leader)
+    set_back(system, leader)
+    leader.run("afloat", "resume", "db", "--from", system.others(leader)[0].name)
+    system.wait_for_rows(2000)
+
+    leader = system.wait_until_ok()
+    write_after_a_snapshot(system, leader)
+    set_back(system, leader)
+    assert "are lost" in leader.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss").stdout
+    system.wait_for_rows(2000)
+    assert system.wait_until_ok() is leader
+    for replica in system.others(leader):
+        assert "diverged WAL in /var/lib/postgresql/afloat/15-main/diverged/" in replica.run("afloat", "events").stdout
+
+
+def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
+    system = Operated(stage)
+    first = system.ready_for_work()
+    dump = first.run("runuser", "-u", "postgres", "--", "pg_dumpall", "--globals-only").stdout
+    leader, complete = system.others(first)
+    system.move(first, leader)
+    system.wait_until_ok()
+    leader.run("runuser", "-u", "postgres", "--", "psql", "-X", stdin=dump)
+    first.host.run("nft", "add table inet late; add chain inet late in { type filter hook input priority 0; }; "
+                          f"add rule inet late in ip saddr {leader.host.address} tcp sport 5432 drop")
+    system.write(100)
+    assert system.fail_over(leader) is complete
+    assert system.rows(complete) == 100
