@@ -163,14 +163,6 @@ package actor ClusterRequests: OperatorRequests, Service {
     controls.setSwitches(DrainOrders.switches(intents))
   }
 
-  private static func orders(
-    _ pools: [PoolConfiguration], _ intents: Intents, _ drains: [NodeName: DrainIntent], _ zone: ZoneState,
-    forced: Set<NodeName>
-  ) -> [ServerOrder] {
-    ZonePools.orders(
-      besides: DrainOrders.orders(intents, drains: drains, pools: pools, forced: forced), pools: pools, zone)
-  }
-
   /// A drain `--until-reboot` that is older than this machine's start is over.
   private static func endDrainUntilReboot(
     _ node: NodeName, _ store: IntentsStore, _ controls: any NodeControls, _ boot: DrainBoot

@@ -27,6 +27,8 @@ final class Session {
   var streamedMarks: Marks?
   /// Earlier probes say nothing about the replica as it is now.
   var comparedSince = Instant(nanoseconds: .min)
+  /// A receiver that has taken a member's name.
+  var stranger: (message: String, until: Instant)?
   /// The term of the last hook.
   var term: Term?
   let probes = PeerProbes()

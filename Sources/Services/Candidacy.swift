@@ -70,7 +70,11 @@ package struct Candidacy: Hashable, Sendable {
     if let watermark { watermarks.insert(watermark) }
   }
 
-  package mutating func add(_ report: CopyReport, of node: NodeName) { copies[node] = report }
+  /// A replica that is told to follow again has no position for a moment. Its earlier one still holds, since it follows no other node.
+  package mutating func add(_ report: CopyReport, of node: NodeName) {
+    if report.role == .follower, report.isFit, report.history == nil, position(of: node) != nil { return }
+    copies[node] = report
+  }
   mutating func forgetVotes(besides me: NodeName) { votes = votes.filter { $0.key == me } }
 
   /// The record that counts: the newest among a quorum.

@@ -15,8 +15,8 @@ package struct LocalCopy: Hashable, Sendable {
   var source: NodeName?
   /// Since when it has received nothing from there: it may have left the leader's history.
   private var deafSince: Instant?
-  /// It left the leader's history, and has to be copied again.
-  package internal(set) var needsRebuild = false
+  /// It left the history of this node, and has to be copied again if that node leads.
+  var divergedFrom: NodeName?
   /// A candidate waits for the position.
   private(set) var owed: Term?
   /// The last that its leader told of the other copies.
@@ -83,10 +83,10 @@ extension ServiceNode {
     if report.role == .stopped { return .demote }
     if !setup.stopsWithLease, let lord = voter.promised?.node, lord != me, report.role != .leader {
       let isFenced = copy.source == lord || (faults.contains(.readsBeforeFence) && copy.owed != nil)
-      if !isFenced, !copy.needsRebuild { return .follow(lord) }
+      if !isFenced, copy.divergedFrom != lord { return .follow(lord) }
       // Without its history, a running replica cannot tell whether it has writes that the leader lost.
       let isKnown = report.role != .follower || report.history != nil
-      if copy.needsRebuild, isKnown, let leader = rebuildSource { return .rebuild(from: leader) }
+      if copy.divergedFrom == lord, isKnown, let leader = rebuildSource { return .rebuild(from: leader) }
     }
     return copy.owed != nil || isDue ? .check : nil
   }
@@ -151,8 +151,8 @@ extension ServiceNode {
     case .follow(let node):
       // One that failed may have had its effect, or half of it.
       copy.source = outcome == .done || outcome == .needsRebuild ? node : nil
-      copy.needsRebuild = outcome == .needsRebuild
-      if copy.needsRebuild { copy.report = nil }
+      copy.divergedFrom = outcome == .needsRebuild ? node : nil
+      if outcome == .needsRebuild { copy.report = nil }
     case .sync(let rule):
       guard case .leading(var leadership) = phase else { break }
       leadership.appliedRule = outcome == .done ? rule : nil
@@ -162,7 +162,7 @@ extension ServiceNode {
       copy.report = nil
       copy.source = outcome == .done ? leader : nil
       // One that failed may have left a good copy: `follow` decides anew.
-      copy.needsRebuild = false
+      copy.divergedFrom = nil
       if copy.command == .reinit { copy.command = nil }
       if outcome != .done { copy.retryAt = now + setup.patience }
     }
@@ -180,9 +180,9 @@ extension ServiceNode {
     }
     // A stopped replica follows nobody, and the check of a paused one may have changed its source.
     if report.role == .stopped || report.role == .none || isPaused { copy.source = nil }
-    copy.listen(report, setup, now)
     latchRollback()
     if let term = copy.owed, !copy.isRunningStale { pay(term, copy.report ?? report) }
+    copy.listen(report, setup, now)
     guard case .leading(var leadership) = phase else { return }
     if leadership.isPromoted, report.role != .leader { return lostDatabase(now) }
     // Somebody restarted the database between two checks, perhaps with older data.

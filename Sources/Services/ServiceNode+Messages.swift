@@ -100,7 +100,7 @@ extension ServiceNode {
     if isNew { effects.append(.persist(voter)) }
     effects.append(.send(.sealed(term, record: voter.accepted, watermark: watermark), to: term.node))
     guard hasDatabase, isNew || copy.owed == nil else { return }
-    if copy.source != term.node { copy.needsRebuild = false }
+    if copy.source != term.node { copy.divergedFrom = nil }
     // A candidate does not wait until a failure of earlier is over.
     if isNew { copy.retryAt = now }
     copy.owe(term)

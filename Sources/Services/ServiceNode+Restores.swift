@@ -11,7 +11,8 @@ extension ServiceNode {
     guard let chosen, chosen.record.leader != me else { return false }
     if let watermark, chosen.lacks(watermark) { return true }
     guard let report = copy.report, !report.isStreaming else { return false }
-    return report.isAhead || (copy.needsRebuild && report.history.map(chosen.record.hasLostEntries) ?? false)
+    return report.isAhead
+      || (copy.divergedFrom == chosen.record.leader && report.history.map(chosen.record.hasLostEntries) ?? false)
   }
 
   /// This node led last, and its data is older than writes that it acknowledged.

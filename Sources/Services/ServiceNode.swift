@@ -185,12 +185,16 @@ package struct ServiceNode: Sendable {
     switch verdict(candidacy, now) {
     case .wait(let shortage):
       self.shortage = shortage
+      // A replica that was found to be ahead must be waited for in the next candidacy too.
+      if shortage == .restored { comparesSince = nil }
       if case .positions = shortage {
         comparesSince = comparesSince ?? now
         standsUntil = max(standsUntil, now + setup.retry)
       }
       if now >= standsUntil { handOn(to: nil, now) }
-    case .handOn(let node): handOn(to: node, now)
+    case .handOn(let node):
+      comparesSince = nil
+      handOn(to: node, now)
     case .resume(let record):
       lead(
         Leadership(

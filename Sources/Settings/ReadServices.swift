@@ -241,6 +241,9 @@ extension Reader {
         "service \"\(service.name)\" has synchronous: \(copies): a new leader has to hear \(databases - copies) of the \(databases) "
           + "copies, so a majority may stay without one (leave it out: \(databases / 2))")
     }
+    if databases == 1, members > 1 {
+      warnings.append("service \"\(service.name)\" has promote: no on all members but one, so no node can take over")
+    }
     if service.ports.isEmpty {
       warnings.append(
         "service \"\(service.name)\" has no ports: nothing keeps clients from a former leader (pg_lsclusters names the port)"

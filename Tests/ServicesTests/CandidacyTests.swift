@@ -15,7 +15,7 @@ import Testing
     var candidacy = Candidacy(term("6.\(me)"))
     for vote in votes { candidacy.add(vote: record.map { StampedRecord(Stamp(term("5.n1")), $0) }, of: node(vote)) }
     for (name, report) in copies { candidacy.add(report, of: node(name)) }
-    return candidacy.verdict(node(me), setup, chosen: chosen.map(node))
+    return candidacy.verdict(node(me), setup, chosen: chosen.map(node), waited: setup.comparisonTimeout)
   }
 
   @Test func `is promoted with the most of the registered history`() {

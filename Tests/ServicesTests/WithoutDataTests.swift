@@ -54,6 +54,9 @@ import Testing
 
   @Test func `waits for the earlier leader's end, or for the time that it has to end`() {
     var stage = candidate()
+    stage.answer("n3", record: last, nil)
+    #expect(stage.term == term("6.n2"), "its first term was below the record's")
+    stage.look(Self.idle)
     stage.answer("n3", record: last, Self.idle)
     #expect(stage.node.shortage == .ending(node("n1")))
     var silent = stage

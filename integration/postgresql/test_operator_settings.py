@@ -13,6 +13,7 @@ wal_keep_size = 1GB
 wal_sender_timeout = 5min
 restart_after_crash = on
 max_connections = 12
+restore_command = 'sleep 1000'
 recovery_target = immediate
 recovery_target_action = promote
 """
@@ -37,6 +38,10 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
                            f"add rule inet own in ip saddr {prompt.host.address} tcp dport 5432 tcp flags syn reject with tcp reset")
     system.wait_for_status(delayed, f"^DEGRADED.*{prompt.name} is not ready .it cannot sign in at {leader.name}: .*refused")
     leader.host.run("nft", "delete table inet own")
+
+    stranger = f"runuser -u postgres -- timeout 20 pg_receivewal -D /tmp --synchronous -d application_name={prompt.name} >/dev/null 2>&1 &"
+    system.shell(leader, stranger)
+    system.wait_for_status(delayed, f"^DEGRADED.*calls itself {prompt.name}")
 
     system.sql(leader, "alter role afloat nologin password 'changed-by-policy'")
     at_once(lambda one: one.run("sh", "-ec", f"cat > {ETC}/pg_hba.conf; systemctl reload {UNIT}",

@@ -22,6 +22,14 @@ struct ServerReports {
 }
 
 extension ClusterRequests {
+  static func orders(
+    _ pools: [PoolConfiguration], _ intents: Intents, _ drains: [NodeName: DrainIntent], _ zone: ZoneState,
+    forced: Set<NodeName>
+  ) -> [ServerOrder] {
+    ZonePools.orders(
+      besides: DrainOrders.orders(intents, drains: drains, pools: pools, forced: forced), pools: pools, zone)
+  }
+
   func isServer(_ node: NodeName) -> Bool {
     !plan.cluster.members.contains { $0.name == node } && zone.register[node] != nil
   }

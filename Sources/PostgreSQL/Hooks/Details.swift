@@ -38,7 +38,7 @@ extension DebianCluster {
         details.problems.append("\(own.file) sets \(name) = '\(own.value)', and Afloat needs '\(required)'")
       }
     }
-    for (name, value) in configuredSettings where !hasTemporarySettings {
+    for (name, value) in configuredSettings where !isTemporary(name) {
       guard let winner = settings.entry(name.lowercased()), !winner.isAfloats, winner.value != value else { continue }
       details.notes.append("\(winner.file) overrides the configured \(name) with '\(winner.value)'")
     }

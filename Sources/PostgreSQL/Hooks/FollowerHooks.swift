@@ -27,11 +27,7 @@ extension DebianCluster {
       try compare(own, with: peer)
     } catch {
       // A refused sign-in or a long replay is no reason to end a stream from that very leader.
-      if error.isPassing, try ReplayState(connection).sender == peer.address {
-        // A standby from before the first start keeps its own source until the role exists.
-        guard try connection.holds("current_setting('primary_conninfo') = '\(source(peer))'") else { throw error }
-        return
-      }
+      if error.isPassing, try ReplayState(connection).sender == peer.address { return }
       // Otherwise it leaves the earlier leader. The settings may say so already, and the server not go by them yet.
       try change(to: nil, connection)
       throw error
@@ -50,7 +46,7 @@ extension DebianCluster {
     }
     guard let replica else { throw .tryAgain(report.reason) }
     let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
-    if relation == .tooOld, hasTemporarySettings {
+    if relation == .tooOld, isTemporary("restore_command") {
       try cleanAutomaticSettings()
       Threads.sleep(.seconds(1))
       throw .tryAgain("\(Self.message(for: relation, peer.name)), so it tries the archive")

@@ -18,9 +18,14 @@ extension DebianCluster {
     } else {
       if state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
       try adoptTransferredSlots()
-      // With restore_command back, PostgreSQL picks a timeline that the archive does not have yet.
       let hadTemporary = hasTemporarySettings
-      if hadTemporary { try cleanAutomaticSettings() }
+      if hadTemporary {
+        let needsArchive = archiveHasNextTimeline
+        try cleanAutomaticSettings(keepsArchiveHidden: !needsArchive)
+        if needsArchive {
+          _ = try connect().wait(until: "current_setting('restore_command') <> ''", within: .milliseconds(200))
+        }
+      }
       try endRecovery(connect())
       // At the first start no client and no replica is there yet, so a lowered limit can come into force.
       if hadTemporary, state.marks.stretches.isEmpty, try needsRestart(connect()) { try restart() }

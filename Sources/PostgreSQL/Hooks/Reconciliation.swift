@@ -18,7 +18,9 @@ extension DebianCluster {
       do { try step() } catch { errors.append((error as? HookEnd)?.reason ?? "\(error)") }
     }
     attempt { try removeLeftovers(connection) }
-    if hasTemporarySettings, report.isStreaming || report.role == .leader { attempt { try cleanAutomaticSettings() } }
+    if hasTemporarySettings, report.isStreaming || report.role == .leader {
+      attempt { try cleanAutomaticSettings(keepsArchiveHidden: report.role == .follower) }
+    }
     attempt { try rememberWALDisk() }
     attempt { try makeSlots(connection, reserve: report.role == .leader) }
     if report.role == .leader {
@@ -29,8 +31,11 @@ extension DebianCluster {
       attempt { try rememberOwnSlots() }
       attempt { try archiveAsLeader(connection) }
     } else {
+      session.storedPassword = nil
       attempt { try restartIfUnusable(connection) }
+      if report.isStreaming { attempt { try hideRestoreCommand() } }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
+      attempt { try replaceOwnSource(connection) }
       attempt { try dropLeadersSlots(connection) }
       attempt {
         // Only the synchronisation itself can drop a slot that the leader no longer has.
@@ -112,6 +117,14 @@ extension DebianCluster {
     guard !causes.isEmpty, let pid = postmaster else { return }
     session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
     kill(pid, SIGINT)
+  }
+
+  /// A standby from before the first start streams with its own settings until the role exists.
+  private func replaceOwnSource(_ connection: Connection) throws(HookEnd) {
+    guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address,
+      try !connection.holds("current_setting('primary_conninfo') = '\(source(leader))'")
+    else { return }
+    try change(to: leader, connection)
   }
 
   /// The member that this node has promised to follow.

@@ -73,10 +73,8 @@ final class Archiver: Sendable {
     let failed = failures
     for job in jobs.filter({ failed[$0.name] == nil }) + jobs.filter({ failed[$0.name] != nil })
     where inARow < Self.maximumFailuresInARow && !state.withLock({ $0.isCancelled }) {
-      let shell = ["/bin/bash", "-c", Self.script, "archive", "\(postmaster)", data, Self.expand(command, job)]
       do throws(HookEnd) {
-        try DebianCluster.run(
-          "/usr/sbin/runuser", ["-u", "postgres", "--"] + shell, within: Self.timeout, as: "archive_command")
+        try Self.run(command, job, data: data, postmaster: postmaster, within: Self.timeout)
         inARow = 0
       } catch {
         guard job.mayBeDuplicate else {
@@ -91,6 +89,14 @@ final class Archiver: Sendable {
       }
       account.acting { try? Files.remove(job.marker) }
     }
+  }
+
+  /// Runs `archive_command` or `restore_command` for one file.
+  static func run(_ command: String, _ job: Job, data: String, postmaster: Int32, within limit: TimeSpan)
+    throws(HookEnd)
+  {
+    let shell = ["/bin/bash", "-c", script, "archive", "\(postmaster)", data, expand(command, job)]
+    try DebianCluster.run("/usr/sbin/runuser", ["-u", "postgres", "--"] + shell, within: limit, as: "archive_command")
   }
 
   /// As PostgreSQL does: `%p` is the path, `%f` the name, and `%%` a percent sign.

@@ -125,6 +125,10 @@ extension DebianCluster {
 
   /// On the disk, since all nodes may lose power before this one is promoted.
   func remember(_ leader: LeaderFacts) throws(HookEnd) {
+    // The new leader knows only the slots that it saw as a replica.
+    for name in lines(of: ownSlotsFile) where !leader.logicalSlots.contains(name) {
+      session.notify(Self.loss(of: name))
+    }
     discard(ownSlotsFile)
     let unarchived = archiveCommand == nil ? nil : leader.unarchived
     guard unarchived != nil || !leader.logicalSlots.isEmpty || Files.exists(leaderFile) else { return }

@@ -147,46 +147,7 @@ extension DebianCluster {
     if try write(path, text, mode: 0o644) { reload() }
   }
 
-  // MARK: Synchronous replicas
-
-  private var syncFile: String { "\(directory)/afloat-sync.conf" }
-  private static let waitsMark = "# Commits wait for copies.\n"
-
-  /// Whether the server's checkpointer is sure to know that commits wait. Sessions wait for no copy until it does.
-  var commitsWait: Bool { (try? Files.read(syncFile))?.starts(with: Self.waitsMark.utf8) ?? false }
-
-  /// - Parameters:
-  ///   - replicas: a consumer of a slot with `failover` gets a change only after these have it.
-  ///   - isKnown: the checkpointer has a list of copies already, or reads this one at its start.
-  func setAcknowledging(_ names: String, replicas: [String] = [], isKnown: Bool) throws(HookEnd) {
-    var text =
-      (isKnown && !names.isEmpty ? Self.waitsMark : "") + ServerSettings.line("synchronous_standby_names", names)
-    if terms.version >= 17, settings["wal_level"] == "logical" {
-      text += ServerSettings.line("synchronized_standby_slots", replicas.map(Self.slot).joined(separator: ","))
-    }
-    try write(syncFile, text, mode: 0o644)
-  }
-
-  /// A setting that lets a leader acknowledge writes alone, in words. A list of copies from `ALTER SYSTEM` is removed.
-  func settingAgainstCopies(_ connection: Connection) throws(HookEnd) -> String? {
-    guard commitsWait else { return nil }
-    let rows = try connection.ask(
-      """
-      select name, setting, sourcefile from pg_file_settings where applied and (
-        name = 'synchronous_standby_names' and sourcefile not like '%/afloat-sync.conf'
-        or name = 'synchronous_commit' and lower(setting) in ('off', 'local', 'false', 'no', '0'))
-      order by name desc
-      """)
-    guard let row = rows.first?.map({ $0 ?? "" }) else {
-      let isEmpty = try connection.holds("current_setting('synchronous_standby_names') = ''")
-      return isEmpty ? "synchronous_standby_names is empty" : nil
-    }
-    if row[0] == "synchronous_standby_names", row[2].hasSuffix("/postgresql.auto.conf") {
-      _ = try? connection.ask("alter system reset synchronous_standby_names")
-      reload()
-    }
-    return "\(row[2]) sets \(row[0]) = '\(row[1])'"
-  }
+  // MARK: Applying
 
   /// Has the server read its files, and returns when it goes by this value of the setting.
   func apply(_ name: String, _ value: String, _ connection: Connection) throws(HookEnd) {
@@ -206,15 +167,30 @@ extension DebianCluster {
 
   /// Errors in the files, with which the server would not start again.
   func configurationErrors(_ connection: Connection) throws(HookEnd) -> [String] {
-    try connection.values(
-      """
-      select format('%s, line %s: %s', sourcefile, sourceline, concat_ws(': ', name, error)) from pg_file_settings
-        where error is not null and sourcefile is not null and not exists(
-          select from pg_settings known where known.name = lower(pg_file_settings.name) and pending_restart)
-      union all select format('%s, line %s: %s', current_setting('hba_file'), line_number, error)
-        from pg_hba_file_rules where error is not null
-      limit 3
-      """)
+    try missingLibraries(connection)
+      + connection.values(
+        """
+        select format('%s, line %s: %s', sourcefile, sourceline, concat_ws(': ', name, error)) from pg_file_settings
+          where error is not null and sourcefile is not null and not exists(
+            select from pg_settings known where known.name = lower(pg_file_settings.name) and pending_restart)
+        union all select format('%s, line %s: %s', current_setting('hba_file'), line_number, error)
+          from pg_hba_file_rules where error is not null
+        limit 3
+        """)
+  }
+
+  /// A reload accepts any name, and only the next start looks for the file.
+  private func missingLibraries(_ connection: Connection) throws(HookEnd) -> [String] {
+    guard let entry = settings.entry("shared_preload_libraries"), !entry.value.isEmpty,
+      settings["dynamic_library_path"] == nil,
+      let directory = try connection.values("select setting from pg_config where name = 'PKGLIBDIR'").first
+    else { return [] }
+    return entry.value.split(separator: ",").compactMap { word in
+      let name = String(word.filter { !$0.isWhitespace && $0 != "\"" })
+      let path = name.contains("/") ? name.replacing("$libdir", with: directory) : "\(directory)/\(name)"
+      return name.isEmpty || Files.exists(path) || Files.exists("\(path).so")
+        ? nil : "\(entry.file): the library \(name) is not installed"
+    }
   }
 
   func reload() {

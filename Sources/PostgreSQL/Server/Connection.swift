@@ -49,7 +49,7 @@ final class Connection {
     let result = afloat_pq_exec(raw, statement)
     defer { afloat_pq_clear(result) }
     guard afloat_pq_is_good(result) == 1 else {
-      var end = HookEnd.tryAgain(Self.lines(afloat_pq_error(raw)).joined(separator: " "))
+      var end = HookEnd.tryAgain(Self.lines(afloat_pq_error(raw)).first ?? "no response")
       end.sqlState = afloat_pq_sql_state(result).map { String(cString: $0) }
       throw end
     }

@@ -27,32 +27,50 @@ extension DebianCluster {
   private var temporaryFile: String { "\(configuration)/afloat.temporary" }
   var hasTemporarySettings: Bool { Files.exists(temporaryFile) }
 
-  /// Before a start as a standby. The lines stay until the replica streams or is promoted; a lower limit then shows as pending.
+  private var temporarySettings: [(name: String, value: String)] {
+    lines(of: temporaryFile).compactMap { ServerSettings.setting(in: Array($0.utf8)[...]) }
+  }
+
+  func isTemporary(_ name: String) -> Bool { temporarySettings.contains { $0.name == name } }
+
+  /// Before a start as a standby. The raised limits stay until it streams or is promoted, and then show as a pending restart.
   func addTemporarySettings() throws(HookEnd) {
     try cleanAutomaticSettings()
-    let own = try DebianCluster(terms, session).settings
+    let fresh = try DebianCluster(terms, session)
     let leaders = leadersLimits
-    var added = Self.limits.compactMap { limit in
-      leaders[limit.name].flatMap {
-        $0 > own[limit.name].flatMap { Int($0) } ?? limit.usual ? ServerSettings.line(limit.name, "\($0)") : nil
-      }
+    for limit in Self.limits {
+      guard let needed = leaders[limit.name], needed > fresh.settings[limit.name].flatMap({ Int($0) }) ?? limit.usual
+      else { continue }
+      try addTemporary(limit.name, "\(needed)")
     }
-    // A deposed leader would take the newest timeline from the archive, and then could neither start nor be compared.
-    if own["restore_command"] ?? "" != "" { added.append(ServerSettings.line("restore_command", "")) }
-    guard !added.isEmpty else { return }
-    try write(temporaryFile, added.joined(), mode: 0o644)
+    try fresh.hideRestoreCommand()
+  }
+
+  /// A failover would wait for an archive that hangs, and the command cannot be interrupted. A deposed leader would also take the
+  /// newest timeline from the archive, and then could neither start nor be compared.
+  func hideRestoreCommand() throws(HookEnd) {
+    guard settings["restore_command"] ?? "" != "" else { return }
+    try addTemporary("restore_command", "")
+    reload()
+  }
+
+  private func addTemporary(_ name: String, _ value: String) throws(HookEnd) {
+    let all = temporarySettings.filter { $0.name != name } + [(name, value)]
+    try write(temporaryFile, all.map { ServerSettings.line($0.name, $0.value) }.joined(), mode: 0o644)
     try write(
-      automaticFile, (read(automaticFile) ?? []) + Array("\n\(added.joined())".utf8), mode: 0o600, isTheirs: true)
+      automaticFile, (read(automaticFile) ?? []) + Array("\n\(ServerSettings.line(name, value))".utf8), mode: 0o600,
+      isTheirs: true)
   }
 
   /// Removes the temporary lines and recovery targets from postgresql.auto.conf, which wins over all other files.
-  func cleanAutomaticSettings() throws(HookEnd) {
+  func cleanAutomaticSettings(keepsArchiveHidden: Bool = false) throws(HookEnd) {
     let lines = (read(automaticFile) ?? []).split(separator: UInt8(ascii: "\n"))
     var kept = lines.filter { !(ServerSettings.setting(in: $0)?.name.hasPrefix("recovery_target") ?? false) }
     if kept.count < lines.count {
       session.notify("removed the recovery target of an earlier restore from \(automaticFile)")
     }
-    for added in self.lines(of: temporaryFile).compactMap({ ServerSettings.setting(in: Array($0.utf8)[...]) }) {
+    let staying = temporarySettings.filter { keepsArchiveHidden && $0.name == "restore_command" }
+    for added in temporarySettings where !staying.contains(where: { $0 == added }) {
       if let index = kept.lastIndex(where: { ServerSettings.setting(in: $0).map { $0 == added } ?? false }) {
         kept.remove(at: index)
       }
@@ -61,6 +79,24 @@ extension DebianCluster {
       try write(automaticFile, kept.flatMap { Array($0) + [10] }, mode: 0o600, isTheirs: true)
       reload()
     }
-    if hasTemporarySettings { try? Files.remove(temporaryFile) }
+    if staying.isEmpty {
+      try? Files.remove(temporaryFile)
+    } else {
+      try write(temporaryFile, staying.map { ServerSettings.line($0.name, $0.value) }.joined(), mode: 0o644)
+    }
+  }
+
+  /// A promotion does not wait longer for the archive.
+  private static let archiveTimeout = TimeSpan.seconds(1)
+
+  /// Whether a promotion that no replica saw has left the next timeline in the archive. PostgreSQL then has to skip that number.
+  var archiveHasNextTimeline: Bool {
+    let commands = settings.entries.filter { $0.name == "restore_command" && !$0.value.isEmpty }
+    guard isTemporary("restore_command"), let command = commands.last?.value, let postmaster else { return false }
+    let job = Archiver.Job(
+      name: WALDirectory.historyFile(of: wal.history.timeline + 1), path: "pg_wal/RECOVERYHISTORY", marker: "",
+      mayBeDuplicate: false)
+    defer { discard("\(data)/\(job.path)") }
+    return (try? Archiver.run(command, job, data: data, postmaster: postmaster, within: Self.archiveTimeout)) != nil
   }
 }
