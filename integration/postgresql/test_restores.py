@@ -34,7 +34,8 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
     for machine in system.machines:
         machine.cut_power()
     first.boot()
-    system.shell(first, f"systemctl stop afloat {UNIT}; rm -r /var/lib/afloat {DATA}; tar -C / -xf /root/snapshot.tar; systemctl start afloat")
+    system.shell(first, f"systemctl stop afloat {UNIT}; rm -r /var/lib/afloat {DATA}; tar -C / -xf /root/snapshot.tar")
+    first.run("systemctl", "start", "afloat")
     second, third = system.others(first)
     second.boot()
     system.wait_for_status(second, "lacks acknowledged writes")

@@ -44,7 +44,7 @@ extension ServiceSimulation {
     let others = hosts.indices.filter { $0 != node }
     let term = log.last?.term
     let stored = others.map { hosts[$0].watermark.flatMap { $0.term == term ? Int($0.position) : nil } ?? 0 }.min() ?? 0
-    let bootedAt = hosts.map { _ in now + 400_000_000 + Int64(random.below(1_500_000_000)) }
+    let bootedAt = hosts.map { _ in now + 400_000_000 + Int64(random.below(3_000_000_000)) }
     for one in hosts.indices {
       stopAgent(one, until: bootedAt[one])
       hosts[one].database?.stop()
@@ -59,7 +59,7 @@ extension ServiceSimulation {
     known.formIntersection(hosts.flatMap { $0.database?.log.map(\.number) ?? [] })
     let recent = known.intersection(log.dropFirst(stored / SimulatedDatabase.scale).map(\.number))
     restore = ServiceRestore(node: node, wasLeader: node == leader, recent: recent, bootedAt: bootedAt)
-    go(for: 5_000_000_000)
+    go(for: 6_000_000_000)
     chooseAsOperator()
     rest()
   }

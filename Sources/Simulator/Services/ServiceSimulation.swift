@@ -250,8 +250,10 @@ package struct ServiceSimulation {
     case .forgetsRecords: disk = RecordVoter(promised: disk.promised)
     default: break
     }
+    // A watermark would turn the loss after a dump into a service without a leader.
+    let faults = setup.faults.union(setup.worldFault == .marksInDumps ? .ignoresWatermark : [])
     hosts[node].service = ServiceNode(
-      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, faults: setup.faults)
+      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, faults: faults)
     hosts[node].stands = false
     note("n\(node + 1) starts")
     tell(node, .tick)
