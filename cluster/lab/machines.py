@@ -128,11 +128,15 @@ def _init_below(pid: int) -> int:
 
 
 class Machine:
-    """A Debian machine on a host of the lab. `packages` are installed on it from the start. `volumes` are further disks."""
+    """A Debian machine on a host of the lab. `packages` are installed on it from the start. `volumes` are further disks.
+
+    `shared` maps directories of the machine to directories of the lab, which are mounted from the next boot on, like a file server's.
+    """
 
     def __init__(self, host: Host, packages: Sequence[str] = (), volumes: Sequence[Volume] = ()) -> None:
         self.host = host
         self.volumes = volumes
+        self.shared: dict[str, Path] = {}
         self.name: str = host.name
         self._id: str = host.namespace
         self._layers = root_layers(packages)
@@ -157,7 +161,8 @@ class Machine:
         script += "".join(volume.mounting() for volume in self.volumes) + 'exec "$@" -D $root'
         nspawn = ["systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit", f"--machine={self._id}",
                   f"--hostname={self.name}", f"--network-namespace-path=/run/netns/{self._id}",
-                  "--capability=all", "--system-call-filter=bpf"]
+                  "--capability=all", "--system-call-filter=bpf",
+                  *(f"--bind={outside}:{inside}" for inside, outside in self.shared.items())]
         with open(self._disk / "console", "ab") as console:
             self._process = subprocess.Popen(
                 [*_overlay(self._layers, self._disk, script), *nspawn], stdin=subprocess.DEVNULL, stdout=console, stderr=console,
