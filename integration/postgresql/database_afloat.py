@@ -40,7 +40,7 @@ class Afloat(System):
     notices_within = 5.0
 
     def __init__(self, lan: Any, profile: str = "lan", witness: str = "") -> None:
-        self.packages = tuple(dependencies(package()))
+        self.packages = (*self.packages, *dependencies(package()))
         super().__init__(lan)
         self.profile = profile
         self.witness = witness

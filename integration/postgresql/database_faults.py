@@ -15,7 +15,6 @@ from database_system import DATA, System, at_once
 from lab import Machine, Volume, wait_until
 
 Mend = Callable[[], None]
-WAL = f"{DATA}/15/main/pg_wal"
 
 
 def _kill(machine: Machine, pids: list[str]) -> None:
@@ -111,10 +110,10 @@ def hang_disk(_: System, leader: Machine) -> Mend:
 def kill_during_promotion(system: System, leader: Machine) -> Mend:
     """The leader loses its power, and its successor's database is killed once it has begun a timeline of its own."""
     others = system.others(leader)
-    before = {machine.name: set(machine.path(WAL).glob("*.history")) for machine in others}
+    before = {machine.name: set(machine.path(system.wal_directory).glob("*.history")) for machine in others}
     databases = {machine.name: machine.processes("postgres") for machine in others}
     _cut_power(system, leader)
-    successor = _first_with_history(others, before, time.monotonic() + system.notices_within + 30)
+    successor = _first_with_history(system, others, before, time.monotonic() + system.notices_within + 30)
     for pid in databases[successor.name]:
         # Some backends have ended by themselves.
         with contextlib.suppress(ProcessLookupError):
@@ -127,10 +126,10 @@ def kill_during_promotion(system: System, leader: Machine) -> Mend:
     return mend
 
 
-def _first_with_history(machines: list[Machine], before: dict[str, set[Path]], deadline: float) -> Machine:
+def _first_with_history(system: System, machines: list[Machine], before: dict[str, set[Path]], deadline: float) -> Machine:
     while time.monotonic() < deadline:
         for machine in machines:
-            if set(machine.path(WAL).glob("*.history")) - before[machine.name]:
+            if set(machine.path(system.wal_directory).glob("*.history")) - before[machine.name]:
                 return machine
         time.sleep(0.001)
     raise RuntimeError("nobody was promoted")

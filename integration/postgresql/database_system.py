@@ -41,6 +41,8 @@ class System(ABC):
     # Seconds after which it has noticed any failure.
     notices_within: float
     packages: tuple[str, ...] = ()
+    # Not a link: the lab would follow one into its own file system.
+    wal_directory = f"{DATA}/15/main/pg_wal"
 
     def __init__(self, lan: Any) -> None:
         self.lan = lan

@@ -1,15 +1,20 @@
-"""PostgreSQL under Afloat, as outside clients see it: a power cut, a partition and a planned move lose nothing and are soon over."""
+"""A lived-in PostgreSQL under Afloat, as clients see it: a power cut, a partition and a planned move lose nothing and are soon over."""
 
-from database_afloat import Afloat
+from database_lived_in import LivedIn
 from database_trial import Trials
+from database_upkeep import Upkeep
 
 
 def test_a_power_cut_a_partition_and_a_planned_move(stage):
-    trials = Trials(Afloat(stage.lan(nodes=3, clients=2)))
-    trials.system.start()
+    system = LivedIn(stage.lan(nodes=3, clients=2), profile="lan")
+    system.start()
+    trials, upkeep = Trials(system), Upkeep(system)
     for fault in ("move", "power-cut", "partition"):
         outcome = trials.run(fault)
         assert outcome.verdict.sound, outcome
         assert outcome.moved, outcome
         # On a quiet machine each takes less than a second.
         assert outcome.outage < 10, outcome
+        leader = system.wait_until_calm()
+        upkeep.check(leader, upkeep.rows(leader), keeps_slot=fault == "move")
+        upkeep.check_links()
