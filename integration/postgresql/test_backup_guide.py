@@ -7,7 +7,7 @@ from database_afloat import Afloat
 from database_archive import REPOSITORY, Archive, pgbackrest
 from database_system import DATA, at_once
 
-from lab import wait_until
+from lab import Machine, wait_until
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/POSTGRESQL_BACKUPS.md"
 
@@ -38,10 +38,14 @@ def wait_for_rows(system, expected):
     return wait_until(restored, 90, f"the rows {expected} on every node", every=0.3)
 
 
-def lose_everything_but_the_configuration(machine):
-    machine.run("sh", "-ec", f"""
-        systemctl stop afloat; pg_dropcluster --stop 15 main; rm -rf /var/lib/afloat/* {DATA}/*
-        pg_createcluster --start 15 main -- --no-sync; cp -a /root/saved/. /etc/postgresql""")
+def lose_everything_but_the_configuration(system):
+    at_once(lambda machine: machine.run("systemctl", "disable", "afloat"), system.machines)
+    at_once(Machine.cut_power, system.machines)
+    script = f"""
+        rm -rf /etc/postgresql/15 /var/lib/afloat/* {DATA}/*
+        pg_createcluster --start 15 main -- --no-sync
+        cp -a /root/saved/. /etc/postgresql"""
+    at_once(lambda machine: machine.boot().run("sh", "-ec", script), system.machines)
 
 
 def test_backup_and_both_restores_work_as_the_guide_says(stage):
@@ -68,7 +72,7 @@ def test_backup_and_both_restores_work_as_the_guide_says(stage):
 
         system.sql(leader, "insert into judged values (2)")
         pgbackrest(leader, "check")
-        at_once(lose_everything_but_the_configuration, system.machines)
+        lose_everything_but_the_configuration(system)
         guide.follow("Restore a whole cluster", system.others(leader)[0])
         leader = wait_for_rows(system, "1 2")
         pgbackrest(leader, "check")
