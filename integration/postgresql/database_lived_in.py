@@ -27,6 +27,7 @@ TABLESPACE = "/srv/space/main"
 # Disks beside the one for the data, with their sizes.
 DISKS = {"/srv/wal": 2 << 30, "/srv/space": 1 << 30, "/var/lib/afloat": 128 << 20}
 SLOT = "capture"
+LOG_LINES = 120
 CONSUMER = f"host={VIP} dbname=postgres user=consumer password=lab-only sslmode=disable gssencmode=disable"
 
 CONFIGURATION = """
@@ -100,8 +101,9 @@ class LivedIn(Afloat):
 
     def equip(self, machine: Machine) -> None:
         """The package and an empty cluster, on a machine that has booted."""
-        machine.path("/root/afloat.deb").write_bytes(package().read_bytes())
-        machine.run("dpkg", "--install", "/root/afloat.deb", timeout=300)
+        if not machine.path("/usr/bin/afloat").exists():
+            machine.path("/root/afloat.deb").write_bytes(package().read_bytes())
+            machine.run("dpkg", "--install", "/root/afloat.deb", timeout=300)
         machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
         machine.run("rm", "-rf", ETC, WAL, TABLESPACE)
         machine.run("install", "-d", "-o", "postgres", "-g", "postgres", DATA, REPOSITORY, "/srv/wal", "/srv/space")
@@ -172,5 +174,14 @@ class LivedIn(Afloat):
                     done = machine.run("afloat", *command, check=False, timeout=10)
                     parts.append(done.stdout + done.stderr)
             for log in Path(machine.host.directory).glob("disk/changes/var/log/postgresql/*.log"):
-                parts += log.read_text(errors="replace").splitlines()[-60:]
+                parts += _without_repeats(log.read_text(errors="replace").splitlines())[-LOG_LINES:]
         return "\n".join(parts)
+
+
+def _without_repeats(lines: list[str]) -> list[str]:
+    """Drops a message that one of the last few lines has too, because a retry loop would push its cause out of the report."""
+    kept: list[str] = []
+    for line in lines:
+        if not any(earlier.endswith(line.split("] ", 1)[-1]) for earlier in kept[-6:]):
+            kept.append(line)
+    return kept
