@@ -149,6 +149,10 @@ class LivedIn(Afloat):
 
     # The state of the cluster
 
+    def sql(self, machine: Machine, text: str, check: bool = True) -> str:
+        """At an isolation level that a replica accepts."""
+        return super().sql(machine, f"set default_transaction_isolation = 'read committed'; {text}", check)
+
     def calm(self) -> Machine | None:
         """The leader, once all other members stream and could take over. The consumer's connection does not count."""
         holder = self.holder()

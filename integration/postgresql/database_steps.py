@@ -169,7 +169,7 @@ class Operator:
             return ""
         if not any(status.startswith("CRITICAL") and "--accept-loss" in status for status in map(system.status, system.machines)):
             return ""
-        count = "set default_transaction_isolation = 'read committed'; select count(*) from judged"
+        count = "select count(*) from judged"
         best = max(system.others(restored), key=lambda machine: int(system.sql(machine, count, check=False) or 0))
         best.run("afloat", "resume", "db", "--from", best.name, "--accept-loss", timeout=120)
         return f", the operator chose {best.name}"
