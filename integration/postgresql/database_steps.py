@@ -104,6 +104,8 @@ class Operator:
         return f"of {replica.name}"
 
     def back_up(self, leader: Machine, _: Random) -> str:
+        # pgBackRest compares the timeline with that of the last checkpoint, which is spread out after a promotion.
+        self.system.sql(leader, "checkpoint")
         pgbackrest(leader, "--type=full", "backup")
         self.needs_backup = False
         return ""
