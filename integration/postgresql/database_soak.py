@@ -41,6 +41,7 @@ class Soak:
             self.upkeep = Upkeep(self.system)
             self._operator = Operator(self.system, self.ledger)
             self._leader = self._judge(keeps_slot=True)
+            self.upkeep.advance_slot(self._leader)
             self._operator.dump_roles(self._leader)
 
     def choose(self, names: Sequence[str] = tuple(STEPS)) -> tuple[str, bool]:
@@ -54,9 +55,11 @@ class Soak:
         began, before, slots_lost = time.monotonic(), self._leader, self.upkeep.slots_lost
         self._done.append(f"{name}+cut" if cuts else name)
         with self._reporting(f"step {len(self._done)} ({self._done[-1]}, led by {before.name})"):
-            choices = STEPS[name].run(self._operator, before, random)
+            step = STEPS[name]
+            keeps_slot = step.keeps_slot and (not step.may_move or self.upkeep.slot_can_move(before))
+            choices = step.run(self._operator, before, random)
             has_cut = cuts and self._cut_at_first_ok(random)
-            self._leader = self._judge(STEPS[name].keeps_slot and not has_cut)
+            self._leader = self._judge(keeps_slot and not has_cut)
             if cuts and not has_cut:
                 self._cut_at_first_ok(random)
                 self._leader = self._judge(keeps_slot=False)

@@ -17,7 +17,7 @@ from random import Random
 from database_archive import pgbackrest
 from database_faults import FAULTS, cut_power
 from database_ledger import Ledger
-from database_lived_in import MEMBERS, UNIT, LivedIn
+from database_lived_in import MEMBERS, SLOT, UNIT, LivedIn
 from database_snapshot import Snapshot
 from database_system import DATA, at_once
 
@@ -50,7 +50,9 @@ class Operator:
 
     def move(self, leader: Machine, random: Random) -> str:
         target = random.choice(self.system.others(leader))
-        self.system.move(leader, target)
+        done = leader.run("afloat", "move", "db", target.name)
+        is_kept = self.system.sql(target, f"select count(*) from pg_replication_slots where slot_name = '{SLOT}'") == "1"
+        assert is_kept or SLOT in done.stdout + done.stderr, f"the move lost the slot without a warning: {done.stdout}{done.stderr}"
         return f"to {target.name}"
 
     def dump_roles(self, leader: Machine) -> None:
@@ -199,11 +201,15 @@ class Operator:
 
 @dataclass(frozen=True)
 class Step:
-    """`weight` is its share in a run. `keeps_slot`: it gives no reason for a failover, so the logical slot must survive."""
+    """`weight` is its share in a run. `keeps_slot`: it gives no reason for a failover, so the logical slot must survive.
+
+    `may_move`: the leader may hand over in order, which keeps the slot only if the successor has its WAL.
+    """
 
     run: Callable[[Operator, Machine, Random], str]
     weight: int
     keeps_slot: bool = False
+    may_move: bool = False
     is_possible: Callable[[Operator], bool] = lambda _: True
 
 
@@ -216,16 +222,16 @@ QUICK_FAULTS = ("power-cut", "partition", "cable", "database", "agent", "manager
 STEPS = {
     **{name: _fault(name) for name in QUICK_FAULTS},
     "restarts": Step(lambda operator, leader, _: operator.fault("restarts", leader), 1),
-    "move": Step(Operator.move, 6, keeps_slot=True),
+    "move": Step(Operator.move, 6, keeps_slot=True, may_move=True),
     "roles": Step(Operator.restore_roles, 4, keeps_slot=True),
-    "package": Step(Operator.reinstall_package, 2, keeps_slot=True),
-    "settings": Step(Operator.change_settings, 3, keeps_slot=True),
+    "package": Step(Operator.reinstall_package, 2, keeps_slot=True, may_move=True),
+    "settings": Step(Operator.change_settings, 3, keeps_slot=True, may_move=True),
     "hba": Step(Operator.replace_access, 4, keeps_slot=True),
     "password": Step(Operator.change_password, 4, keeps_slot=True),
     "reinit": Step(Operator.reinit, 3, keeps_slot=True),
     "backup": Step(Operator.back_up, 2, keeps_slot=True),
     "join": Step(Operator.join, 2, keeps_slot=True, is_possible=lambda operator: bool(operator.system.spares)),
-    "leave": Step(Operator.leave, 6, keeps_slot=True, is_possible=lambda operator: len(operator.system.machines) > MEMBERS),
+    "leave": Step(Operator.leave, 6, keeps_slot=True, may_move=True, is_possible=lambda one: len(one.system.machines) > MEMBERS),
     "snapshot": Step(Operator.take_snapshot, 7),
     "restore": Step(Operator.restore_snapshot, 5, is_possible=lambda operator: bool(operator.snapshots)),
     "blackout-restore": Step(Operator.restore_snapshot_after_blackout, 5, is_possible=lambda operator: bool(operator.snapshots)),

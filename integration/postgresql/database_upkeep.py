@@ -67,6 +67,15 @@ class Upkeep:
         self._consumer.listen()
         return self._consumer.missed_slot_at > self._slot_made_at
 
+    def slot_can_move(self, leader: Machine) -> bool:
+        """Whether every replica has the WAL that the slot needs. A replica that was just copied may lack it."""
+        needed = self.system.sql(leader, f"select pg_walfile_name(restart_lsn) from pg_replication_slots where slot_name = '{SLOT}'")
+        return all(any(machine.path(WAL).glob(f"????????{needed[8:]}")) for machine in self.system.others(leader))
+
+    def advance_slot(self, leader: Machine) -> None:
+        """After a `check`. The slot's restart position advances at checkpoints, but not beyond the prepared transaction."""
+        wait_until(lambda: self.system.sql(leader, "checkpoint") or self.slot_can_move(leader), 30, "a slot that can move", every=0.5)
+
     def check(self, leader: Machine, rows: list[int], keeps_slot: bool) -> None:
         """`rows` are those of the leader. `keeps_slot`: nothing has happened that may cost the slot."""
         # A prepared transaction would block the creation of a slot.

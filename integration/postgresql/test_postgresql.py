@@ -9,6 +9,9 @@ def test_a_power_cut_a_partition_and_a_planned_move(stage):
     system = LivedIn(stage.lan(nodes=3, clients=2), profile="lan")
     system.start()
     trials, upkeep = Trials(system), Upkeep(system)
+    leader = system.wait_until_calm()
+    upkeep.check(leader, [], keeps_slot=True)
+    upkeep.advance_slot(leader)
     for fault in ("move", "power-cut", "partition"):
         outcome = trials.run(fault)
         assert outcome.verdict.sound, outcome
