@@ -11,6 +11,7 @@ package struct HookEnd: Error {
   var sqlState: String?
 
   var isPassing: Bool { status == 1 }
+  var isLockTimeout: Bool { sqlState == "55P03" }
 
   /// It may work in a moment.
   static func tryAgain(_ reason: String) -> HookEnd { HookEnd(status: 1, reason: reason) }

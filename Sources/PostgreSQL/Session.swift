@@ -9,7 +9,7 @@ final class Session {
   /// A kept connection says nothing about the postmaster, so a new one replaces it now and then.
   private static let lifetime = TimeSpan.seconds(5)
   /// A server that refuses a connection sooner is full, and does not hang.
-  private static let promptRefusal = TimeSpan.seconds(1)
+  static let promptRefusal = TimeSpan.seconds(1)
 
   private var kept: (connection: Connection, postmaster: Int32, renewAt: Instant)?
   /// Another member's server has accepted this password, so the data has it.
@@ -29,6 +29,12 @@ final class Session {
   var comparedSince = Instant(nanoseconds: .min)
   /// A receiver that has taken a member's name.
   var stranger: (message: String, until: Instant)?
+  /// Since when a replica's replay has stood at this position, with WAL waiting.
+  var stalledReplay: (position: UInt64, since: Instant)?
+  /// The last report of a leader.
+  var leaderReport: CopyReport?
+  /// A statement whose commit has waited for replicas since then.
+  var waitingCommit: (statement: String, since: Instant)?
   /// The term of the last hook.
   var term: Term?
   let probes = PeerProbes()
@@ -55,7 +61,11 @@ final class Session {
     if let kept, now < kept.renewAt || isInHurry { return kept.connection }
     let connection: Connection
     do { connection = try open() } catch {
-      guard let old = kept.take(), Clock.monotonic < now + Self.promptRefusal else { throw error }
+      // A lock on a database or a shared catalog holds up new sessions too, and is no failure of the server.
+      let isLocked = "exists(select from pg_lock_status() where not granted and database = 0)"
+      guard let old = kept.take(),
+        Clock.monotonic < now + Self.promptRefusal || (try? old.connection.holds(isLocked)) == true
+      else { throw error }
       connection = old.connection
     }
     kept = (connection, postmaster, now + Self.lifetime)

@@ -32,6 +32,8 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
     assert system.sql(prompt, "show wal_keep_size; show wal_sender_timeout; show restart_after_crash").split() == ["1GB", "5min", "off"]
     assert "overrides restart_after_crash" in system.status(prompt)
     system.sql(leader, TRAP)
+    system.sql(leader, "begin; lock pg_shdescription; select pg_sleep(8); commit")
+    assert "service_left" not in leader.run("afloat", "events").stdout
 
     # A firewall lets the old stream go on, and would stop the next one.
     leader.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "

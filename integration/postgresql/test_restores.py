@@ -71,3 +71,8 @@ def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
     system.write(100)
     assert system.fail_over(leader) is complete
     assert system.rows(complete) == 100
+
+    first.host.run("nft", "delete table inet late")
+    complete.run("runuser", "-u", "postgres", "--", "psql", "-X", "template1", "-c", "drop database postgres with (force)")
+    system.wait(lambda: system.ask("create temporary table back ()").returncode == 0, "the database postgres")
+    assert system.holder() is complete

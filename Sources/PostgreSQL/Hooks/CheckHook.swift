@@ -43,7 +43,13 @@ extension DebianCluster {
         role: isThere ? .stopped : .none, holdsUserData: holdsUserData, isFit: false,
         reason: isThere ? "PostgreSQL is not running" : "there is no data in \(data)")
     }
-    do throws(HookEnd) { return try look(connect()) } catch {
+    do throws(HookEnd) {
+      let report = try look(connect())
+      session.leaderReport = report.role == .leader ? report : nil
+      return report
+    } catch {
+      // The server has responded, and somebody holds a lock on a catalog.
+      if error.isLockTimeout, let last = session.leaderReport, last.process == postmaster { return last }
       // One that replays after a crash does not answer for a while. It is no leader, and must not be stopped.
       guard runsAsFollower else { throw error }
       return CopyReport(role: .follower, holdsUserData: holdsUserData, isFit: false, reason: error.reason)
@@ -187,7 +193,9 @@ struct ReplayState {
     guard let applied = UInt64(row[1]) else { throw .tryAgain("PostgreSQL has no replay position") }
     self.applied = applied
     waitsForWAL = ["RecoveryWalStream", "RecoveryRetrieveRetryInterval"].contains(row[2])
-    isHeld = ["RecoveryApplyDelay", "RecoveryPause", "RecoveryConflict"].contains { row[2].hasPrefix($0) }
+    isHeld = ["RecoveryApplyDelay", "RecoveryPause", "RecoveryConflict", "BufferPin", "relation"].contains {
+      row[2].hasPrefix($0)
+    }
     hasReceived = row[3] == "t"
     sender = row[4].isEmpty ? nil : row[4]
     isDetached = row[0] == "t" && row[5] == "f"

@@ -17,6 +17,7 @@ extension DebianCluster {
     do throws(HookEnd) {
       try describeSettings(connection, isLeader: report.role == .leader, &details)
       details.slots = try slots(connection)
+      try describeRisks(connection, &details)
       if report.role == .leader {
         try describeLeader(connection, &details)
       } else {
@@ -101,6 +102,20 @@ extension DebianCluster {
     for slot in details.slots where slot.isLogical && slot.restartPosition == nil {
       details.notes.append("PostgreSQL has invalidated the logical slot \(slot.name): see max_slot_wal_keep_size")
     }
+    let waiting = try connection.values(
+      "select pid || ' ' || query_start from pg_stat_activity where wait_event = 'SyncRep' order by query_start limit 1"
+    ).first
+    if waiting != session.waitingCommit?.statement { session.waitingCommit = waiting.map { ($0, Clock.monotonic) } }
+    if let since = session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
+      details.problems.append(
+        "commits wait for the replicas; with synchronous_commit = remote_apply they wait for the replay too")
+    }
+  }
+
+  private func describeRisks(_ connection: Connection, _ details: inout DatabaseDetails) throws(HookEnd) {
+    if try connection.holds("current_setting('fsync') = 'off'") {
+      details.notes.append("fsync is off, so a power cut can corrupt the data")
+    }
     let isFull = try connection.holds(
       """
       count(*) >= current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
@@ -109,11 +124,23 @@ extension DebianCluster {
     if isFull { details.notes.append("all ordinary connections are in use, so new clients are refused") }
   }
 
+  private static let stallTime = TimeSpan.seconds(5)
+
+  private func hasStalled(_ replay: ReplayState, _ report: CopyReport) -> Bool {
+    guard !replay.isHeld, report.isStreaming, report.history.map({ $0.end > replay.applied }) ?? false else {
+      session.stalledReplay = nil
+      return false
+    }
+    if session.stalledReplay?.position != replay.applied { session.stalledReplay = (replay.applied, Clock.monotonic) }
+    return session.stalledReplay.map { Clock.monotonic >= $0.since + Self.stallTime } ?? false
+  }
+
   private func describeReplica(_ report: CopyReport, _ connection: Connection, _ details: inout DatabaseDetails)
     throws(HookEnd)
   {
     let replay = try ReplayState(connection)
     details.replayedPosition = replay.applied
+    if hasStalled(replay, report) { details.problems.append("its replay stands still, so a promotion would wait") }
     if let delay = replay.delay { details.notes.append("\(delay), so its promotion may take long") }
     for member in terms.members.keys where member != terms.node {
       details.signInErrors[member.text] = session.probes.lastingError(of: member)

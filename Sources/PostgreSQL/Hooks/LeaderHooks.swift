@@ -5,8 +5,6 @@ internal import Primitives
 internal import Services
 
 extension DebianCluster {
-  private static let lockNotAvailable = "55P03"
-
   /// Leads as the leader of `term`. Done again, it changes nothing.
   func promote() throws(HookEnd) {
     guard let term = terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
@@ -73,7 +71,7 @@ extension DebianCluster {
       try connection.ask((role + [marks.ownStatement, marks.releasedStatement]).joined(separator: "; "))
     } catch {
       // A prepared transaction may hold a lock on the role. The reconciliation tries again.
-      guard error.sqlState == Self.lockNotAvailable else { throw error }
+      guard error.isLockTimeout else { throw error }
       try connection.ask(marks.ownStatement)
     }
   }

@@ -84,7 +84,17 @@ extension DebianCluster {
     ]
   }
 
+  /// The replicas sign in to the database postgres, and the role's rights on functions are per database.
+  private func restoreDatabase(_ connection: Connection) throws(HookEnd) {
+    let exists = try connection.values("select datallowconn from pg_database where datname = 'postgres'").first
+    guard exists != "t" else { return }
+    try connection.ask(
+      exists == nil ? "create database postgres template template0" : "alter database postgres allow_connections true")
+    session.notify("restored the database postgres, which Afloat needs")
+  }
+
   private func reconcileRole(_ connection: Connection) throws(HookEnd) {
+    guard try connection.holds("current_database() = 'postgres'") else { return try restoreDatabase(connection) }
     let rights = Self.functions.map { "and has_function_privilege(oid, '\($0)', 'execute')" }.joined(separator: " ")
     let password = try connection.values(
       """

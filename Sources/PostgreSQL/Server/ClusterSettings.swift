@@ -96,6 +96,9 @@ extension DebianCluster {
       return false
     }
     do throws(HookEnd) {
+      if let obstacle = obstacles(among: { name in wanted.last { $0.name == name }?.value }).first {
+        throw .notHere(obstacle)
+      }
       let file = ["--config-file=/dev/null", "-D", configuration]
       try runTool("postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] })
     } catch {
@@ -167,7 +170,7 @@ extension DebianCluster {
 
   /// Errors in the files, with which the server would not start again.
   func configurationErrors(_ connection: Connection) throws(HookEnd) -> [String] {
-    try missingLibraries(connection)
+    try obstacles(among: { settings[$0] }) + missingLibraries(connection)
       + connection.values(
         """
         select format('%s, line %s: %s', sourcefile, sourceline, concat_ws(': ', name, error)) from pg_file_settings
@@ -177,6 +180,16 @@ extension DebianCluster {
           from pg_hba_file_rules where error is not null
         limit 3
         """)
+  }
+
+  /// Values that PostgreSQL accepts, and with which the members could not replicate.
+  private func obstacles(among value: (String) -> String?) -> [String] {
+    // Each peer needs a sender for its stream, and one for its probes.
+    let peers = terms.members.count - 1
+    let least = [("max_wal_senders", peers + 1), ("max_replication_slots", peers)]
+    let tooLow = least.filter { name, least in value(name).flatMap { Int($0) } ?? least < least }
+    return tooLow.map { "\($0) must be at least \($1)" }
+      + (value("wal_level") == "minimal" ? ["wal_level must be replica or logical"] : [])
   }
 
   /// A reload accepts any name, and only the next start looks for the file.

@@ -16,11 +16,11 @@ final class Connection {
   private let raw: OpaquePointer
 
   /// libpq's keywords for a session of Afloat on a server of this major version.
-  static func session(version: Int) -> [(String, String)] {
+  static func session(version: Int, database: String = "postgres") -> [(String, String)] {
     let all = fixed + (version >= 17 ? ["transaction_timeout=0"] : [])
     // SQL_ASCII turns conversions off, so that every encoding of the database works.
     return [
-      ("dbname", "postgres"), ("client_encoding", "SQL_ASCII"),
+      ("dbname", database), ("client_encoding", "SQL_ASCII"),
       ("options", all.map { "-c \($0)" }.joined(separator: " ")),
     ]
   }

@@ -55,17 +55,27 @@ struct DebianCluster {
   // MARK: Connections
 
   func connect() throws(HookEnd) -> Connection {
+    let began = Clock.monotonic
     guard let postmaster else { throw .tryAgain("PostgreSQL is not running") }
-    return try session.connection(to: postmaster, open: connectAnew)
+    do throws(HookEnd) {
+      return try session.connection(to: postmaster) { () throws(HookEnd) in try connectAnew() }
+    } catch {
+      // Somebody may have dropped the database postgres. This session is not kept, since it would block CREATE DATABASE.
+      guard Clock.monotonic < began + Session.promptRefusal, let other = try? connectAnew(to: "template1") else {
+        throw error
+      }
+      return other
+    }
   }
 
   /// The running server's own file names its port and socket, which may differ from the configuration until a restart.
-  func connectAnew() throws(HookEnd) -> Connection {
+  func connectAnew(to database: String = "postgres") throws(HookEnd) -> Connection {
     let running = lines(of: "\(data)/postmaster.pid")
     let (port, socket) =
       running.count > 4 && !running[4].isEmpty ? (running[3], running[4]) : (port, "/var/run/postgresql")
     return try Connection(
-      [("host", socket), ("port", port), ("user", "postgres")] + Connection.session(version: terms.version), as: account
+      [("host", socket), ("port", port), ("user", "postgres")]
+        + Connection.session(version: terms.version, database: database), as: account
     )
   }
 
