@@ -31,10 +31,12 @@ final class Session {
   var stranger: (message: String, until: Instant)?
   /// Since when a replica's replay has stood at this position, with WAL waiting.
   var stalledReplay: (position: UInt64, since: Instant)?
+  /// The same for a replica that reads the archive.
+  var archiveReplay: (position: UInt64, since: Instant)?
   /// The last report of a leader.
   var leaderReport: CopyReport?
-  /// A statement whose commit has waited for replicas since then.
-  var waitingCommit: (statement: String, since: Instant)?
+  /// A transaction whose commit has waited for replicas since then.
+  var waitingCommit: (transaction: String, since: Instant)?
   /// The term of the last hook.
   var term: Term?
   let probes = PeerProbes()

@@ -84,8 +84,8 @@ package struct ServiceFaults: OptionSet, Sendable {
     ("opens-early", .opensEarly), ("opens-unregistered", .opensUnregistered), ("reads-before-fence", .readsBeforeFence),
     ("counts-unfinished-copies", .countsUnfinishedCopies), ("relaxes-early", .relaxesEarly),
     ("starts-beside", .startsBeside),
-    ("starts-unregistered", .startsUnregistered), ("ignores-watermark", .ignoresWatermark),
-    ("skips-comparison", .skipsComparison), ("overwrites-newer", .overwritesNewer),
+    ("starts-unregistered", .startsUnregistered), ("skips-comparison", .skipsComparison),
+    ("overwrites-newer", .overwritesNewer),
     ("trusts-restored-disks", [.ignoresWatermark, .skipsComparison, .overwritesNewer]),
   ]
 }

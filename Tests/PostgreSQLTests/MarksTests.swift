@@ -71,6 +71,7 @@ import Testing
     #expect(own.continued(by: nil, switches: [500], end: 900) == nil)
     #expect(own.continued(by: leader, switches: [500], end: 900)?.stretches == leader.stretches)
     #expect(own.continued(by: leader, switches: [], end: 900) == nil)
+    #expect(own.continued(by: marks("1.n1@0 3.n1@500"), switches: [], end: 900)?.stretches.count == 2)
   }
 
   @Test func `are told by the history files of timelines`() {

@@ -15,15 +15,18 @@ import Testing
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
   }
 
-  @Test(arguments: [UInt64(18416), 20399]) func `lead again after a late promotion by an earlier agent`(seed: UInt64) {
+  @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598]) func `pass the histories that once broke a promise`(
+    seed: UInt64
+  ) {
     #expect(ServiceSimulation.run(ServiceSimulationSetup(seed: seed)).violation == nil)
   }
 
   /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
-    ("hears-too-few", 6), ("resumes-deposed", 3), ("reads-before-fence", 53), ("forgets-records", 2),
-    ("compares-positions", 720), ("opens-early", 19), ("opens-unregistered", 662), ("relaxes-early", 572),
-    ("believes-replay", 77), ("counts-unfinished-copies", 471), ("forgets-promises", 76),
+    ("hears-too-few", 20), ("resumes-deposed", 34), ("forgets-records", 1), ("opens-early", 21),
+    ("believes-replay", 106), ("overwrites-newer", 37), ("trusts-restored-disks", 27), ("marks-in-dumps", 43),
+    ("skips-comparison", 1055), ("reads-before-fence", 271), ("compares-positions", 899), ("opens-unregistered", 306),
+    ("relaxes-early", 2358), ("counts-unfinished-copies", 506), ("forgets-promises", 4959),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {

@@ -48,8 +48,7 @@ extension DebianCluster {
       session.leaderReport = report.role == .leader ? report : nil
       return report
     } catch {
-      // The server has responded, and somebody holds a lock on a catalog.
-      if error.isLockTimeout, let last = session.leaderReport, last.process == postmaster { return last }
+      if error.isLockTimeout, let last = session.leaderReport, last.process == postmaster { return try renew(last) }
       // One that replays after a crash does not answer for a while. It is no leader, and must not be stopped.
       guard runsAsFollower else { throw error }
       return CopyReport(role: .follower, holdsUserData: holdsUserData, isFit: false, reason: error.reason)
@@ -93,19 +92,34 @@ extension DebianCluster {
       report.committed = UInt64(
         try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
     }
-    let rows = try connection.ask(
-      """
-      select application_name, pg_wal_lsn_diff(flush_lsn, '0/0') from pg_stat_replication
-      where usename = '\(Self.role)' and state = 'streaming' and flush_lsn is not null
-      """)
-    for row in rows {
-      if let name = row[0].flatMap({ NodeName($0) }), let end = row[1].flatMap({ UInt64($0) }) {
-        report.flushed[name] = end
-      }
-    }
+    report.flushed = try flushedPositions(connection)
     let end = max(state.end, report.committed ?? 0)
     report.history = state.marks.history(state.identity, switches: wal.history.switches, end: end, applied: end)
     report.needsTransfer = !logicalSlotFiles.isEmpty
+    return report
+  }
+
+  /// Reads no catalog, so that no lock holds it up.
+  private func flushedPositions(_ connection: Connection) throws(HookEnd) -> [NodeName: UInt64] {
+    let rows = try connection.ask(
+      """
+      select application_name, pg_wal_lsn_diff(flush_lsn, '0/0')
+      from pg_stat_get_wal_senders() sender join pg_stat_get_activity(null) using (pid)
+      where sender.state = 'streaming' and flush_lsn is not null
+        and pid in (select active_pid from pg_get_replication_slots() where slot_name ~ '^afloat_')
+      """)
+    return rows.reduce(into: [:]) { all, row in
+      if let name = row[0].flatMap({ NodeName($0) }) { all[name] = row[1].flatMap { UInt64($0) } }
+    }
+  }
+
+  /// The server responds, and somebody holds a lock on a catalog. The marks cannot have changed, so only the positions are read.
+  private func renew(_ last: CopyReport) throws(HookEnd) -> CopyReport {
+    let connection = try connect()
+    let end = UInt64(try connection.row("select pg_wal_lsn_diff(pg_current_wal_flush_lsn(), '0/0')")[0]) ?? 0
+    var report = last
+    report.history = last.history.map { History(identity: $0.identity, stretches: $0.stretches, end: end) }
+    (report.flushed, report.committed) = (try flushedPositions(connection), nil)
     return report
   }
 

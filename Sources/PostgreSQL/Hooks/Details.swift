@@ -103,9 +103,9 @@ extension DebianCluster {
       details.notes.append("PostgreSQL has invalidated the logical slot \(slot.name): see max_slot_wal_keep_size")
     }
     let waiting = try connection.values(
-      "select pid || ' ' || query_start from pg_stat_activity where wait_event = 'SyncRep' order by query_start limit 1"
+      "select backend_xid from pg_stat_activity where wait_event = 'SyncRep' order by xact_start limit 1"
     ).first
-    if waiting != session.waitingCommit?.statement { session.waitingCommit = waiting.map { ($0, Clock.monotonic) } }
+    if waiting != session.waitingCommit?.transaction { session.waitingCommit = waiting.map { ($0, Clock.monotonic) } }
     if let since = session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
       details.problems.append(
         "commits wait for the replicas; with synchronous_commit = remote_apply they wait for the replay too")

@@ -46,12 +46,22 @@ extension DebianCluster {
     }
     guard let replica else { throw .tryAgain(report.reason) }
     let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
-    if relation == .tooOld, isTemporary("restore_command") {
-      try cleanAutomaticSettings()
-      Threads.sleep(.seconds(1))
-      throw .tryAgain("\(Self.message(for: relation, peer.name)), so it tries the archive")
+    if relation == .tooOld, try catchesUpFromArchive(at: replica.history.applied) {
+      throw .tryAgain("\(Self.message(for: relation, peer.name)), so it reads the archive")
     }
     guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
+  }
+
+  /// A replica whose replay from the archive stands still for this long gets a new copy.
+  private static let archiveStallTime = TimeSpan.seconds(15)
+
+  private func catchesUpFromArchive(at position: UInt64) throws(HookEnd) -> Bool {
+    guard restoreCommand != nil else { return false }
+    if hidesRestoreCommand || session.archiveReplay?.position != position {
+      session.archiveReplay = (position, Clock.monotonic)
+    }
+    if hidesRestoreCommand { try cleanAutomaticSettings() }
+    return session.archiveReplay.map { Clock.monotonic < $0.since + Self.archiveStallTime } ?? false
   }
 
   static func foreignData(_ leader: NodeName) -> HookEnd {

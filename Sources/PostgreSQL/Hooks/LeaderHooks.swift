@@ -21,7 +21,7 @@ extension DebianCluster {
         let needsArchive = archiveHasNextTimeline
         try cleanAutomaticSettings(keepsArchiveHidden: !needsArchive)
         if needsArchive {
-          _ = try connect().wait(until: "current_setting('restore_command') <> ''", within: .milliseconds(200))
+          _ = try connect().wait(until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
         }
       }
       try endRecovery(connect())

@@ -76,7 +76,9 @@ struct Marks: Sendable {
     var all = self
     if let leader, let last = stretches.last, let place = leader.stretches.lastIndex(of: last) {
       let later = leader.stretches[(place + 1)...].filter { $0.start < end }
-      guard later.allSatisfy({ switches.contains($0.start) }) else { return nil }
+      // A leader that restarts begins a new term on the same timeline.
+      let steps = zip([last] + later, later)
+      guard steps.allSatisfy({ switches.contains($1.start) || $0.term?.node == $1.term?.node }) else { return nil }
       all.stretches += later
     }
     let marked = all.stretches.last?.start ?? 0

@@ -23,43 +23,55 @@ extension DebianCluster {
   }
 
   var automaticFile: String { "\(data)/postgresql.auto.conf" }
-  /// The lines that Afloat has added to it. A comment would not survive `ALTER SYSTEM`.
-  private var temporaryFile: String { "\(configuration)/afloat.temporary" }
-  var hasTemporarySettings: Bool { Files.exists(temporaryFile) }
+  /// The limits that Afloat has raised in it. A comment would not survive `ALTER SYSTEM`.
+  private var raisedFile: String { "\(configuration)/afloat.temporary" }
+  /// It names its author, because a backup may carry it to another node.
+  private static let noRestore = "false # set by Afloat"
 
-  private var temporarySettings: [(name: String, value: String)] {
-    lines(of: temporaryFile).compactMap { ServerSettings.setting(in: Array($0.utf8)[...]) }
+  private var raisedLimits: [(name: String, value: String)] {
+    lines(of: raisedFile).compactMap { ServerSettings.setting(in: Array($0.utf8)[...]) }
+  }
+  var hidesRestoreCommand: Bool { settings["restore_command"] == Self.noRestore }
+  var hasTemporarySettings: Bool { Files.exists(raisedFile) || hidesRestoreCommand }
+
+  func isTemporary(_ name: String) -> Bool {
+    name == "restore_command" ? hidesRestoreCommand : raisedLimits.contains { $0.name == name }
   }
 
-  func isTemporary(_ name: String) -> Bool { temporarySettings.contains { $0.name == name } }
+  /// The operator's own.
+  var restoreCommand: String? {
+    let value = settings.entries.last { $0.name == "restore_command" && $0.value != Self.noRestore }?.value
+    return value == "" ? nil : value
+  }
 
   /// Before a start as a standby. The raised limits stay until it streams or is promoted, and then show as a pending restart.
   func addTemporarySettings() throws(HookEnd) {
     try cleanAutomaticSettings()
     let fresh = try DebianCluster(terms, session)
     let leaders = leadersLimits
-    for limit in Self.limits {
-      guard let needed = leaders[limit.name], needed > fresh.settings[limit.name].flatMap({ Int($0) }) ?? limit.usual
-      else { continue }
-      try addTemporary(limit.name, "\(needed)")
+    let raised = Self.limits.compactMap { limit in
+      let own = fresh.settings[limit.name].flatMap { Int($0) } ?? limit.usual
+      return leaders[limit.name].flatMap { $0 > own ? ServerSettings.line(limit.name, "\($0)") : nil }
+    }.joined()
+    if !raised.isEmpty {
+      try write(raisedFile, raised, mode: 0o644)
+      try appendAutomatic(raised)
     }
-    try fresh.hideRestoreCommand()
+    // A backup that an operator has restored may need the archive before it can open.
+    let isRestored = Files.exists("\(data)/backup_label") && settings["primary_slot_name"] ?? "" == ""
+    if !isRestored { try fresh.hideRestoreCommand() }
   }
 
   /// A failover would wait for an archive that hangs, and the command cannot be interrupted. A deposed leader would also take the
   /// newest timeline from the archive, and then could neither start nor be compared.
   func hideRestoreCommand() throws(HookEnd) {
-    guard settings["restore_command"] ?? "" != "" else { return }
-    try addTemporary("restore_command", "")
+    guard restoreCommand != nil, !hidesRestoreCommand else { return }
+    try appendAutomatic(ServerSettings.line("restore_command", Self.noRestore))
     reload()
   }
 
-  private func addTemporary(_ name: String, _ value: String) throws(HookEnd) {
-    let all = temporarySettings.filter { $0.name != name } + [(name, value)]
-    try write(temporaryFile, all.map { ServerSettings.line($0.name, $0.value) }.joined(), mode: 0o644)
-    try write(
-      automaticFile, (read(automaticFile) ?? []) + Array("\n\(ServerSettings.line(name, value))".utf8), mode: 0o600,
-      isTheirs: true)
+  private func appendAutomatic(_ lines: String) throws(HookEnd) {
+    try write(automaticFile, (read(automaticFile) ?? []) + Array("\n\(lines)".utf8), mode: 0o600, isTheirs: true)
   }
 
   /// Removes the temporary lines and recovery targets from postgresql.auto.conf, which wins over all other files.
@@ -69,8 +81,8 @@ extension DebianCluster {
     if kept.count < lines.count {
       session.notify("removed the recovery target of an earlier restore from \(automaticFile)")
     }
-    let staying = temporarySettings.filter { keepsArchiveHidden && $0.name == "restore_command" }
-    for added in temporarySettings where !staying.contains(where: { $0 == added }) {
+    if !keepsArchiveHidden { kept.removeAll { ServerSettings.setting(in: $0)?.value == Self.noRestore } }
+    for added in raisedLimits {
       if let index = kept.lastIndex(where: { ServerSettings.setting(in: $0).map { $0 == added } ?? false }) {
         kept.remove(at: index)
       }
@@ -79,11 +91,7 @@ extension DebianCluster {
       try write(automaticFile, kept.flatMap { Array($0) + [10] }, mode: 0o600, isTheirs: true)
       reload()
     }
-    if staying.isEmpty {
-      try? Files.remove(temporaryFile)
-    } else {
-      try write(temporaryFile, staying.map { ServerSettings.line($0.name, $0.value) }.joined(), mode: 0o644)
-    }
+    try? Files.remove(raisedFile)
   }
 
   /// A promotion does not wait longer for the archive.
@@ -91,8 +99,7 @@ extension DebianCluster {
 
   /// Whether a promotion that no replica saw has left the next timeline in the archive. PostgreSQL then has to skip that number.
   var archiveHasNextTimeline: Bool {
-    let commands = settings.entries.filter { $0.name == "restore_command" && !$0.value.isEmpty }
-    guard isTemporary("restore_command"), let command = commands.last?.value, let postmaster else { return false }
+    guard hidesRestoreCommand, let command = restoreCommand, let postmaster else { return false }
     let job = Archiver.Job(
       name: WALDirectory.historyFile(of: wal.history.timeline + 1), path: "pg_wal/RECOVERYHISTORY", marker: "",
       mayBeDuplicate: false)
