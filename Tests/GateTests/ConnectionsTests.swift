@@ -33,11 +33,12 @@ struct ConnectionsTests {
     let (vip, client) = (vips[family], clients[family])
     for flags in [Frames.ack, Frames.ack | Frames.fin, Frames.reset, Frames.ack | Frames.syn] {
       try expect(gate, Frames.segment(flags, from: client, to: vip), .input, passes: pass, "in, flags \(flags)")
-      try expect(gate, Frames.segment(flags, from: vip, to: client), .output, passes: pass, "out, flags \(flags)")
+      let leaves = pass || flags == Frames.reset
+      try expect(gate, Frames.segment(flags, from: vip, to: client), .output, passes: leaves, "out, flags \(flags)")
     }
   }
 
-  @Test("segments pass the shut gate in both directions, openings at first, and all else never", arguments: [0, 1])
+  @Test("segments pass the shut gate in both directions, openings at first, and else only resets", arguments: [0, 1])
   func kept(family: Int) throws {
     let (vip, client) = (vips[family], clients[family])
     try withGate { gate, deadlines in

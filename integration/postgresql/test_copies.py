@@ -66,9 +66,9 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     assert copy.name in system.sql(leader, "show synchronous_standby_names")
     system.sql(leader, "alter system reset synchronous_commit; select pg_reload_conf()")
     mistake = copy.path("/etc/postgresql/15/main/conf.d/own.conf")
-    mistake.write_text("max_connections = 20\n")
+    mistake.write_text("shared_preload_libraries = missing\n")
     copy.run("systemctl", "stop", "postgresql@15-main", check=False)
-    wait_until(lambda: "max_connections = 20 is a lower" in system.explain(leader), 30, "the server's own words", every=0.2)
+    wait_until(lambda: 'could not access file "missing"' in system.explain(leader), 30, "the server's own words", every=0.2)
     assert "cannot lead db now" in leader.run("afloat", "move", "db", copy.name, check=False).stderr
     mistake.unlink()
     wait_until(lambda: system.ready(leader), 60, "a copy that counts again", every=0.2)
