@@ -49,7 +49,7 @@ import Testing
     #expect(totals.promotions > 80 && totals.crashes > 80)
   }
 
-  @Test(arguments: [("starts-beside", 3), ("starts-unregistered", 23)]) func `show a planted fault`(
+  @Test(arguments: [("starts-beside", 3), ("starts-unregistered", 20)]) func `show a planted fault`(
     name: String, seed: UInt64
   ) {
     var setup = ServiceSimulationSetup(seed: seed)
