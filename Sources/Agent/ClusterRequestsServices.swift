@@ -118,6 +118,7 @@ extension ClusterRequests {
   func moveFromHere(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
     let name = request.vip
     guard let to = NodeName(request.to) else { throw Refusal(404, "there is no member \(request.to)") }
+    try await waitUntilReachable(to, name)
     let services = services
     let shut = Task {
       while !Task.isCancelled {
@@ -144,6 +145,17 @@ extension ClusterRequests {
       try await Task.sleep(for: Self.lookInterval)
     }
     throw notTaken(name, by: to)
+  }
+
+  /// The leader's last probe may be from before a restart of the replica, so the next one decides.
+  private func waitUntilReachable(_ node: NodeName, _ name: String) async throws {
+    let deadline = Clock.monotonic + Self.changeLimit
+    while let error = views[plan.node, name]?.database?.signInErrors[node.text] {
+      guard Clock.monotonic < deadline else {
+        throw Refusal(409, "\(node) cannot lead \(name) now: \(plan.node) cannot sign in at it: \(error)")
+      }
+      try await Task.sleep(for: Self.lookInterval * 10)
+    }
   }
 
   private func notTaken(_ name: String, by node: NodeName) -> Refusal {

@@ -144,7 +144,9 @@ package actor Reloader: ReloadRequests {
     guard obstacles.isEmpty else { throw Refusal(409, obstacles.joined(separator: "; ")) }
     let emptied = EmptiedPools(
       from: before, to: configuration, switches: switches, orders: await requests.serverOrders())
-    if guardsPools, let refusal = emptied.refusal { throw refusal }
+    let unreachable = supervisor.view.elector?.members.filter { $0.state == .dead }.map(\.name) ?? []
+    let outage = emptied.refusal ?? RenamedServices.refusal(from: before, to: configuration, unreachable: unreachable)
+    if guardsPools, let outage { throw outage }
     let changes =
       differences
       + (plan.elector?.keys == next.elector?.keys ? [] : ["cluster: other keys"])

@@ -39,6 +39,10 @@ final class Session {
   var fullDisk: (role: CopyReport.Role, since: Instant)?
   /// A replayed lock on a catalog kept the last check of this standby from reading its state.
   var lockedPostmaster: Int32?
+  /// Since then each of these replicas has streamed from this leader, and has not admitted its probes.
+  var unreachableSince: [NodeName: Instant] = [:]
+  /// The newest timeline's history file, as it was while this postmaster ran.
+  var historyFile: (postmaster: Int32, timeline: UInt32, bytes: [UInt8])?
   /// The last report of a leader.
   var leaderReport: CopyReport?
   /// A transaction whose commit has waited for replicas since then.

@@ -132,6 +132,11 @@ package struct Leadership: Hashable, Sendable {
         copies.append(node)
       }
     }
+    // A replica that counts may be the only one with the last writes, and must then lead.
+    let reachable = copies.filter { !report.unreachable.contains($0) }
+    if reachable.count(where: { report.flushed[$0].map { $0 >= lastEnd } ?? false }) >= max(1, setup.synchronous) {
+      copies = reachable
+    }
     if setup.isStrict, copies.count == 1 { return record }
     return record.with(copies: copies, acknowledgements: min(setup.synchronous, copies.count - 1))
   }

@@ -66,7 +66,7 @@ extension ServiceNode {
   }
 
   private func couldSucceed(_ node: NodeName, _ leadership: Leadership, _ now: Instant) -> Bool {
-    guard standbys.contains(node, now) else { return false }
+    guard standbys.contains(node, now), copy.report?.unreachable.contains(node) != true else { return false }
     return setup.stopsWithLease || (copy.report?.flushed[node] != nil && leadership.record.copies.contains(node))
   }
 }

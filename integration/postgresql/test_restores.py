@@ -1,6 +1,6 @@
 """Snapshots and dumps never make older data replace newer data, unless an operator accepts the loss."""
 
-from database_operator import DATA, UNIT, Operated
+from database_operator import DATA, ETC, UNIT, Operated
 
 from lab import wait_until
 
@@ -17,6 +17,15 @@ def set_back(system, leader):
     system.wait_for_status(leader, "went back in time")
     assert system.holder() is None
     assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
+
+
+def follow_by_hand(system, machine, replica):
+    """The hooks of a deposed leader whose successor does not lead yet. Returns the output of `follow`."""
+    members = ",".join(f"{one.name}={one.host.address}" for one in system.machines)
+    terms = f"AFLOAT_NODE={machine.name} AFLOAT_MEMBERS='{members}' AFLOAT_CLUSTER=15/main "
+    terms += f"AFLOAT_SECRET=$(sed -n '$s/.*://p' {ETC}/afloat.pass)"
+    hook = "/run/afloat/afloat-postgresql"
+    return system.shell(machine, f"export {terms}; {hook} demote; sleep 1; {hook} follow {replica.name} 2>&1 || true")
 
 
 def write_after_a_snapshot(system, leader):
@@ -45,6 +54,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
 
     write_after_a_snapshot(system, leader)
     set_back(system, leader)
+    assert "has other WAL" in follow_by_hand(system, leader, system.others(leader)[0])
     leader.run("afloat", "resume", "db", "--from", system.others(leader)[0].name)
     system.wait_for_rows(2000)
 

@@ -110,7 +110,19 @@ extension DebianCluster {
     let end = max(state.end, report.committed ?? 0)
     report.history = state.marks.history(state.identity, switches: wal.history.switches, end: end, applied: end)
     report.needsTransfer = !logicalSlotFiles.isEmpty
+    report.unreachable = unreachableReplicas(among: report.flushed.keys)
     return report
+  }
+
+  /// The probes from before a replica's start are replaced within this time.
+  private static let unreachableTime = TimeSpan.seconds(4)
+
+  private func unreachableReplicas(among streaming: some Sequence<NodeName>) -> Set<NodeName> {
+    let now = Clock.monotonic
+    let failing = streaming.filter { session.probes.lastingError(of: $0) != nil }
+    session.unreachableSince = Dictionary(
+      uniqueKeysWithValues: failing.map { ($0, session.unreachableSince[$0] ?? now) })
+    return Set(session.unreachableSince.filter { now >= $0.value + Self.unreachableTime }.keys)
   }
 
   /// Reads no catalog, so that no lock holds it up.

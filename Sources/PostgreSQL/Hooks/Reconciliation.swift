@@ -20,6 +20,7 @@ extension DebianCluster {
     attempt { try stopIfNobodyGetsIn(connection) }
     if report.isStreaming { attempt { try renewReceiverIfWALIsGone(report, connection) } }
     attempt { try removeLeftovers(connection) }
+    if report.role == .leader || report.isStreaming { attempt { try keepHistoryFile() } }
     if hasTemporarySettings, report.isStreaming || report.role == .leader {
       attempt { try cleanAutomaticSettings(keepsArchiveHidden: report.role == .follower) }
     }
@@ -34,6 +35,7 @@ extension DebianCluster {
     if report.role == .leader {
       // A database that an operator has started by hand may not be the leader's.
       guard terms.isLeading, report.history?.stretches.last?.term?.node == terms.node else { return errors }
+      attempt { try checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
       attempt { try inherit(connection) }
       attempt { try rememberOwnSlots() }

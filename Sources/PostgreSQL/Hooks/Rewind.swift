@@ -29,7 +29,7 @@ extension DebianCluster {
     do throws(HookEnd) {
       // The leader's control file names its new timeline only after a checkpoint.
       try leader.ask("checkpoint")
-      guard try RemoteWAL(leader).hasSegments(from: fork) else { throw .rebuild(Self.message(for: .tooOld, peer.name)) }
+      guard try RemoteWAL(leader, from: fork).hasSegments else { throw .rebuild(Self.message(for: .tooOld, peer.name)) }
       // A restored primary has left the history before the switch of timelines, and `pg_rewind` would not notice.
       guard try WALSample(before: fork, in: wal)?.matches(leader) != false else {
         throw .rebuild("the WAL differs before the switch of timelines")

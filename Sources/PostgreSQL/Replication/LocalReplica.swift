@@ -76,14 +76,18 @@ struct LocalReplica: Sendable {
         throw .tryAgain("\(peer.name) does not lead yet")
       }
       // A follower there is about to lead, and may have yet to receive or to replay what is here.
-      return history.isPrefix(of: there) || there.isPrefix(of: history) ? .canFollow : .diverged
+      guard history.isPrefix(of: there) || there.isPrefix(of: history) else { return .diverged }
+      // A restored primary has the same marks and other content. A receiver would overwrite the evidence of that.
+      let shared = history.applied <= other.end ? sample : WALSample(before: other.end, in: wal)
+      if try shared?.matches(remote) == false { throw .tryAgain("\(peer.name) has other WAL, and does not lead yet") }
+      return .canFollow
     }
     if other.marks.fork(of: history) != nil { return .diverged }
     let isPresentTerm = history.stretches.last == there.stretches.last
     let isBeyond = (isDelayed && isPresentTerm ? history.end : history.applied) > other.end
     // A standby from before the first start has no marks, so the content decides alone.
     if try isBeyond ? false : sample?.matches(remote) ?? history.isPrefix(of: there) {
-      return try RemoteWAL(remote).serves(from: history.end, to: wal) ? .canFollow : .tooOld
+      return try RemoteWAL(remote, from: history.end).serves(wal) ? .canFollow : .tooOld
     }
     // The leader itself wrote this term, the marks agree, and the data does not.
     let wasLost = history.stretches.last?.term?.node == peer.name && (isPresentTerm || history.isPrefix(of: there))

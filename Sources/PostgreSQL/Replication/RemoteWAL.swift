@@ -4,12 +4,14 @@ internal import Kernel
 internal import Primitives
 
 struct RemoteWAL {
+  private let position: UInt64
   private let end: UInt64
   private let size: UInt64
   private let files: Set<String>
   private let history: TimelineHistory
 
-  init(_ leader: Connection) throws(HookEnd) {
+  init(_ leader: Connection, from position: UInt64) throws(HookEnd) {
+    self.position = position
     let row = try leader.row(
       """
       select pg_wal_lsn_diff(pg_current_wal_flush_lsn(), '0/0'), pg_size_bytes(current_setting('wal_segment_size')), timeline,
@@ -22,20 +24,27 @@ struct RemoteWAL {
     (self.end, self.size) = (end, size)
     history = TimelineHistory(
       timeline: timeline, text: String(decoding: [UInt8](hexadecimal: row[3]) ?? [], as: UTF8.self))
-    files = Set(try leader.values("select name from pg_ls_waldir()"))
+    // A server creates its current segment anew when somebody has removed it, with zeros where the WAL was.
+    let first = position < end ? Segment.number(of: position, size: size) : "none"
+    files = Set(
+      try leader.values(
+        """
+        select name from pg_ls_waldir()
+        where case when name ~ '^[0-9A-F]{8}\(first)$' then encode(pg_read_binary_file('pg_wal/' || name, 0, 2, true), 'hex') <> '0000' else true end
+        """))
   }
 
   /// That is enough for 100,000 promotions.
   private static let maximumHistorySize = 8 << 20
 
-  func hasSegments(from position: UInt64) -> Bool {
+  var hasSegments: Bool {
     history.canStream(from: position, to: end, segments: files, size: size)
   }
 
   /// A receiver also asks for the history file of each later timeline, even of one that led nowhere.
-  func serves(from position: UInt64, to replica: WALDirectory) -> Bool {
+  func serves(_ replica: WALDirectory) -> Bool {
     let own = min(replica.segments.map(\.timeline).max() ?? 1, history.timeline)
-    return hasSegments(from: position)
+    return hasSegments
       && (own..<history.timeline).allSatisfy { earlier in
         let name = WALDirectory.historyFile(of: earlier + 1)
         return files.contains(name) || Files.exists("\(replica.path)/\(name)")

@@ -54,6 +54,33 @@ extension DebianCluster {
     kill(pid, SIGTERM)
   }
 
+  /// A clean-up of old files takes the history first. Without it nobody can copy from this server, or follow it to a new timeline.
+  func keepHistoryFile() throws(HookEnd) {
+    guard let postmaster else { return }
+    if let kept = session.historyFile, kept.postmaster == postmaster {
+      let name = WALDirectory.historyFile(of: kept.timeline)
+      if !Files.exists("\(wal.path)/\(name)") {
+        try write("\(wal.path)/\(name)", kept.bytes, mode: 0o600, isTheirs: true)
+        session.notify("restored the removed file pg_wal/\(name)")
+      }
+    }
+    let timeline = wal.history.timeline
+    session.historyFile = read("\(wal.path)/\(WALDirectory.historyFile(of: timeline))").map {
+      (postmaster, timeline, $0)
+    }
+  }
+
+  /// A checkpoint in a new segment needs none of the removed ones, so the leader survives a crash again.
+  func checkpointIfWALIsGone(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
+    guard try missingWAL(report, connection) != nil else { return }
+    session.notify("makes a checkpoint, because WAL files were removed")
+    try connection.ask("select pg_switch_wal()")
+    // The checkpointer goes on when the statement ends.
+    try connection.ask("set statement_timeout = '2s'")
+    _ = try? connection.ask("checkpoint")
+    try connection.ask("set statement_timeout = 0")
+  }
+
   /// A promotion would end the replay at the gap, and drop the received WAL behind it.
   func judgeUnreplayedWAL(_ report: inout CopyReport, _ connection: Connection) throws(HookEnd) {
     guard let history = report.history, history.end > history.applied else { return }
@@ -71,9 +98,14 @@ extension DebianCluster {
     // The files come first, because a checkpoint may remove some meanwhile.
     let present = wal.segments
     guard let end = report.history?.end,
-      let redo = UInt64(lsn: try connection.row("select redo_lsn from pg_control_checkpoint()")[0]),
-      let number = missingSegment(from: redo, to: end, among: present)
+      let redo = UInt64(lsn: try connection.row("select redo_lsn from pg_control_checkpoint()")[0])
     else { return nil }
+    // A leader creates its current segment anew, with zeros where the WAL was.
+    let (size, first) = (wal.segmentSize, redo / wal.segmentSize * wal.segmentSize)
+    let whole = present.filter {
+      report.role != .leader || $0.start(size: size) != first || wal.page(at: first, in: $0, size: size) != nil
+    }
+    guard let number = missingSegment(from: redo, to: end, among: whole) else { return nil }
     return "the WAL segment …\(number) was removed, so the server would not survive a crash before its next checkpoint"
   }
 }

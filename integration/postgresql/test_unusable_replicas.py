@@ -1,0 +1,38 @@
+"""No client is led to a server that it could not use."""
+
+from database_operator import DATA, Operated
+
+CLOSE = "add table inet closed; add chain inet closed in { type filter hook input priority 0; }; add rule inet closed in tcp dport 5432 drop"
+
+
+def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    closed, other = system.others(leader)
+    closed.host.run("nft", CLOSE)
+    system.wait_for_status(leader, "cannot sign in at it")
+    refused = leader.run("afloat", "move", "db", closed.name, check=False)
+    assert refused.returncode == 1 and "cannot sign in at it" in refused.stderr
+    system.wait(lambda: [closed.name, "follower", "no"] in [one.split()[:3] for one in system.shell(leader, "afloat services db").splitlines()],
+                "the replica not to count")
+    system.write(100)
+    assert system.fail_over(leader) is other and system.rows(other) == 100
+
+    for machine in (closed, other):
+        system.shell(machine, "sed -i '/^  db: {kind/s/db:/pg:/' /etc/afloat/afloat.yaml")
+        refused = machine.run("afloat", "reload", check=False)
+        assert "service pg replaces db" in refused.stderr and refused.returncode != 0
+
+
+def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_replicas_back(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    system.write(100)
+    system.shell(leader, f"rm {DATA}/pg_wal/0000*")
+    system.wait(lambda: system.ask("insert into judged (number) values (0)").returncode == 0, "a write")
+    system.wait_for_status(leader, "^(DEGRADED|CRITICAL)")
+    assert system.wait_until_ok() is leader and "WAL files were removed" in leader.run("afloat", "events").stdout
+    count = system.rows(leader)
+    assert count > 100 and system.rows(system.fail_over(leader)) == count
+    leader.boot()
+    system.wait_for_rows(count)
