@@ -23,13 +23,28 @@ extension ClusterRequests {
     for connection in open where !ports.contains(connection.local.port) {
       others["\(connection.local) of another program", default: 0] += 1
     }
-    guard let forwarded = isForced ? [:] : ForwardedConnections.counts(addresses: addresses) else {
+    guard let forwarded = isForced ? [:] : ForwardedConnections.counts(addresses: ages(of: here)) else {
       return report.clientConnections = max(1, open.count)
     }
-    for (endpoint, count) in forwarded { others["\(endpoint), which the kernel forwards,"] = count }
+    for (endpoint, count) in forwarded {
+      others[
+        endpoint.port == 0 ? "\(endpoint.address), as the source of NAT," : "\(endpoint), which the kernel forwards,"] =
+        count
+    }
     report.clientConnections = forwarded.values.reduce(open.count, +)
     let named = others.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(Self.maximumNamedPortCount)
     report.otherClients =
       named.isEmpty ? nil : Dictionary(uniqueKeysWithValues: Array(named).map { ($0.key, $0.value) })
+  }
+
+  /// The time for which this node has held each address; nil for one that it only keeps.
+  private func ages(of vips: Set<String>) -> [IPAddress: TimeSpan?] {
+    let held = (controls.view.elector?.vips ?? []).filter { $0.role == .holder && $0.sinceUnixNanoseconds > 0 }
+    return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { ages, vip in
+      let age = held.first { $0.name == vip.name }.map {
+        TimeSpan(nanoseconds: Clock.unixNanoseconds - $0.sinceUnixNanoseconds)
+      }
+      for prefix in vip.addresses { ages.updateValue(age, forKey: prefix.address) }
+    }
   }
 }

@@ -15,19 +15,23 @@ extension SupervisorLoop {
   /// When to look again whether the elector may end; nil: now. What is not delivered by the deadline is reset, so that nobody
   /// waits for the rest of it.
   func nextLookAtDeliveries(_ now: Instant, deadline: Instant) -> Instant? {
-    guard elector.isRunning, let listeners = plan.balancer?.listeners else { return nil }
+    guard elector.isRunning else { return nil }
+    let listeners = plan.balancer?.listeners ?? []
     let here = supervisor.board.view.keptVIPs.union(heldVIPs.keys)
     let addresses = Set(here.flatMap { plan.addresses(of: $0) })
     guard !addresses.isEmpty else { return nil }
     let ports = Set(listeners.flatMap { $0.bind.map(\.port) })
     // A count that fails holds nothing up.
-    guard let count = try? ConnectionTable.deliveringCount(addresses: addresses, ports: ports), count > 0 else {
-      return nil
-    }
-    if now < deadline {
+    let count = (try? ConnectionTable.deliveringCount(addresses: addresses, ports: ports)) ?? 0
+    let others = otherProgramsConnections(besides: ports)
+    if now < deadline, count + others > 0 {
       return min(
         deadline, now + max(Self.deliveryLookInterval, (Clock.monotonic - now) * Self.shareOfDeliveryLooks))
     }
+    if others > 0 {
+      logger.warning("\(others) connections of other programs end with their VIP: a drain waits longer than a stop")
+    }
+    guard count > 0 else { return nil }
     // Clients that have come since then wait for the next start, where the service manager keeps the listening sockets.
     let ends = addresses.flatMap { address in
       ports.map { ConnectionReset.End(address, port: $0, isDelivering: true) }
@@ -37,5 +41,15 @@ extension SupervisorLoop {
       logger.warning("\(reset) connections had not got all of their answers in time and were reset")
     } catch { logger.warning("\(count) connections have not got all of their answers, and get no reset: \(error)") }
     return nil
+  }
+
+  /// At VIPs that another node serves by now, so that waiting for them costs no new client anything.
+  private func otherProgramsConnections(besides ports: Set<UInt16>) -> Int {
+    let addresses = Set(supervisor.board.view.keptVIPs.flatMap { plan.addresses(of: $0) })
+    guard !addresses.isEmpty else { return 0 }
+    let open = (try? ConnectionTable.open(addresses: addresses))?.count { !ports.contains($0.local.port) } ?? 0
+    let forwarded = ForwardedConnections.counts(
+      addresses: Dictionary(uniqueKeysWithValues: addresses.map { ($0, nil) }))
+    return forwarded?.values.reduce(open, +) ?? open
   }
 }

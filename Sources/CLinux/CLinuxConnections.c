@@ -37,16 +37,20 @@ static struct request make_request(int type, int flags, uint8_t family) {
 
 static const unsigned closed = 1u << TCP_FIN_WAIT1 | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING;
 
+static int is_address(const uint8_t wanted[16], const void *address, uint8_t family) {
+  if (family == AF_INET6) return memcmp(wanted, address, 16) == 0;
+  static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+  return memcmp(wanted, mapped, 12) == 0 && memcmp(wanted + 12, address, 4) == 0;
+}
+
 static int is_end(const struct afloat_connection_end *end, const struct inet_diag_msg *socket) {
   if (end->is_closed && !(1u << socket->idiag_state & closed)) return 0;
   if (socket->idiag_state == TCP_SYN_SENT && (end->is_remote || end->port)) return 0;
   if (end->user >= 0 && end->user != socket->idiag_uid) return 0;
   uint16_t port = end->is_remote ? socket->id.idiag_dport : socket->id.idiag_sport;
   if (end->port && end->port != ntohs(port)) return 0;
-  const void *address = end->is_remote ? socket->id.idiag_dst : socket->id.idiag_src;
-  if (socket->idiag_family == AF_INET6) return memcmp(end->address, address, 16) == 0;
-  static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-  return memcmp(end->address, mapped, 12) == 0 && memcmp(end->address + 12, address, 4) == 0;
+  if (end->has_peer && !is_address(end->peer, socket->id.idiag_dst, socket->idiag_family)) return 0;
+  return is_address(end->address, end->is_remote ? socket->id.idiag_dst : socket->id.idiag_src, socket->idiag_family);
 }
 
 // Adds the sockets of one family to `list`, which has `count`. Returns how many there are now, or a negative errno.

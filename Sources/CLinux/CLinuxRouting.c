@@ -44,10 +44,12 @@ int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, cons
   static const uint8_t any[16];
   int length = !memcmp(rule->address.bytes, any, sizeof any) ? 0 : rule->family == 6 ? 16 : 4;
   struct fib_rule_hdr body = {
-      .family = rule->family == 6 ? AF_INET6 : AF_INET, .dst_len = (uint8_t)(8 * length), .action = FR_ACT_TO_TBL};
+      .family = rule->family == 6 ? AF_INET6 : AF_INET, .dst_len = (uint8_t)(8 * length), .src_len = rule->source_length,
+      .action = FR_ACT_TO_TBL};
   struct fib_rule_port_range ports = {rule->source_port, rule->source_port};
   int code = nlmsg_append(message, &body, sizeof body, NLMSG_ALIGNTO);
   if (code >= 0 && length) code = nla_put(message, FRA_DST, length, rule->address.bytes);
+  if (code >= 0 && rule->source_length) code = nla_put(message, FRA_SRC, length, rule->source.bytes);
   if (code >= 0 && rule->is_own) code = nla_put_string(message, FRA_IIFNAME, "lo");
   if (code >= 0) code = nla_put_u32(message, FRA_PRIORITY, rule->priority);
   if (code >= 0) code = nla_put_u32(message, FRA_TABLE, rule->table);
@@ -58,15 +60,12 @@ int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, cons
 }
 
 struct listing {
-  void (*found)(void *context, int family, const uint8_t *address, uint16_t port);
+  void (*found)(void *context, const struct afloat_translated *);
   void *context;
-  uint32_t least_timeout;
+  uint32_t status;
   int64_t deadline;
   int is_cut;
 };
-
-// An entry with unacknowledged data has at most this timeout, however busy it is.
-enum { unacknowledged_seconds = 300 };
 
 static int64_t milliseconds(void) {
   struct timespec now;
@@ -82,29 +81,35 @@ static int listed(struct nl_msg *message, void *context) {
   if (listing->is_cut) return NL_STOP;
   struct nlattr *all[CTA_MAX + 1];
   if (nlmsg_parse(nlmsg_hdr(message), sizeof(struct nfgenmsg), all, CTA_MAX, NULL) < 0) return NL_SKIP;
-  if (!all[CTA_STATUS] || !(ntohl(nla_get_u32(all[CTA_STATUS])) & IPS_DST_NAT)) return NL_SKIP;
+  if (!all[CTA_STATUS] || !(ntohl(nla_get_u32(all[CTA_STATUS])) & listing->status)) return NL_SKIP;
   struct nlattr *state = inner(inner(all[CTA_PROTOINFO], CTA_PROTOINFO_TCP), CTA_PROTOINFO_TCP_STATE);
   if (!state || nla_get_u8(state) < TCP_CONNTRACK_ESTABLISHED || nla_get_u8(state) > TCP_CONNTRACK_LAST_ACK) return NL_SKIP;
   uint32_t timeout = all[CTA_TIMEOUT] ? ntohl(nla_get_u32(all[CTA_TIMEOUT])) : 0;
-  if (timeout > unacknowledged_seconds && timeout < listing->least_timeout) return NL_SKIP;
-  struct nlattr *addresses = inner(all[CTA_TUPLE_ORIG], CTA_TUPLE_IP);
-  struct nlattr *v4 = inner(addresses, CTA_IP_V4_DST), *address = v4 ? v4 : inner(addresses, CTA_IP_V6_DST);
-  struct nlattr *port = inner(inner(all[CTA_TUPLE_ORIG], CTA_TUPLE_PROTO), CTA_PROTO_DST_PORT);
-  if (address && port) listing->found(listing->context, v4 ? 4 : 6, nla_data(address), ntohs(nla_get_u16(port)));
+  // The direction that arrives from the link.
+  int by_source = listing->status == IPS_SRC_NAT;
+  struct nlattr *tuple = all[by_source ? CTA_TUPLE_REPLY : CTA_TUPLE_ORIG], *addresses = inner(tuple, CTA_TUPLE_IP);
+  int is_v4 = inner(addresses, CTA_IP_V4_DST) != NULL;
+  struct nlattr *local = inner(addresses, is_v4 ? CTA_IP_V4_DST : CTA_IP_V6_DST);
+  struct nlattr *remote = inner(addresses, is_v4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC);
+  struct nlattr *port = inner(inner(tuple, CTA_TUPLE_PROTO), CTA_PROTO_DST_PORT);
+  if (!local || !remote || !port) return NL_SKIP;
+  struct afloat_translated one = {.family = is_v4 ? 4 : 6, .port = by_source ? 0 : ntohs(nla_get_u16(port)), .timeout = timeout};
+  nla_memcpy(one.local.bytes, local, sizeof one.local.bytes);
+  nla_memcpy(one.remote.bytes, remote, sizeof one.remote.bytes);
+  listing->found(listing->context, &one);
   return NL_OK;
 }
 
-int afloat_translated_connections(uint32_t least_timeout, void (*found)(void *context, int family, const uint8_t *address, uint16_t port),
-                                  void *context) {
+int afloat_translated_connections(int by_source, void (*found)(void *context, const struct afloat_translated *), void *context) {
   struct nl_sock *socket = nl_socket_alloc();
   struct nl_msg *message = nlmsg_alloc_simple(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
-  struct listing listing = {found, context, least_timeout, milliseconds() + AFLOAT_LISTING_MILLISECONDS, 0};
+  struct listing listing = {found, context, by_source ? IPS_SRC_NAT : IPS_DST_NAT, milliseconds() + AFLOAT_LISTING_MILLISECONDS, 0};
   struct nfgenmsg body = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
   int code = socket && message ? nl_connect(socket, NETLINK_NETFILTER) : -NLE_NOMEM;
   if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, listed, &listing);
   if (code >= 0) code = nlmsg_append(message, &body, sizeof body, NLMSG_ALIGNTO);
   // From Linux 5.15 on the kernel lists only these.
-  if (code >= 0) code = nla_put_u32(message, CTA_STATUS, htonl(IPS_DST_NAT));
+  if (code >= 0) code = nla_put_u32(message, CTA_STATUS, htonl(listing.status));
   if (code >= 0) code = nl_send_auto(socket, message);
   if (code >= 0) code = nl_recvmsgs_default(socket);
   nlmsg_free(message);

@@ -7,6 +7,7 @@ import Membership
 import Primitives
 
 extension Hands {
+  private static let loopbackInterface: UInt32 = 1
   /// The routes for IPv6 follow the holder.
   func noteHolder(_ holder: MemberIndex, of vip: VIPIndex) {
     guard let kept = connections[vip.value].kept, let name = names.vips[vip.value]?.name,
@@ -25,9 +26,10 @@ extension Hands {
     let due = connections.indices.filter { slot in
       connections[slot].kept.map { $0.detours == nil && $0.holder != nil && $0.looksWithout == 0 } ?? false
     }
-    guard !due.isEmpty, let own = try? Set(netlink.addresses().map(\.prefix.address)) else { return }
+    guard !due.isEmpty, let all = try? netlink.addresses() else { return }
+    let own = Set(all.map(\.prefix.address))
     for slot in due {
-      let made = detours(of: VIPIndex(slot)).compactMap { exempting(open, from: own, in: $0) }
+      let made = detours(of: VIPIndex(slot), among: all).compactMap { exempting(open, from: own, in: $0) }
       connections[slot].kept?.detours = made
       renewDetours(of: VIPIndex(slot))
     }
@@ -83,7 +85,7 @@ extension Hands {
   }
 
   /// None for an address whose family this node does not have on the interface.
-  private func detours(of vip: VIPIndex) -> [AddressDetour] {
+  private func detours(of vip: VIPIndex, among all: [InterfaceAddress]) -> [AddressDetour] {
     guard let kept = connections[vip.value].kept, let holder = kept.holder,
       let path = names.vips[vip.value].flatMap({ plan.pathOfConnections(ofVIP: $0.name) })
     else { return [] }
@@ -91,7 +93,12 @@ extension Hands {
       let own =
         [plan.addresses[path]] + otherAddresses.filter { $0.interface == address.interface }.map(\.prefix.address)
       let source = own.first { $0.family == address.prefix.address.family && !$0.isLinkLocal }
-      return source.map { AddressDetour(address, source: $0, holder: holder) }
+      let networks = all.filter { other in
+        other.interface != address.interface && other.prefix.address.family == address.prefix.address.family
+          && !other.prefix.address.isLinkLocal && !other.prefix.contains(address.prefix.address)
+          && !plan.addresses.contains(other.prefix.address) && other.interface != Self.loopbackInterface
+      }
+      return source.map { AddressDetour(address, source: $0, holder: holder, networks: networks.map(\.prefix)) }
     }
   }
 
@@ -101,7 +108,14 @@ extension Hands {
   {
     var detour = detour
     let address = detour.address.prefix.address
-    let ports = Set(open.filter { $0.local.address == address && own.contains($0.remote.address) }.map(\.remote.port))
+    let networks = detour.networks
+    func isNear(_ remote: IPAddress) -> Bool { own.contains(remote) || networks.contains { $0.contains(remote) } }
+    let ports = Set(open.filter { $0.local.address == address && isNear($0.remote.address) }.map(\.remote.port))
+    // A network with so many clients is no network of containers.
+    if ports.count > AddressDetour.maximumExceptionCount, !networks.isEmpty, detour.exempted.isEmpty {
+      detour.networks = []
+      return exempting(open, from: own, in: detour)
+    }
     var cause = "it has \(ports.count) connections to itself"
     if ports.count <= AddressDetour.maximumExceptionCount {
       do throws(SystemError) {

@@ -17,6 +17,10 @@ struct VIPConnections {
     var since: Instant
     /// Looks in a row that found none.
     var looksWithout = 0
+    /// The member that got the VIP from this node. Only that one passes segments on to here.
+    var successor: MemberIndex?
+    /// The VIP has moved on from the successor.
+    var isCutOff = false
     /// The IPv6 address of the present holder on the link.
     var holder: IPAddress?
     /// This node's own programs reach the holder by these routes. Nil until they are made.
@@ -34,6 +38,8 @@ struct VIPConnections {
   var hasEnded: Bool { kept.map { $0.looksWithout >= Self.looksWithout } ?? false }
   /// This node holds the VIP, and passes on to that member what it does not know.
   var passedTo: MemberIndex?
+  /// Since then this node has held or kept the addresses without a break.
+  var ownedSince: Instant?
 }
 
 extension Hands {
@@ -51,6 +57,7 @@ extension Hands {
     let before = connections[vip.value]
     connections[vip.value] = VIPConnections()
     connections[vip.value].passedTo = before.belongTo
+    connections[vip.value].ownedSince = before.kept == nil ? Clock.monotonic : before.ownedSince
     guard let kept = before.kept else { return }
     // The heartbeat thread has ended it already, but a prolongation may have come after that.
     deadlines?.prolongConnections(kept.gate, until: Instant(nanoseconds: 0))
@@ -122,12 +129,9 @@ extension Hands {
   func countKeptConnections(now: Instant) {
     let kept = connections.compactMap { $0.kept?.addresses.map(\.prefix.address) }
     let addresses = Set(kept.joined())
-    let open = try? ConnectionTable.open(addresses: addresses)
+    let open = (try? ConnectionTable.open(addresses: addresses)).map(resettingUnreachable)
     var inUse = open.map { Set($0.map(\.local.address)) }
-    if inUse != addresses {
-      let forwarded = ForwardedConnections.counts(addresses: addresses).map { Set($0.keys.map(\.address)) }
-      inUse?.formUnion(forwarded ?? addresses)
-    }
+    if inUse != addresses { inUse?.formUnion(forwardedAddresses(now: now) ?? addresses) }
     for slot in connections.indices {
       guard let kept = connections[slot].kept else { continue }
       // What cannot be counted is not known to be gone.

@@ -34,7 +34,10 @@ extension Hands {
           otherAddresses: members(in: view.otherAddresses)))
       vips[vips.count - 1].isPlanned = vips[vips.count - 1].role == .holder && view.cause.wasAskedFor
       vips[vips.count - 1].failovers = failovers[configuration.name] ?? 0
-      if let holder = view.holder { noteHolder(holder, of: VIPIndex(slot)) }
+      if let holder = view.holder {
+        noteSuccessor(holder, of: VIPIndex(slot))
+        noteHolder(holder, of: VIPIndex(slot))
+      }
     }
     var members: [MemberStatus] = []
     var pathNews = PathNews()

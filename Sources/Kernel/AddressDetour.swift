@@ -1,4 +1,4 @@
-// Routes by which this host's own programs reach an address on another machine, although the address is still configured here.
+// Routes by which this host's own programs and containers reach an address on another machine, although the address is still configured here.
 //
 // The kernel's `local` route moves from the table `local` to `main`, so packets that arrive are delivered as before. A rule ahead of
 // `main` sends this host's own packets to the link. The `local` route ends with the address, so no crash can leave it behind:
@@ -17,13 +17,19 @@ package struct AddressDetour: Sendable {
   /// Each exception is a rule that the host's route lookups pass. An address with more local clients gets no detour.
   package static let maximumExceptionCount = 1_024
 
+  /// Containers in further networks reach their own host.
+  package static let maximumNetworkCount = 64
+
   package let address: InterfaceAddress
+  /// The networks of this host's containers and guests.
+  package var networks: [AddressPrefix]
   private let source: IPAddress
   /// The IPv6 stack ignores advertisements for an address that it has itself, so its route names the holder.
   package var holder: IPAddress
   package private(set) var exempted: Set<UInt16> = []
 
-  package init(_ address: InterfaceAddress, source: IPAddress, holder: IPAddress) {
+  package init(_ address: InterfaceAddress, source: IPAddress, holder: IPAddress, networks: [AddressPrefix]) {
+    self.networks = Array(networks.prefix(Self.maximumNetworkCount))
     self.address = address
     self.source = source
     self.holder = holder
@@ -47,6 +53,11 @@ package struct AddressDetour: Sendable {
       // A network manager that has removed this rule has removed the exceptions too.
       guard kind == .detour, code == 0 else { continue }
       for port in exempted { try addException(port, on: netlink) }
+    }
+    for network in networks {
+      var rule = Self.rule(.detour, for: address.prefix.address)
+      (rule.is_own, rule.source, rule.source_length) = (0, network.address.raw, UInt8(network.length))
+      try check(afloat_netlink_change_rule(netlink.connection, 1, &rule), tolerating: EEXIST)
     }
     try check(afloat_netlink_change_route(netlink.connection, 0, &kernels), tolerating: ESRCH)
   }
@@ -87,6 +98,7 @@ package struct AddressDetour: Sendable {
   /// The unspecified address stands for all of its family.
   private static func removeRules(for address: IPAddress, on netlink: borrowing NetlinkConnection) {
     for var rule in Rule.allCases.map({ rule($0, for: address) }) {
+      rule.is_own = 0
       for _ in 0..<64 * maximumExceptionCount {
         guard afloat_netlink_change_rule(netlink.connection, 0, &rule) == 0 else { break }
       }
@@ -102,7 +114,8 @@ package struct AddressDetour: Sendable {
 
   private static func rule(_ kind: Rule, for address: IPAddress) -> afloat_host_rule {
     afloat_host_rule(
-      family: address.family.rawValue, is_own: kind == .delivery ? 0 : 1, address: address.raw, source_port: 0,
+      family: address.family.rawValue, is_own: kind == .detour ? 1 : 0, source_length: 0, address: address.raw,
+      source: afloat_raw_address(), source_port: 0,
       priority: kind.rawValue, table: kind == .detour ? table : mainTable)
   }
 

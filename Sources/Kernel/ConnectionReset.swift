@@ -15,10 +15,15 @@ package enum ConnectionReset {
     package var user: UInt32?
     /// Only connections that `ConnectionTable.deliveringCount` counts.
     package var isDelivering: Bool
+    /// The other side's address; nil: any.
+    package var peer: IPAddress?
 
     package init(
-      _ address: IPAddress, port: UInt16? = nil, isRemote: Bool = false, user: UInt32? = nil, isDelivering: Bool = false
+      _ address: IPAddress, port: UInt16? = nil, isRemote: Bool = false, user: UInt32? = nil,
+      isDelivering: Bool = false,
+      peer: IPAddress? = nil
     ) {
+      self.peer = peer
       self.address = address
       self.port = port
       self.isRemote = isRemote
@@ -36,10 +41,9 @@ package enum ConnectionReset {
     let raw = (spared.map { End($0, isRemote: true) } + ends).enumerated().map { index, end in
       var raw = afloat_connection_end()
       raw.is_spared = index < spared.count ? 1 : 0
-      let bytes =
-        end.address.family == .v6
-        ? end.address.bytes : [UInt8](repeating: 0, count: 10) + [255, 255] + end.address.bytes
-      withUnsafeMutableBytes(of: &raw.address) { $0.copyBytes(from: bytes) }
+      withUnsafeMutableBytes(of: &raw.address) { $0.copyBytes(from: mapped(end.address)) }
+      withUnsafeMutableBytes(of: &raw.peer) { $0.copyBytes(from: end.peer.map(mapped) ?? []) }
+      raw.has_peer = end.peer == nil ? 0 : 1
       raw.port = end.port ?? 0
       raw.is_remote = end.isRemote ? 1 : 0
       raw.is_closed = end.isDelivering ? 1 : 0
@@ -49,6 +53,10 @@ package enum ConnectionReset {
     let result = afloat_reset_connections(raw, Int32(clamping: raw.count))
     guard result >= 0 else { throw SystemError("reset connections", code: -result) }
     return Int(result)
+  }
+
+  private static func mapped(_ address: IPAddress) -> [UInt8] {
+    address.family == .v6 ? address.bytes : [UInt8](repeating: 0, count: 10) + [255, 255] + address.bytes
   }
 
   /// The user of a process; nil if it is gone.

@@ -1,40 +1,63 @@
-// TCP connections that pass through this host without a socket here: by destination NAT, as to a container, or by IPVS.
+// TCP connections that pass through this host without a socket here: by NAT, as to or from a container, or by IPVS.
 
 internal import CLinux
 internal import Glibc
 package import Primitives
 
 package enum ForwardedConnections {
-  /// The kernel remembers a vanished client for days, so a translated connection counts only while it was used within this time.
-  private static let longestIdleSeconds: UInt32 = 300
+  /// An entry with unacknowledged data has at most this timeout, however busy it is.
+  private static let unacknowledgedSeconds: Int64 = 300
 
-  private final class Tally { var counts: [Endpoint: Int] = [:] }
+  private final class Tally {
+    let addresses: [IPAddress: TimeSpan?]
+    let unreachable: Set<IPAddress>
+    let fullTimeout: Int64
+    var counts: [Endpoint: Int] = [:]
 
-  /// By the endpoint that clients have connected to. Lists the kernel's tables, so it is for an occasional check.
-  /// Nil if the list is too long to be read in time.
-  package static func counts(addresses: Set<IPAddress>) -> [Endpoint: Int]? {
-    let virtual = (try? Files.readIfThere("/proc/net/ip_vs")).map { counts(virtualServerTable: $0) } ?? [:]
-    return translated?.merging(virtual, uniquingKeysWith: max).filter { addresses.contains($0.key.address) }
+    init(_ addresses: [IPAddress: TimeSpan?], _ unreachable: Set<IPAddress>) {
+      (self.addresses, self.unreachable) = (addresses, unreachable)
+      let text = (try? Files.read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established", limit: 32)) ?? []
+      fullTimeout = Int64(String(decoding: text.prefix { $0 > 32 }, as: UTF8.self)) ?? 0
+    }
+
+    func add(_ entry: afloat_translated) {
+      let local = IPAddress(entry.local, family: entry.family)
+      guard let age = addresses[local], !unreachable.contains(IPAddress(entry.remote, family: entry.family)) else {
+        return
+      }
+      // The kernel rounds the timeout down.
+      let idle = Int64(entry.timeout) > unacknowledgedSeconds ? fullTimeout - Int64(entry.timeout) - 1 : 0
+      if let age, TimeSpan.seconds(idle) > age { return }
+      counts[Endpoint(address: local, port: entry.port), default: 0] += 1
+    }
   }
 
-  private static var translated: [Endpoint: Int]? {
+  /// By the endpoint that clients have connected to, with port 0 for connections whose source is translated to the address.
+  /// Lists the kernel's tables, so it is for an occasional check. Nil if the list is too long to be read in time.
+  /// - Parameter addresses: each with the time for which this host has had it. The kernel remembers older connections for days,
+  ///   although another holder has reset them.
+  /// - Parameter unreachable: connections with these remote addresses do not count.
+  package static func counts(addresses: [IPAddress: TimeSpan?], without unreachable: Set<IPAddress> = []) -> [Endpoint:
+    Int]?
+  {
+    let virtual = (try? Files.readIfThere("/proc/net/ip_vs")).map { counts(virtualServerTable: $0) } ?? [:]
+    return translated(Tally(addresses, unreachable))?.merging(
+      virtual.filter { addresses[$0.key.address] != nil }, uniquingKeysWith: max)
+  }
+
+  private static func translated(_ tally: Tally) -> [Endpoint: Int]? {
     // The question would load a kernel module on a host that tracks nothing.
     let tracked = try? Files.read("/proc/sys/net/netfilter/nf_conntrack_count", limit: 32)
     guard let first = tracked?.first, first != UInt8(ascii: "0") else { return [:] }
-    let tally = Tally()
-    let text = (try? Files.read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established", limit: 32)) ?? []
-    let timeout = UInt32(String(decoding: text.prefix { $0 > 32 }, as: UTF8.self)) ?? 0
-    let code = afloat_translated_connections(
-      timeout - min(timeout, longestIdleSeconds),
-      { context, family, bytes, port in
-        guard let context, let bytes else { return }
-        func word(_ range: Range<Int>) -> UInt64 { range.reduce(0) { $0 << 8 | UInt64(bytes[$1]) } }
-        let address =
-          family == 4 ? IPAddress(v4: UInt32(word(0..<4))) : IPAddress(v6High: word(0..<8), low: word(8..<16))
-        Unmanaged<Tally>.fromOpaque(context).takeUnretainedValue().counts[
-          Endpoint(address: address, port: port), default: 0] += 1
-      }, Unmanaged.passUnretained(tally).toOpaque())
-    return code == -ETIME ? nil : tally.counts
+    for bySource: Int32 in [0, 1] {
+      let code = afloat_translated_connections(
+        bySource,
+        { context, entry in
+          if let context, let entry { Unmanaged<Tally>.fromOpaque(context).takeUnretainedValue().add(entry.pointee) }
+        }, Unmanaged.passUnretained(tally).toOpaque())
+      if code == -ETIME { return nil }
+    }
+    return tally.counts
   }
 
   /// A line `TCP ADDRESS:PORT …` precedes one line `-> ADDRESS:PORT Forward Weight ActiveConn …` for each real server. Ports and
@@ -59,5 +82,14 @@ package enum ForwardedConnections {
     let host = text[..<colon]
     let address = UInt32(host, radix: 16).map { IPAddress(v4: $0) } ?? IPAddress(String(host.dropFirst().dropLast()))
     return address.map { Endpoint(address: $0, port: port) }
+  }
+}
+
+extension IPAddress {
+  fileprivate init(_ raw: afloat_raw_address, family: UInt8) {
+    self = withUnsafeBytes(of: raw) { bytes in
+      func word(_ range: Range<Int>) -> UInt64 { range.reduce(0) { $0 << 8 | UInt64(bytes[$1]) } }
+      return family == 4 ? IPAddress(v4: UInt32(word(0..<4))) : IPAddress(v6High: word(0..<8), low: word(8..<16))
+    }
   }
 }

@@ -8,6 +8,8 @@ struct afloat_connection_end {
   uint8_t is_remote;   // the other side's end, not ours
   uint8_t is_closed;   // only where this side has ended, and the kernel delivers the rest
   uint8_t is_spared;   // the connection stays; the first end that fits decides
+  uint8_t has_peer;    // only where the other side has the address `peer`
+  uint8_t peer[16];
   int64_t user;        // of the socket; -1: any
 };
 // Resets the connections with one of these ends, on both sides: those that can still send, and those whose last bytes are on

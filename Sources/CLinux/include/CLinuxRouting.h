@@ -22,15 +22,22 @@ int afloat_netlink_change_route(struct afloat_netlink *connection, int adds, con
 struct afloat_host_rule {
   uint8_t family;
   uint8_t is_own; // only for packets that this host itself sends
-  struct afloat_raw_address address;
+  uint8_t source_length; // of the prefix `source`; 0: any
+  struct afloat_raw_address address, source;
   uint16_t source_port; // of TCP; 0: any packet
   uint32_t priority, table;
 };
 // Removing takes the first of Afloat's rules that fits; an address of zeros fits all.
 int afloat_netlink_change_rule(struct afloat_netlink *connection, int adds, const struct afloat_host_rule *rule);
 
-// Calls `found` with the original destination of each open TCP connection whose destination is translated. Needs CAP_NET_ADMIN.
-// It skips established entries with less than `least_timeout` seconds left, and ends after AFLOAT_LISTING_MILLISECONDS.
+// The ends as they appear on the link.
+struct afloat_translated {
+  uint8_t family;
+  struct afloat_raw_address local, remote;
+  uint16_t port;    // the local one; 0 where the source is translated
+  uint32_t timeout; // seconds until the kernel forgets it
+};
+// Calls `found` for each open TCP connection whose destination, or with `by_source` whose source, is translated. Needs CAP_NET_ADMIN.
+// It ends after AFLOAT_LISTING_MILLISECONDS.
 #define AFLOAT_LISTING_MILLISECONDS 250
-int afloat_translated_connections(uint32_t least_timeout, void (*found)(void *context, int family, const uint8_t *address, uint16_t port),
-                                  void *context);
+int afloat_translated_connections(int by_source, void (*found)(void *context, const struct afloat_translated *), void *context);

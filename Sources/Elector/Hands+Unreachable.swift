@@ -1,0 +1,62 @@
+// Kept connections whose segments can no longer arrive. Their clients get a reset instead of a timeout, and no drain waits for them.
+
+import Control
+import Election
+import Kernel
+import Membership
+import Primitives
+
+extension Hands {
+  func noteSuccessor(_ holder: MemberIndex, of vip: VIPIndex) {
+    guard let kept = connections[vip.value].kept, names.members[holder.value] != plan.configuration.node else { return }
+    if kept.successor == nil {
+      connections[vip.value].kept?.successor = holder
+    } else if kept.successor != holder {
+      connections[vip.value].kept?.isCutOff = true
+    }
+  }
+
+  /// Returns the connections that can go on.
+  func resettingUnreachable(_ open: [ConnectionTable.Connection]) -> [ConnectionTable.Connection] {
+    var left = open
+    for (slot, state) in connections.enumerated() {
+      guard let kept = state.kept else { continue }
+      let addresses = kept.addresses.map(\.prefix.address)
+      // The successor delivers its own packets to itself now.
+      let peers = addressesOfSuccessor(kept)
+      let local = kept.isCutOff ? Set(addresses + otherAddresses.map(\.prefix.address)) : []
+      func isLost(_ one: ConnectionTable.Connection) -> Bool {
+        addresses.contains(one.local.address)
+          && (kept.isCutOff ? !local.contains(one.remote.address) : peers.contains(one.remote.address))
+      }
+      guard left.contains(where: isLost) else { continue }
+      left.removeAll(where: isLost)
+      let ends = addresses.flatMap { address in
+        kept.isCutOff ? [ConnectionReset.End(address)] : peers.map { ConnectionReset.End(address, peer: $0) }
+      }
+      guard let count = try? ConnectionReset.reset(ends, sparing: Array(local)), count > 0 else { continue }
+      let cause = kept.isCutOff ? "it has moved again" : "they came from its new holder"
+      reporter.event(
+        .warning, subject: names.vip(VIPIndex(slot)), cause: "connections were reset, because \(cause): \(count)")
+    }
+    return left
+  }
+
+  /// The kept addresses that the kernel still forwards connections for; nil if they cannot be counted.
+  func forwardedAddresses(now: Instant) -> Set<IPAddress>? {
+    var (ages, unreachable): ([IPAddress: TimeSpan?], Set<IPAddress>) = ([:], [])
+    for state in connections {
+      guard let kept = state.kept, !kept.isCutOff else { continue }
+      for address in kept.addresses {
+        ages.updateValue(state.ownedSince.map { now - $0 }, forKey: address.prefix.address)
+      }
+      unreachable.formUnion(addressesOfSuccessor(kept))
+    }
+    return ForwardedConnections.counts(addresses: ages, without: unreachable).map { Set($0.keys.map(\.address)) }
+  }
+
+  private func addressesOfSuccessor(_ kept: VIPConnections.Kept) -> [IPAddress] {
+    kept.successor.flatMap { index in plan.configuration.members.first { $0.name == names.members[index.value] } }?
+      .addresses ?? []
+  }
+}
