@@ -48,6 +48,13 @@ package struct TargetPath {
     return path.resolve(area, decoded) ? path : nil
   }
 
+  /// As a server reads it that resolves nothing. `bytes` are those of `read`.
+  package func asSent(of bytes: UnsafePointer<UInt8>) -> TargetPath {
+    var path = self
+    path.text = UnsafeBufferPointer(start: bytes + sent.offset, count: sent.count)
+    return path
+  }
+
   private init(_ text: UnsafeBufferPointer<UInt8>, _ start: Int) {
     self.text = text
     sent = ByteRange(start, start)

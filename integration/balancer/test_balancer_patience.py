@@ -115,6 +115,19 @@ def test_a_client_that_waits_to_be_told_to_go_on_is_not_late():
             assert client.reader.response()[0] == 408
 
 
+def test_a_busy_server_has_its_own_timeout_to_take_an_upload():
+    def handler(connection, _):
+        reader = Reader(connection)
+        _, fields = reader.head()
+        time.sleep(1.5)
+        reader.body(fields)
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+
+    with front(handler, {"response": 10}, body=0.4) as balancer, Client(balancer.port) as client:
+        client.send("PUT / HTTP/1.1\r\nHost: t\r\nContent-Length: 20000000\r\n\r\n" + "x" * 20_000_000)
+        assert client.reader.response()[0] == 200
+
+
 @pytest.mark.parametrize("kind", ["body", "answer", "continue"])
 def test_what_clients_do_is_held_against_no_server(kind):
     """The server gives up the client's slow body, or its slow reading, or waits for a body without asking for it."""

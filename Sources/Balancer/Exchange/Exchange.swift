@@ -33,6 +33,8 @@ struct Exchange: SlabItem {
   var heldSince: Tick = 0
   /// It had to for a second or more.
   var wasHeldUp = false
+  /// The server has taken nothing of the body for the client's timeout, and the rest of its own runs.
+  var serverHasExtraTime = false
   /// The client sends its body when it is told to go on.
   var awaitsContinue = false
   /// One side of the tunnel was cut off at the client's `idleSince`, and the other still takes its last bytes.

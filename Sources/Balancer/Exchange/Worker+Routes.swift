@@ -31,7 +31,7 @@ extension Worker {
       client.pointee.exchange.pool = route.pointee.pool
       if let rate = route.pointee.rate, isOverRate(index, client, head, count, rate) { return true }
       switch route.pointee.action {
-      case .pool: return false
+      case .pool: return path.hasDots && route.pointee.rewrite == nil && refusedAsSent(index, client, head, count, path)
       case .redirect(let start, let target):
         redirect(index, client, head, count, start, target, path, host)
         return true
@@ -44,7 +44,7 @@ extension Worker {
         return true
       }
     }
-    if client.pointee.exchange.pool.exists { return false }
+    if client.pointee.exchange.pool.exists { return path.hasDots && refusedAsSent(index, client, head, count, path) }
     if mayBeCoalesced(client, head) {
       refuseMisdirected(index, client, head, count)
     } else {
@@ -74,6 +74,20 @@ extension Worker {
     answer(
       index, client, status: 429, "more requests than this route allows",
       retryAfterSeconds: Int((wait + 999_999_999) / 1_000_000_000))
+    return true
+  }
+
+  /// The server gets `/admin/../x` as it was sent, and may route by its beginning. So a route that closes `/admin` closes that too.
+  private mutating func refusedAsSent(
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ path: TargetPath
+  ) -> Bool {
+    let request = RouteRequest(
+      head, of: receiveStart, scratch: headScratch, path: path.asSent(of: receiveStart),
+      host: TargetHost(head, of: receiveStart), source: client.pointee.address)
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
+    guard case .respond = routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action
+    else { return false }
+    refuse(index, client, head, count, status: 400, "the path has no clear meaning")
     return true
   }
 

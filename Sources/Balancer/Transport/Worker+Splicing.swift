@@ -82,6 +82,7 @@ extension Worker {
     client.pointee.exchange.bodyByteCount &-= Int64(count)
     client.pointee.exchange.notes.bytesIn &+= Int64(count)
     counters.listeners[listener].spliced.add(UInt64(count))
+    client.pointee.exchange.serverHasExtraTime = false
     noteProgress(index, client, count, isLast: false, span: snapshot.listeners[listener].clientBody)
   }
 }

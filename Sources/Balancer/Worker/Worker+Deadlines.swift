@@ -30,6 +30,7 @@ extension Worker {
   /// The same for bytes of a request's body. Any message keeps a call of gRPC alive.
   @inline(__always)  // once per read of a body
   mutating func noteBodyProgress(_ index: ClientIndex, _ client: Client, _ count: Int) {
+    client.pointee.exchange.serverHasExtraTime = false
     let isEnough = client.pointee.phase == .waiting || client.pointee.exchange.isCall
     noteProgress(index, client, count, isLast: isEnough, span: bodySpan(client))
   }
@@ -178,9 +179,16 @@ extension Worker {
     }
     let taken = upstream.pointee.stream.takeDelivered()
     if taken >= Self.leastProgress && (upstream.pointee.stream.undelivered > 0 || taken > Self.largestFlight) {
+      client.pointee.exchange.serverHasExtraTime = false
       // It takes the body, slowly. Of a small one, or the end of one, that says nothing: it was on its way.
       if client.pointee.phase == .body { awaitBody(index, client) } else { awaitAnswer(index, client) }
       return
+    }
+    // A server that takes nothing has its own timeout, where that is longer than the client's.
+    let (response, waited) = (snapshot.pools[client.pointee.exchange.pool].response, bodySpan(client))
+    if client.pointee.phase == .body, response > waited, !client.pointee.exchange.serverHasExtraTime {
+      client.pointee.exchange.serverHasExtraTime = true
+      return timers.set(index, tick &+ response &- waited)
     }
     serverFailed(server, upstream, .timedOut)
   }

@@ -78,9 +78,8 @@ extension HAProxyTranslator {
       isHTTP
       ? [
         "Hosts are compared without case and port, and paths decoded and without dot segments.",
-        "So a rule on /admin misses /admin/../x, which servers get as it was sent. Beside rules on paths, a % without two digits gets 400.",
+        "Beside rules on paths, a % without two digits gets 400.",
         "Messages with LF as a line end, folded fields, padded chunk sizes, or both a length and chunks are refused.",
-        "An upload gets 504 if its server takes nothing for timeout client.",
         "Afloat's own responses have other texts and fields. Too large a head gets 431 or 414, and CONNECT is refused.",
         "Servers get HTTP/1.1 without Proxy-* fields, and names of fields keep their case.",
         "A client that half-closes waits one second for a response. Time-outs of bodies hold for each KiB.",
