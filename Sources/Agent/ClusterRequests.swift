@@ -81,6 +81,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   var listenerProbes: [ListenerProbe] = []
   nonisolated let probing = DispatchQueue(label: "probes")
   var sharedEvents: (any EventSource)?
+  var sharedBoard: ConfigurationBoard?
   /// By the number of the command that waits for it.
   var arrivingActivity: [UInt64: NodeActivity] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
@@ -375,6 +376,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.network = NetworkSights(
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     report.network?.listeners = listenerProbes.isEmpty ? nil : listenerProbes
+    report.network?.isFallback = sharedBoard?.isFallback == true ? true : nil
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)
     report.keyIDs = keyIDs

@@ -94,13 +94,15 @@ extension ClusterRequests {
     return admission.refusal(of: node) ?? blockedSuccessor(of: node)
   }
 
-  /// The election does not know that a member's firewall stops the clients.
+  /// A member behind a closed firewall is the last resort of a VIP, and a candidate like any other where the VIP requires nothing.
   private func blockedSuccessor(of node: NodeName) -> String? {
     for vip in controls.view.elector?.vips ?? []
     where vip.holder == node && !plan.services.contains(where: { $0.vip == vip.name }) {
       let prefer = plan.cluster.vips.first { $0.name == vip.name }?.prefer
       func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: prefer) }
-      guard let next = vip.eligible.filter({ $0 != node }).max(by: { rank($0) < rank($1) }),
+      let eligible = vip.eligible.filter { $0 != node }
+      let others = eligible.isEmpty ? networkBook.faults.closedPorts.keys.filter { $0 != node } : eligible
+      guard let next = others.max(by: { rank($0) < rank($1) }),
         let words = networkBook.faults.closedPorts[next]
       else { continue }
       return "cannot drain \(node): VIP \(vip.name) would go to \(next), and \(words); fix that or move the VIP first, "

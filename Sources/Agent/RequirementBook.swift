@@ -29,6 +29,8 @@ package struct RequirementBook: Sendable {
   package var lackingCertificates: [String: [String]] = [:]
   /// The listeners whose paths hold no usable certificate.
   package var bareListeners: Set<String> = []
+  /// The ports of listeners that no peer reaches here.
+  package var closedPorts: Set<UInt16> = []
   /// VIPs that pass between keepalived and Afloat on another node.
   package var withheld: Set<String> = []
 
@@ -111,21 +113,34 @@ package struct RequirementBook: Sendable {
     }
     let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
     let causes =
-      missing.map { "\($0.words): \(cause(of: $0))" } + certificates(of: vip).map { "\($0.requirement): \($0.cause)" }
+      missing.map { "\($0.words): \(cause(of: $0))" } + implied(of: vip).map { "\($0.requirement): \($0.cause)" }
     return VIPStanding(
       vip: vip.name, eligible: causes.isEmpty, strict: missing.contains(where: \.strict),
       cause: causes.joined(separator: "; "))
   }
 
-  /// A VIP that depends on the balancer depends on its certificates too. The requirement appears only while it is unmet.
-  private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
+  /// A VIP that depends on the balancer depends on its certificates and ports too. These appear only while they are unmet.
+  private func implied(of vip: VIPConfiguration) -> [APIRequirement] {
     let needsBalancer = vip.requires.contains { if case .pool = $0.kind { true } else { $0.kind == .balancer } }
+    return needsBalancer ? certificates(of: vip) + ports(of: vip) : []
+  }
+
+  private func ports(of vip: VIPConfiguration) -> [APIRequirement] {
+    let binds = listeners.flatMap(\.bind).filter { bind in
+      vip.addresses.contains { bind.address.receives(at: $0.address) }
+    }
+    let closed = closedPorts.intersection(binds.map(\.port))
+    return closed.isEmpty
+      ? [] : [APIRequirement(requirement: "ports", met: false, strict: false, cause: ListenerProbe.cause(closed))]
+  }
+
+  private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
     let bare = listeners.filter { listener in
       bareListeners.contains(listener.name)
         && listener.bind.contains { bind in vip.addresses.contains { bind.address.receives(at: $0.address) } }
     }
     let names = bare.map { "listener \($0.name)" } + (lackingCertificates[vip.name] ?? [])
-    guard needsBalancer, let first = names.first else { return [] }
+    guard let first = names.first else { return [] }
     let cause = "this node lacks the certificate of \(first)" + (names.count > 1 ? " and \(names.count - 1) more" : "")
     return [APIRequirement(requirement: "certificates", met: false, strict: false, cause: cause)]
   }
@@ -145,7 +160,7 @@ package struct RequirementBook: Sendable {
         APIRequirement(
           requirement: $0.words, met: answers[$0.kind]?.met ?? false, strict: $0.strict, cause: cause(of: $0))
       }
-      shown[vip.name]? += certificates(of: vip)
+      shown[vip.name]? += implied(of: vip)
     }
     return shown
   }

@@ -153,9 +153,9 @@ package enum AgentProgram {
     let acme = ACMEKeeper(
       plan, stateDirectory: directories.state,
       .init(link: cluster?.link, certificates: certificates, supervisor: supervisor))
-    await cluster?.share(events)
-    await cluster?.pass(to: acme)
     let board = ConfigurationBoard(configuration)
+    await cluster?.share(events, board)
+    await cluster?.pass(to: acme)
     if let warning = file.warning {
       board.fallBack(warning)
       for line in file.errors { logger.error("\(line)") }

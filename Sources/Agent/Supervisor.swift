@@ -36,6 +36,7 @@ package final class Supervisor: NodeControls, Service {
     case lackingCertificates([String: [String]])
     /// The listeners whose paths hold no usable certificate.
     case bareListeners(Set<String>)
+    case closedPorts(Set<UInt16>)
     case stop
   }
 
@@ -154,6 +155,7 @@ package final class Supervisor: NodeControls, Service {
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
+  package func setClosedPorts(_ ports: Set<UInt16>) { post(.closedPorts(ports)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }
   package func resetClients(of service: String, outgoing: Bool) {

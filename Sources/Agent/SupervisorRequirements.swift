@@ -44,6 +44,11 @@ extension SupervisorLoop {
     tellStandings(isNews: true)
   }
 
+  func portsAreClosed(_ ports: Set<UInt16>) {
+    requirements.closedPorts = ports
+    tellStandings(isNews: true)
+  }
+
   /// The balancer serves, or why it does not.
   func balancerServes(_ serves: Bool, _ cause: String) {
     var isNews = requirements.note(.balancer, RequirementAnswer(met: serves, cause: cause))

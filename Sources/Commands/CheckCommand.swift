@@ -32,6 +32,7 @@ struct CheckCommand: ParsableCommand {
     }
     var file: String
     var ok: Bool
+    var error: String?
     var errors: [Fault] = []
     var warnings: [String] = []
   }
@@ -67,7 +68,7 @@ struct CheckCommand: ParsableCommand {
         let faults = error.problems.map {
           Report.Fault(line: $0.position.line, column: $0.position.column, message: $0.message, remedy: $0.remedy)
         }
-        Terminal.write(Self.encode(Report(file: file, ok: false, errors: faults)))
+        Terminal.write(Self.encode(Report(file: file, ok: false, error: error.lines.first, errors: faults)))
       } else {
         Terminal.write(error.lines.map { Words.printable($0) + "\n" }.joined(), toError: true)
         let count = error.problems.count + error.omitted

@@ -161,6 +161,8 @@ package struct APIUndrainAnswer: Codable, Equatable, Sendable {
   /// With `rebalance`: the VIPs that went to the node, and the reason for each one that did not.
   package var moved: [String]?
   package var unmoved: [String]?
+  /// The same reasons in one line.
+  package var error: String?
 
   package init(node: String, changed: Bool, down: [String] = [], unwritten: [String] = [], lifted: String? = nil) {
     self.node = node

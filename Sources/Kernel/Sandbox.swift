@@ -14,7 +14,7 @@ package enum Sandbox {
 
   /// A line of a program's output, with the remedy if it tells of one of those limits.
   package static func explained(_ line: String) -> String {
-    let signs = ["ead-only file system", "Bad system call"]
+    let signs = ["ead-only file system", "Bad system call", "permission denied on key"]
     // String's own search would link the library of regular expressions into the elector and the balancer.
     let isSign = line.withCString { text in signs.contains { strstr(text, $0) != nil } }
     return isSign && isInForce ? "\(line) (\(remedy))" : line

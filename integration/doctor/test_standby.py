@@ -32,6 +32,26 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     assert standby.query("listeners")[0]["accepted"] == 0, "a probe is no connection"
 
 
+def test_a_failover_passes_over_a_preferred_standby_with_a_closed_listener(stage):
+    cluster = stage.cluster(backends=1, heartbeat="100ms", vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
+    cluster["n2"].host.run("nft", "-f", "-", input=CLOSED)
+    wait_until(lambda: "ports" in json.dumps(cluster["n2"].query("vips")) and cluster.agreed() is cluster["n1"], 30, "n2 to know", every=0.3)
+    assert cluster["n1"].afloat("move", "web", "n2").returncode != 0
+    cluster.lan.silence(cluster["n1"].host)
+    wait_until(lambda: cluster["n3"].holder() == "n3", 10, "the VIP on n3")
+    time.sleep(4)
+    assert cluster["n2"].holder() == "n3"
+
+
+def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    holder = cluster.holder()
+    holder.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
+                           f"add rule inet own in ip daddr {cluster.vip} tcp dport 80 drop")
+    wait_until(lambda: f"do not reach TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
+    assert holder.query("status")["verdict"] == "CRITICAL"
+
+
 def test_a_node_that_stood_still_is_not_said_to_start(stage):
     cluster = stage.cluster(nodes=2, heartbeat="50ms", vip_options={"announce": "1s"})
     holder = cluster.holder()

@@ -32,6 +32,7 @@ extension APIRoutes {
       } catch {
         // A failback may have come first.
         if status()?.holder != node.name { answer.unmoved = (answer.unmoved ?? []) + ["\(error)"] }
+        answer.error = answer.unmoved?.joined(separator: "; ")
       }
     }
     return answer

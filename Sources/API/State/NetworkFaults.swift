@@ -20,6 +20,8 @@ package struct NetworkFaults: Equatable, Sendable {
   package var links: [String] = []
   /// By member that could not serve a VIP's clients: the reason.
   package var closedPorts: [NodeName: String] = [:]
+  /// Members that run on their last accepted file.
+  package var fallbacks: [NodeName] = []
   /// A warning about multicasts that do not arrive.
   package var multicast: String?
   /// By VIP: the hardware address of a stranger that claims it, as another member reports.

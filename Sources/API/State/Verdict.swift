@@ -21,6 +21,9 @@ package enum Verdict {
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
     degraded += sources.network.links + [sources.fallbackReason].compactMap(\.self)
+    degraded += sources.network.fallbacks.filter { $0 != sources.node }.map {
+      "\($0) has refused its configuration file, and runs on the last accepted one (afloat status there says why)"
+    }
     for (member, words) in sources.network.closedPorts.sorted(by: { $0.key < $1.key }) {
       if sources.vips.contains(where: { $0.holder == member.text && $0.follows == nil }) {
         critical.append("\(words), and it holds a VIP")

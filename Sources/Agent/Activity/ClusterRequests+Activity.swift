@@ -13,9 +13,12 @@ extension ClusterRequests {
   func noteNetwork(_ now: Instant) {
     let view = controls.view
     let links = view.elector == nil ? [] : view.links.known(to: plan.node)
+    let closed = networkBook.closedPorts[plan.node] ?? []
     for event in networkBook.note(links, sights: freshSights(now), now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
+    let next = networkBook.closedPorts[plan.node] ?? []
+    if next != closed { controls.setClosedPorts(next) }
   }
 
   private func freshSights(_ now: Instant) -> [NodeName: NetworkSights] {
@@ -23,7 +26,7 @@ extension ClusterRequests {
   }
 
   /// Call before `run`.
-  func share(_ events: any EventSource) { sharedEvents = events }
+  func share(_ events: any EventSource, _ board: ConfigurationBoard) { (sharedEvents, sharedBoard) = (events, board) }
 
   package func activityOfOthers() async -> (nodes: [NodeActivity], missing: [String]) {
     let peers = plan.cluster.members.map(\.name).filter { $0 != plan.node }

@@ -13,6 +13,8 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   /// The holder of a VIP names the pools in which it finds every server down.
   package var deadPools: [String]?
   package var listeners: [ListenerProbe]?
+  /// The node has refused its file at the start, and runs on the last accepted one.
+  package var isFallback: Bool?
 
   package init(unicastOnly: [NodeName] = [], claims: [String: String] = [:]) {
     self.unicastOnly = unicastOnly
@@ -47,6 +49,8 @@ package struct NetworkBook: Sendable {
   }
 
   package private(set) var faults = NetworkFaults()
+  /// By member: the ports that are closed at its own address. A fault at a VIP would vanish with a move, and move it back.
+  package private(set) var closedPorts: [NodeName: Set<UInt16>] = [:]
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
   private var closedSince: [ListenerProbe: Instant] = [:]
@@ -64,15 +68,17 @@ package struct NetworkBook: Sendable {
     faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now), among: links)
     faults.multicast = Self.words(unicast: Self.lasting(unicast, &unicastSince, now))
     faults.claims = sights.values.reduce(into: [:]) { $0.merge($1.claims) { min($0, $1) } }
+    faults.fallbacks = sights.filter { $0.value.isFallback == true }.keys.sorted()
     let dead = sights.flatMap { node, seen in
       (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
     let closed = ListenerProbe.closed(among: sights.values.flatMap { $0.listeners ?? [] })
-    faults.closedPorts = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member).mapValues {
-      probes in
-      "\(probes[0].member) could not serve clients: its peers do not reach TCP port \(probes.map(\.port).sorted().map(String.init).shortList) "
-        + "(afloat doctor there judges its firewall)"
+    let byMember = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member)
+    closedPorts = byMember.mapValues { Set($0.filter { $0.vip == nil }.map(\.port)) }
+    faults.closedPorts = byMember.mapValues { probes in
+      "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
+        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
     }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first, faults.links.first)
