@@ -23,7 +23,7 @@ extension ClusterRequests {
     for connection in open where !ports.contains(connection.local.port) {
       others["\(connection.local) of another program", default: 0] += 1
     }
-    guard let forwarded = isForced ? [:] : ForwardedConnections.counts(addresses: ages(of: here)) else {
+    guard let forwarded = isForced ? [:] : ForwardedConnections.counts(addresses: scopes(of: here)) else {
       return report.clientConnections = max(1, open.count)
     }
     for (endpoint, count) in forwarded {
@@ -37,14 +37,14 @@ extension ClusterRequests {
       named.isEmpty ? nil : Dictionary(uniqueKeysWithValues: Array(named).map { ($0.key, $0.value) })
   }
 
-  /// The time for which this node has held each address; nil for one that it only keeps.
-  private func ages(of vips: Set<String>) -> [IPAddress: TimeSpan?] {
+  /// An address that this node only keeps has no age here, because the elector ends that in time.
+  private func scopes(of vips: Set<String>) -> [IPAddress: ForwardedConnections.Scope] {
     let held = (controls.view.elector?.vips ?? []).filter { $0.role == .holder && $0.sinceUnixNanoseconds > 0 }
-    return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { ages, vip in
+    return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { scopes, vip in
       let age = held.first { $0.name == vip.name }.map {
         TimeSpan(nanoseconds: Clock.unixNanoseconds - $0.sinceUnixNanoseconds)
       }
-      for prefix in vip.addresses { ages.updateValue(age, forKey: prefix.address) }
+      for prefix in vip.addresses { scopes[prefix.address] = .init(age: age) }
     }
   }
 }

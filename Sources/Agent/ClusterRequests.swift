@@ -82,6 +82,7 @@ package actor ClusterRequests: OperatorRequests, Service {
   nonisolated let probing = DispatchQueue(label: "probes")
   var sharedEvents: (any EventSource)?
   var sharedBoard: ConfigurationBoard?
+  var toldClosedPorts: [String: Set<UInt16>] = [:]
   /// By the number of the command that waits for it.
   var arrivingActivity: [UInt64: NodeActivity] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
@@ -375,7 +376,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.rivals = rivals(view)
     report.network = NetworkSights(
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
-    report.network?.listeners = listenerProbes.isEmpty ? nil : listenerProbes
+    report.network?.add(listenerProbes)
     report.network?.isFallback = sharedBoard?.isFallback == true ? true : nil
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)

@@ -150,7 +150,12 @@ extension ClusterRequests {
   /// The leader's last probe may be from before a restart of the replica, so the next one decides.
   private func waitUntilReachable(_ node: NodeName, _ name: String) async throws {
     let deadline = Clock.monotonic + Self.changeLimit
-    while let error = views[plan.node, name]?.database?.signInErrors[node.text] {
+    func isReached(by member: NodeName) -> Bool {
+      member != node && views[member, name]?.database.map { $0.signInErrors[node.text] == nil } == true
+    }
+    while let error = views[plan.node, name]?.database?.signInErrors[node.text],
+      !views.byNode.keys.contains(where: isReached)
+    {
       guard Clock.monotonic < deadline else {
         throw Refusal(409, "\(node) cannot lead \(name) now: \(plan.node) cannot sign in at it: \(error)")
       }

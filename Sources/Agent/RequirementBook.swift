@@ -29,8 +29,8 @@ package struct RequirementBook: Sendable {
   package var lackingCertificates: [String: [String]] = [:]
   /// The listeners whose paths hold no usable certificate.
   package var bareListeners: Set<String> = []
-  /// The ports of listeners that no peer reaches here.
-  package var closedPorts: Set<UInt16> = []
+  /// See `NodeControls.setClosedPorts`.
+  package var closedPorts: [String: Set<UInt16>] = [:]
   /// VIPs that pass between keepalived and Afloat on another node.
   package var withheld: Set<String> = []
 
@@ -129,7 +129,7 @@ package struct RequirementBook: Sendable {
     let binds = listeners.flatMap(\.bind).filter { bind in
       vip.addresses.contains { bind.address.receives(at: $0.address) }
     }
-    let closed = closedPorts.intersection(binds.map(\.port))
+    let closed = closedPorts[vip.name, default: []].intersection(binds.map(\.port))
     return closed.isEmpty
       ? [] : [APIRequirement(requirement: "ports", met: false, strict: false, cause: ListenerProbe.cause(closed))]
   }
@@ -169,7 +169,7 @@ package struct RequirementBook: Sendable {
 extension IPAddress {
   /// A listener that binds this address gets the clients of `address`.
   func receives(at address: IPAddress) -> Bool {
-    self == address || (isUnspecified && (family == .v6 || address.family == .v4))
+    self == address || (isUnspecified && family == address.family)
   }
 }
 

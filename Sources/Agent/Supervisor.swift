@@ -36,7 +36,7 @@ package final class Supervisor: NodeControls, Service {
     case lackingCertificates([String: [String]])
     /// The listeners whose paths hold no usable certificate.
     case bareListeners(Set<String>)
-    case closedPorts(Set<UInt16>)
+    case closedPorts([String: Set<UInt16>])
     case stop
   }
 
@@ -155,7 +155,7 @@ package final class Supervisor: NodeControls, Service {
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
-  package func setClosedPorts(_ ports: Set<UInt16>) { post(.closedPorts(ports)) }
+  package func setClosedPorts(_ ports: [String: Set<UInt16>]) { post(.closedPorts(ports)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }
   package func resetClients(of service: String, outgoing: Bool) {

@@ -44,7 +44,7 @@ extension SupervisorLoop {
     tellStandings(isNews: true)
   }
 
-  func portsAreClosed(_ ports: Set<UInt16>) {
+  func portsAreClosed(_ ports: [String: Set<UInt16>]) {
     requirements.closedPorts = ports
     tellStandings(isNews: true)
   }

@@ -49,7 +49,7 @@ extension SupervisorLoop {
     guard !addresses.isEmpty else { return 0 }
     let open = (try? ConnectionTable.open(addresses: addresses))?.count { !ports.contains($0.local.port) } ?? 0
     let forwarded = ForwardedConnections.counts(
-      addresses: Dictionary(uniqueKeysWithValues: addresses.map { ($0, nil) }))
+      addresses: Dictionary(uniqueKeysWithValues: addresses.map { ($0, .init()) }))
     return forwarded?.values.reduce(open, +) ?? open
   }
 }

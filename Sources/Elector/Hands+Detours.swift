@@ -89,12 +89,15 @@ extension Hands {
     guard let kept = connections[vip.value].kept, let holder = kept.holder,
       let path = names.vips[vip.value].flatMap({ plan.pathOfConnections(ofVIP: $0.name) })
     else { return [] }
+    // A connection by IPVS has no socket that would give it an exception.
+    let virtual = Set(ForwardedConnections.virtual.keys.map(\.address))
     return kept.addresses.compactMap { address in
       let own =
         [plan.addresses[path]] + otherAddresses.filter { $0.interface == address.interface }.map(\.prefix.address)
       let source = own.first { $0.family == address.prefix.address.family && !$0.isLinkLocal }
       let networks = all.filter { other in
-        other.interface != address.interface && other.prefix.address.family == address.prefix.address.family
+        !virtual.contains(address.prefix.address) && other.interface != address.interface
+          && other.prefix.address.family == address.prefix.address.family
           && !other.prefix.address.isLinkLocal && !other.prefix.contains(address.prefix.address)
           && !plan.addresses.contains(other.prefix.address) && other.interface != Self.loopbackInterface
       }

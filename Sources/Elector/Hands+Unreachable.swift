@@ -24,7 +24,9 @@ extension Hands {
       let addresses = kept.addresses.map(\.prefix.address)
       // The successor delivers its own packets to itself now.
       let peers = addressesOfSuccessor(kept)
-      let local = kept.isCutOff ? Set(addresses + otherAddresses.map(\.prefix.address)) : []
+      let networks = kept.detours?.flatMap(\.networks) ?? []
+      let containers = open.map(\.remote.address).filter { remote in networks.contains { $0.contains(remote) } }
+      let local = kept.isCutOff ? Set(addresses + otherAddresses.map(\.prefix.address) + containers) : []
       func isLost(_ one: ConnectionTable.Connection) -> Bool {
         addresses.contains(one.local.address)
           && (kept.isCutOff ? !local.contains(one.remote.address) : peers.contains(one.remote.address))
@@ -44,15 +46,14 @@ extension Hands {
 
   /// The kept addresses that the kernel still forwards connections for; nil if they cannot be counted.
   func forwardedAddresses(now: Instant) -> Set<IPAddress>? {
-    var (ages, unreachable): ([IPAddress: TimeSpan?], Set<IPAddress>) = ([:], [])
+    var scopes: [IPAddress: ForwardedConnections.Scope] = [:]
     for state in connections {
       guard let kept = state.kept, !kept.isCutOff else { continue }
-      for address in kept.addresses {
-        ages.updateValue(state.ownedSince.map { now - $0 }, forKey: address.prefix.address)
-      }
-      unreachable.formUnion(addressesOfSuccessor(kept))
+      let scope = ForwardedConnections.Scope(
+        age: state.ownedSince.map { now - $0 }, unreachable: addressesOfSuccessor(kept))
+      for address in kept.addresses { scopes[address.prefix.address] = scope }
     }
-    return ForwardedConnections.counts(addresses: ages, without: unreachable).map { Set($0.keys.map(\.address)) }
+    return ForwardedConnections.counts(addresses: scopes).map { Set($0.keys.map(\.address)) }
   }
 
   private func addressesOfSuccessor(_ kept: VIPConnections.Kept) -> [IPAddress] {

@@ -8,41 +8,52 @@ package enum ForwardedConnections {
   /// An entry with unacknowledged data has at most this timeout, however busy it is.
   private static let unacknowledgedSeconds: Int64 = 300
 
+  /// The connections at one address that count.
+  package struct Scope: Sendable {
+    /// The time for which this host has had the address. The kernel remembers older connections for days, although another
+    /// holder has reset them.
+    let age: TimeSpan?
+    /// The remote addresses whose packets cannot arrive.
+    let unreachable: [IPAddress]
+
+    package init(age: TimeSpan? = nil, unreachable: [IPAddress] = []) {
+      (self.age, self.unreachable) = (age, unreachable)
+    }
+  }
+
   private final class Tally {
-    let addresses: [IPAddress: TimeSpan?]
-    let unreachable: Set<IPAddress>
+    let addresses: [IPAddress: Scope]
     let fullTimeout: Int64
     var counts: [Endpoint: Int] = [:]
 
-    init(_ addresses: [IPAddress: TimeSpan?], _ unreachable: Set<IPAddress>) {
-      (self.addresses, self.unreachable) = (addresses, unreachable)
+    init(_ addresses: [IPAddress: Scope]) {
+      self.addresses = addresses
       let text = (try? Files.read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established", limit: 32)) ?? []
       fullTimeout = Int64(String(decoding: text.prefix { $0 > 32 }, as: UTF8.self)) ?? 0
     }
 
     func add(_ entry: afloat_translated) {
       let local = IPAddress(entry.local, family: entry.family)
-      guard let age = addresses[local], !unreachable.contains(IPAddress(entry.remote, family: entry.family)) else {
+      guard let scope = addresses[local], !scope.unreachable.contains(IPAddress(entry.remote, family: entry.family))
+      else {
         return
       }
       // The kernel rounds the timeout down.
       let idle = Int64(entry.timeout) > unacknowledgedSeconds ? fullTimeout - Int64(entry.timeout) - 1 : 0
-      if let age, TimeSpan.seconds(idle) > age { return }
+      if let age = scope.age, TimeSpan.seconds(idle) > age { return }
       counts[Endpoint(address: local, port: entry.port), default: 0] += 1
     }
   }
 
   /// By the endpoint that clients have connected to, with port 0 for connections whose source is translated to the address.
   /// Lists the kernel's tables, so it is for an occasional check. Nil if the list is too long to be read in time.
-  /// - Parameter addresses: each with the time for which this host has had it. The kernel remembers older connections for days,
-  ///   although another holder has reset them.
-  /// - Parameter unreachable: connections with these remote addresses do not count.
-  package static func counts(addresses: [IPAddress: TimeSpan?], without unreachable: Set<IPAddress> = []) -> [Endpoint:
-    Int]?
-  {
-    let virtual = (try? Files.readIfThere("/proc/net/ip_vs")).map { counts(virtualServerTable: $0) } ?? [:]
-    return translated(Tally(addresses, unreachable))?.merging(
-      virtual.filter { addresses[$0.key.address] != nil }, uniquingKeysWith: max)
+  package static func counts(addresses: [IPAddress: Scope]) -> [Endpoint: Int]? {
+    translated(Tally(addresses))?.merging(virtual.filter { addresses[$0.key.address] != nil }, uniquingKeysWith: max)
+  }
+
+  /// Those of IPVS, at all addresses.
+  package static var virtual: [Endpoint: Int] {
+    (try? Files.readIfThere("/proc/net/ip_vs")).map { counts(virtualServerTable: $0) } ?? [:]
   }
 
   private static func translated(_ tally: Tally) -> [Endpoint: Int]? {

@@ -43,6 +43,8 @@ final class Session {
   var unreachableSince: [NodeName: Instant] = [:]
   /// The newest timeline's history file, as it was while this postmaster ran.
   var historyFile: (postmaster: Int32, timeline: UInt32, bytes: [UInt8])?
+  /// This postmaster has switched to a new segment for these missing ones.
+  var switchedFor: (postmaster: Int32?, missing: String)?
   /// The last report of a leader.
   var leaderReport: CopyReport?
   /// A transaction whose commit has waited for replicas since then.

@@ -48,10 +48,10 @@ package struct TargetPath {
     return path.resolve(area, decoded) ? path : nil
   }
 
-  /// As a server reads it that resolves nothing. `bytes` are those of `read`.
-  package func asSent(of bytes: UnsafePointer<UInt8>) -> TargetPath {
+  /// As a server reads it that only decodes. `bytes` and `area` are those of `read`, and `area` belongs to the result from now on.
+  package func unresolved(of bytes: UnsafePointer<UInt8>, area: UnsafeMutablePointer<UInt8>) -> TargetPath {
     var path = self
-    path.text = UnsafeBufferPointer(start: bytes + sent.offset, count: sent.count)
+    path.text = UnsafeBufferPointer(start: area, count: Self.decode(bytes + sent.offset, sent.count, area) ?? 0)
     return path
   }
 

@@ -66,7 +66,9 @@ extension ServiceNode {
   }
 
   private func couldSucceed(_ node: NodeName, _ leadership: Leadership, _ now: Instant) -> Bool {
-    guard standbys.contains(node, now), copy.report?.unreachable.contains(node) != true else { return false }
+    guard standbys.contains(node, now) else { return false }
+    // An unhealthy leader may be the reason why its probes fail.
+    if let report = copy.report, report.isFit, report.unreachable.contains(node) { return false }
     return setup.stopsWithLease || (copy.report?.flushed[node] != nil && leadership.record.copies.contains(node))
   }
 }

@@ -146,8 +146,9 @@ def test_no_spelling_gets_past_a_rule(servers, name, rule):
         with Client(balancer.port) as client:
             assert client.get("/public/open")[2] == OPEN
         if default:
-            with Client(balancer.port) as client:
-                assert client.get("/admin/../public/open")[0] == 400, "a server may route by the path as it was sent"
+            for spelling in ("/admin/../public/open", "/%61dmin/..%2fpublic/open"):
+                with Client(balancer.port) as client:
+                    assert client.get(spelling)[0] == 400, "a server may route by the path as it was sent"
         print(name, rule, statuses)
         assert len(statuses) > 1 and statuses.get(502, 0) == 0
 

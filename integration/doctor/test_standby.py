@@ -35,12 +35,22 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
 def test_a_failover_passes_over_a_preferred_standby_with_a_closed_listener(stage):
     cluster = stage.cluster(backends=1, heartbeat="100ms", vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
     cluster["n2"].host.run("nft", "-f", "-", input=CLOSED)
-    wait_until(lambda: "ports" in json.dumps(cluster["n2"].query("vips")) and cluster.agreed() is cluster["n1"], 30, "n2 to know", every=0.3)
+    wait_until(lambda: "ports" in json.dumps(cluster["n2"].query("vips")) and cluster.agreed() is cluster["n1"], 30, "n2 to know")
     assert cluster["n1"].afloat("move", "web", "n2").returncode != 0
     cluster.lan.silence(cluster["n1"].host)
     wait_until(lambda: cluster["n3"].holder() == "n3", 10, "the VIP on n3")
     time.sleep(4)
     assert cluster["n2"].holder() == "n3"
+
+
+def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    holder = cluster.holder()
+    standby = next(one for one in cluster.agents if one is not holder)
+    standby.host.run("nft", "-f", "-", input=CLOSED)
+    wait_until(lambda: "ports" in json.dumps(standby.query("vips")), 30, "the standby to know", every=0.3)
+    assert holder.afloat("drain", "--force", "--yes", "--deadline", "10s").returncode == 0
+    assert cluster.wait_for_holder() is standby
 
 
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):

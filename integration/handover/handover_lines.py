@@ -1,8 +1,9 @@
 """A cluster with echo servers, and connections through its VIP."""
 
 import time
+from typing import Any
 
-from lab import wait_until
+from lab import Cluster, wait_until
 
 PORT = 7000
 SERVICE = 7001
@@ -22,7 +23,7 @@ Server(("::", int(sys.argv[1])), Echo).serve_forever()
 BY_IPV6 = {"member": lambda node: f'"{node.address6}"'}
 BOTH = {"vip_options": {"addresses": f'[{VIP}/24, "{VIP6}/64"]'}}
 # The VIP's addresses, and what the cluster is made with.
-KINDS = {
+KINDS: dict[str, tuple[list[str], dict[str, Any]]] = {
     "IPv4": ([VIP], {}),
     "IPv6": ([VIP6], {"vip": VIP6, "ipv6": True}),
     "both": ([VIP, VIP6], {**BOTH, "ipv6": True}),
@@ -31,7 +32,7 @@ KINDS = {
 ALL_KINDS = {**KINDS, "host addresses": ([VIP, VIP6], {"vip_options": {"addresses": f'[{VIP}/32, "{VIP6}/128"]'}, "ipv6": True})}
 
 
-def echo_cluster(stage, kind="IPv4", timing=None, **options):
+def echo_cluster(stage: Any, kind: str = "IPv4", timing: dict[str, Any] | None = None, **options: str) -> tuple[Cluster, list[str]]:
     """A cluster that passes TCP connections on to one echo server, with an echo on every node besides; the VIP's addresses."""
     addresses, parts = ALL_KINDS[kind]
     vip_options = {**parts.get("vip_options", {}), **options}
@@ -44,7 +45,7 @@ def echo_cluster(stage, kind="IPv4", timing=None, **options):
         node.start("/usr/bin/python3", "-c", ECHO, str(SERVICE), log="echo.log")
     client = cluster.lan.client
 
-    def serves():
+    def serves() -> bool:
         try:
             return all(Line(client, one, port).asks("ready") for one in addresses for port in (PORT, SERVICE))
         except OSError:
@@ -57,20 +58,20 @@ def echo_cluster(stage, kind="IPv4", timing=None, **options):
 class Line:
     """One connection through the VIP."""
 
-    def __init__(self, client, address, port=PORT):
+    def __init__(self, client: Any, address: str, port: int = PORT) -> None:
         self.connection = client.connect(address, port, timeout=10)
         self.reader = self.connection.makefile("rb")
 
-    def asks(self, text):
+    def asks(self, text: str) -> bool:
         self.connection.sendall(text.encode() + b"\n")
-        return self.reader.readline() == text.encode() + b"\n"
+        return bool(self.reader.readline() == text.encode() + b"\n")
 
-    def close(self):
+    def close(self) -> None:
         self.reader.close()
         self.connection.close()
 
 
-def move(cluster, name):
+def move(cluster: Cluster, name: str) -> None:
     # After a stall of the machine a node listens for a moment, and takes no VIP.
     for _ in range(10):
         done = cluster.agents[0].afloat("move", "web", name)
@@ -81,9 +82,8 @@ def move(cluster, name):
     wait_until(lambda: all(agent.holder() == name for agent in cluster.agents), 10, "agreement")
 
 
-def lets_go_in_the_end(addresses, agent):
+def lets_go_in_the_end(addresses: list[str], agent: Any) -> None:
     """The addresses leave a previous holder when its last connection has ended, and it is a client like any other."""
     host = agent.host
-    for address in addresses:
-        wait_until(lambda: not host.has(address), 20, f"{address} to leave {host.name}")
-        wait_until(lambda: host.run("ping", "-c1", "-W1", address, check=False).returncode == 0, 5, "the way to the VIP")
+    wait_until(lambda: not any(map(host.has, addresses)), 20, f"{addresses} to leave {host.name}")
+    wait_until(lambda: all(host.run("ping", "-c1", "-W1", one, check=False).returncode == 0 for one in addresses), 5, "the way to the VIP")

@@ -2,7 +2,7 @@
 
 from database_operator import DATA, Operated
 
-CLOSE = "add table inet closed; add chain inet closed in { type filter hook input priority 0; }; add rule inet closed in tcp dport 5432 drop"
+CLOSE = "add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in tcp dport 5432 drop"
 
 
 def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
@@ -11,10 +11,10 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
     closed, other = system.others(leader)
     closed.host.run("nft", CLOSE)
     system.wait_for_status(leader, "cannot sign in at it")
+    system.wait_for_status(leader, f"it cannot sign in at {closed.name}")
     refused = leader.run("afloat", "move", "db", closed.name, check=False)
     assert refused.returncode == 1 and "cannot sign in at it" in refused.stderr
-    system.wait(lambda: [closed.name, "follower", "no"] in [one.split()[:3] for one in system.shell(leader, "afloat services db").splitlines()],
-                "the replica not to count")
+    system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
     system.write(100)
     assert system.fail_over(leader) is other and system.rows(other) == 100
 

@@ -44,8 +44,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setSwitches(_ switches: [RouteSwitch])
   /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
   func setDraining(_ draining: Bool)
-  /// The ports of listeners that no peer reaches here. This node then holds their VIPs only if no other can.
-  func setClosedPorts(_ ports: Set<UInt16>)
+  /// By VIP that a better node could hold: the ports of listeners that no peer reaches here.
+  func setClosedPorts(_ ports: [String: Set<UInt16>])
   /// The digest of the intents that heartbeats carry, so that nodes notice a difference. Kept over restarts of the elector.
   func setIntentsDigest(_ digest: UInt64)
   /// This node's standing as a voter, from its disk. Kept over restarts of the elector.
@@ -65,7 +65,7 @@ package protocol NodeControls: AnyObject, Sendable {
 }
 
 extension NodeControls {
-  package func setClosedPorts(_ ports: Set<UInt16>) {}
+  package func setClosedPorts(_ ports: [String: Set<UInt16>]) {}
   /// A node without a gate leads no service.
   package func resetClients(of service: String, outgoing: Bool) {}
 }

@@ -13,12 +13,16 @@ extension ClusterRequests {
   func noteNetwork(_ now: Instant) {
     let view = controls.view
     let links = view.elector == nil ? [] : view.links.known(to: plan.node)
-    let closed = networkBook.closedPorts[plan.node] ?? []
     for event in networkBook.note(links, sights: freshSights(now), now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
-    let next = networkBook.closedPorts[plan.node] ?? []
-    if next != closed { controls.setClosedPorts(next) }
+    // One hidden port must not keep a VIP on a holder that cannot serve at all, so it counts only beside a better candidate.
+    let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
+    let next: [String: Set<UInt16>] = (view.elector?.vips ?? []).reduce(into: [:]) { all, vip in
+      if vip.eligible.contains(where: { closed[$0] == nil }) { all[vip.name] = closed[plan.node] }
+    }
+    if next != toldClosedPorts { controls.setClosedPorts(next) }
+    toldClosedPorts = next
   }
 
   private func freshSights(_ now: Instant) -> [NodeName: NetworkSights] {

@@ -13,12 +13,19 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   /// The holder of a VIP names the pools in which it finds every server down.
   package var deadPools: [String]?
   package var listeners: [ListenerProbe]?
+  /// Older members would take these for probes at a member's own address.
+  package var vipListeners: [ListenerProbe]?
   /// The node has refused its file at the start, and runs on the last accepted one.
   package var isFallback: Bool?
 
   package init(unicastOnly: [NodeName] = [], claims: [String: String] = [:]) {
     self.unicastOnly = unicastOnly
     self.claims = claims
+  }
+
+  mutating func add(_ probes: [ListenerProbe]) {
+    let (own, ofVIPs) = (probes.filter { $0.vip == nil }, probes.filter { $0.vip != nil })
+    (listeners, vipListeners) = (own.isEmpty ? nil : own, ofVIPs.isEmpty ? nil : ofVIPs)
   }
 
   init(_ elector: ElectorStatus?, pools: [PoolStatus], usesMulticast: Bool) {
@@ -73,9 +80,13 @@ package struct NetworkBook: Sendable {
       (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
-    let closed = ListenerProbe.closed(among: sights.values.flatMap { $0.listeners ?? [] })
+    let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
+    let closed = ListenerProbe.closed(among: probes)
     let byMember = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member)
-    closedPorts = byMember.mapValues { Set($0.filter { $0.vip == nil }.map(\.port)) }
+    forgetPorts(clearedBy: probes, closed: closed)
+    for probe in byMember.values.joined() where probe.vip == nil {
+      closedPorts[probe.member, default: []].insert(probe.port)
+    }
     faults.closedPorts = byMember.mapValues { probes in
       "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
         + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
@@ -83,6 +94,15 @@ package struct NetworkBook: Sendable {
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first, faults.links.first)
       + Self.change("multicast", before.multicast, faults.multicast)
+  }
+
+  /// A round without probes, as during a reload, proves nothing, and a failback would follow it.
+  private mutating func forgetPorts(clearedBy probes: [ListenerProbe], closed: [ListenerProbe]) {
+    for probe in probes where probe.vip == nil && closedPorts[probe.member] != nil && !closed.contains(probe) {
+      if probe.isOpen || probes.contains(where: { $0.port == probe.port && $0.member != probe.member }) {
+        closedPorts[probe.member]?.remove(probe.port)
+      }
+    }
   }
 
   private static func lasting<Fault>(_ faults: [Fault], _ since: inout [Fault: Instant], _ now: Instant) -> Set<Fault> {

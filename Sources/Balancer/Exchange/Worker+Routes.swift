@@ -82,7 +82,7 @@ extension Worker {
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ path: TargetPath
   ) -> Bool {
     let request = RouteRequest(
-      head, of: receiveStart, scratch: headScratch, path: path.asSent(of: receiveStart),
+      head, of: receiveStart, scratch: headScratch, path: path.unresolved(of: receiveStart, area: pathArea),
       host: TargetHost(head, of: receiveStart), source: client.pointee.address)
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     guard case .respond = routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action

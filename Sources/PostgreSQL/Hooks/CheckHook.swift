@@ -117,9 +117,11 @@ extension DebianCluster {
   /// The probes from before a replica's start are replaced within this time.
   private static let unreachableTime = TimeSpan.seconds(4)
 
-  private func unreachableReplicas(among streaming: some Sequence<NodeName>) -> Set<NodeName> {
+  private func unreachableReplicas(among streaming: some Collection<NodeName>) -> Set<NodeName> {
     let now = Clock.monotonic
-    let failing = streaming.filter { session.probes.lastingError(of: $0) != nil }
+    var failing = streaming.filter { session.probes.lastingError(of: $0) != nil }
+    // The cause is then more likely here.
+    if failing.count > 1, failing.count == streaming.count { failing = [] }
     session.unreachableSince = Dictionary(
       uniqueKeysWithValues: failing.map { ($0, session.unreachableSince[$0] ?? now) })
     return Set(session.unreachableSince.filter { now >= $0.value + Self.unreachableTime }.keys)

@@ -26,12 +26,13 @@ struct WALSample: Sendable {
     (start, bytes, segmentSize) = (written, Array(page.prefix(Int(position - written))), size)
   }
 
-  /// Nil if the other server lacks the segment.
+  /// Nil if the other server lacks the segment, or has created it anew with zeros after somebody removed it.
   func matches(_ remote: Connection) throws(HookEnd) -> Bool? {
     let found = try remote.values(
       """
       select encode(pg_read_binary_file('pg_wal/' || max(name collate "C"), \(start % segmentSize), \(bytes.count), true), 'hex')
       from pg_ls_waldir() where name ~ '^[0-9A-F]{8}\(Segment.number(of: start, size: segmentSize))$'
+      having encode(pg_read_binary_file('pg_wal/' || max(name collate "C"), 0, 2, true), 'hex') <> '0000'
       """)
     return found.first.flatMap { [UInt8](hexadecimal: $0) }.map { $0 == bytes }
   }

@@ -72,7 +72,10 @@ extension DebianCluster {
 
   /// A checkpoint in a new segment needs none of the removed ones, so the leader survives a crash again.
   func checkpointIfWALIsGone(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
-    guard try missingWAL(report, connection) != nil else { return }
+    guard let missing = try missingWAL(report, connection) else { return }
+    // The checkpoint may take minutes, and each switch takes a segment of a disk that is probably full.
+    if let last = session.switchedFor, last == (postmaster, missing) { return }
+    session.switchedFor = (postmaster, missing)
     session.notify("makes a checkpoint, because WAL files were removed")
     try connection.ask("select pg_switch_wal()")
     // The checkpointer goes on when the statement ends.
@@ -101,9 +104,11 @@ extension DebianCluster {
       let redo = UInt64(lsn: try connection.row("select redo_lsn from pg_control_checkpoint()")[0])
     else { return nil }
     // A leader creates its current segment anew, with zeros where the WAL was.
-    let (size, first) = (wal.segmentSize, redo / wal.segmentSize * wal.segmentSize)
-    let whole = present.filter {
-      report.role != .leader || $0.start(size: size) != first || wal.page(at: first, in: $0, size: size) != nil
+    let size = wal.segmentSize
+    let whole = present.filter { segment in
+      let start = segment.start(size: size)
+      return report.role != .leader || start + size <= redo || start >= end
+        || wal.page(at: start, in: segment, size: size) != nil
     }
     guard let number = missingSegment(from: redo, to: end, among: whole) else { return nil }
     return "the WAL segment …\(number) was removed, so the server would not survive a crash before its next checkpoint"
