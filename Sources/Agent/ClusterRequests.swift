@@ -82,6 +82,8 @@ package actor ClusterRequests: OperatorRequests, Service {
   nonisolated let probing = DispatchQueue(label: "probes")
   var sharedEvents: (any EventSource)?
   var sharedBoard: ConfigurationBoard?
+  /// By service that this node leads: since then no replica has reached its port.
+  var closedSince: [String: Instant] = [:]
   var toldClosedPorts: [String: Set<UInt16>] = [:]
   /// By the number of the command that waits for it.
   var arrivingActivity: [UInt64: NodeActivity] = [:]

@@ -62,6 +62,7 @@ extension ClusterRequests {
   func noteLeaders(_ now: Instant) {
     if plan.services.isEmpty { return leaderlessSince = [:] }
     let views = views
+    leaveIfClosed(views, now)
     let vacant = plan.services.map(\.name).filter { views.leader(of: $0) == nil }
     leaderlessSince = Dictionary(uniqueKeysWithValues: vacant.map { ($0, leaderlessSince[$0] ?? now) })
     // An observer has no part in a service, so only the reports tell it to reset its connections to a former leader.

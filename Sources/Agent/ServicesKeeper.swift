@@ -133,6 +133,8 @@ package final class ServicesKeeper: Sendable {
     lane(service)?.post(.choose(node, acceptsLoss: acceptsLoss))
   }
 
+  func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
+
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
 
   package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {

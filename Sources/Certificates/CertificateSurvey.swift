@@ -162,9 +162,9 @@ package struct CertificateSurvey: Sendable {
     if lost.isEmpty { return [entry(10_000, names, notAfter: facts.notAfter)] }
     // The balancer takes an expired entry only for clients that can use no other key, so it gets the lost names as one.
     let reserve = entry(17_000, lost, notAfter: 0)
-    if !names.isEmpty { return [entry(10_000, names, notAfter: facts.notAfter), reserve] }
-    findings.append(CertificateFinding(.doubt, item.use, good.outranked(item.path, roots.trust(in: good, at: now))))
-    return [reserve]
+    let fault = good.outranked(item.path, roots.trust(in: good, at: now), only: names.isEmpty ? nil : lost.first)
+    findings.append(CertificateFinding(.doubt, item.use, fault))
+    return names.isEmpty ? [reserve] : [entry(10_000, names, notAfter: facts.notAfter), reserve]
   }
 
   /// The balancer prefers the later end, so an inherited certificate is given only the names that still wait for ACME.

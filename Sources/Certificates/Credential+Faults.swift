@@ -26,14 +26,14 @@ extension Credential {
       "append the issuer's certificate, as fullchain.pem does")
   }
 
-  func outranked(_ path: String, _ trust: KnownRoots.Trust) -> CertificateFault {
+  func outranked(_ path: String, _ trust: KnownRoots.Trust, only name: String?) -> CertificateFault {
     let flaw =
       switch trust {
       case .selfSigned: "is self-signed"
       case .brokenChain: "lacks a valid certificate of its issuer \"\(facts.issuer)\""
       case .privateRoot, .publicRoot: "has a root that this system does not trust"
       }
-    let cause = "\(path) \(flaw), so other certificates are served for its names"
+    let cause = "\(path) \(flaw), so other certificates are served for \(name ?? "its names")"
     return CertificateFault(cause, "remove it, or remove those").unserved
   }
 

@@ -43,6 +43,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var copyProgress: [String: Int] = [:]
   /// PostgreSQL's error for each member that refuses a fresh connection.
   package var signInErrors: [String: String] = [:]
+  /// The members among these whose port admits no TCP connection.
+  package var closedPorts: [String]?
   /// Equal on two servers if pg_hba.conf admits the same clients from other machines.
   package var accessRulesDigest: String?
   /// logical or replica, by its files.
@@ -67,6 +69,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     case archiveBacklog = "archive_backlog"
     case copyProgress = "copy_progress"
     case signInErrors = "sign_in_errors"
+    case closedPorts = "closed_ports"
     case walLevel = "wal_level"
     case hasTLS = "tls"
     case startError = "start_error"

@@ -41,6 +41,8 @@ import Testing
       ("server b 192.0.2.22:443 ssl verify none", "tls: {verify: no}"),
       ("backend x\nserver-template s 5 app.example:80", "{dns: app.example, port: 80}"),
       ("bind :81 proto h2", "http2: yes"),
+      ("default-server proto h2", "http2: yes"),
+      ("default-server proto h2\ntimeout client 2s\ntimeout server 1h", "tunnel: 1h"),
       ("backend x\nmode http\nserver s 192.0.2.22:81 proto h2", "protocol: h2"),
       ("errorfile 503 /e.http", "{503: /e.http}"),
       ("log 192.0.2.9 local0", "syslog://192.0.2.9:514"),
@@ -94,6 +96,17 @@ import Testing
     arguments: ["novel 1", "option novel", "bind :81 novel", "server b b.example:1 novel 1"])
   func unknown(_ line: String) throws {
     #expect(try translate(site(line)).notes.contains { $0.line == 5 && $0.kind == .incomplete })
+  }
+
+  @Test func `a bundle of certificates is listed file by file`() throws {
+    let yaml = try translate(site("bind :443 ssl crt /s.pem"), files: ["/s.pem.rsa": "", "/s.pem.ecdsa": ""]).yaml
+    #expect(yaml.contains("[/s.pem.ecdsa, /s.pem.rsa]"))
+  }
+
+  @Test func `a lost exemption from the limit of connections needs a decision`() throws {
+    let limit = "tcp-request connection reject if { src_conn_cur ge 10 }\ntcp-request connection track-sc1 src"
+    let notes = try translate(site("tcp-request connection accept if { src 192.0.2.1 }\n" + limit)).notes
+    #expect(notes.contains { $0.kind == .incomplete && $0.advice.contains("every client") })
   }
 
   @Test func `a server that may choose its protocol needs a decision`() throws {

@@ -24,6 +24,15 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
         assert "service pg replaces db" in refused.stderr and refused.returncode != 0
 
 
+def test_a_leader_whose_firewall_closes_its_port_hands_over(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    leader.host.run("nft", CLOSE.replace("tcp dport", "iif != lo tcp flags syn tcp dport"))
+    system.wait_for_status(leader, "^CRITICAL.*no replica reaches the port")
+    system.wait(lambda: system.holder() not in (leader, None), "another leader")
+    system.write(1)
+
+
 def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_replicas_back(stage):
     system = Operated(stage)
     leader = system.ready_for_work()

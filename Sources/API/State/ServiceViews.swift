@@ -99,6 +99,14 @@ package struct ServiceViews: Equatable, Sendable {
     return (view.unreplayed ?? 0) + unreceived <= limit
   }
 
+  /// The replicas that stream from the leader, if none of them can open another connection to its port. Clients then hardly can.
+  package func replicasShutOut(in service: String) -> [NodeName] {
+    guard let leader = leader(of: service) else { return [] }
+    let replicas = nodes(in: service) { $0.role == .follower && $0.isStreaming }
+    return replicas.allSatisfy { self[$0, service]?.database?.closedPorts?.contains(leader.text) == true }
+      ? replicas : []
+  }
+
   /// The newest term that any node knows.
   func term(of service: String) -> Term? {
     byNode.values.compactMap { views in

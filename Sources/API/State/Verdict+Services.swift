@@ -17,6 +17,10 @@ extension Verdict {
         continue
       }
       critical += [loss, stalledCommits(service, sources)].compactMap(\.self)
+      if let leader = service.leader, !sources.serviceViews.replicasShutOut(in: service.name).isEmpty {
+        critical.append(
+          "service \(service.name): no replica reaches the port of the leader \(leader) (look at its firewall)")
+      }
       if service.paused {
         degraded.append(
           "service \(service.name) is paused: nobody takes over (afloat resume \(service.name) ends that)")

@@ -49,8 +49,10 @@ struct ChoiceTranslator {
   }
 
   private func sharesHosts(with other: Section) -> Bool {
-    let hosts = other.lines.all("server").compactMap { SocketAddress($0[2])?.host.lowercased() }
-    return Set(hosts).intersection(servers.map(\.host)).count > 1
+    let addresses = other.lines.all("server").map { $0[2] }
+    return Set(addresses.compactMap { SocketAddress($0)?.host.lowercased() }).intersection(servers.map(\.host)).count
+      > 1
+      || Set(addresses).intersection(servers.map { $0.line[2] }).count > 1
   }
 
   /// HAProxy can keep a client on one host across backends. Afloat's hashes and cookies include the pool's name.

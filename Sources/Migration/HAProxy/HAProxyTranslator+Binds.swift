@@ -99,7 +99,9 @@ extension HAProxyTranslator {
       line.note(
         .changed, "The names in the certificates choose among them; the list's filters and options are not used.")
     }
-    let paths = files.flatMap { $0.hasPrefix("@") ? stored($0) : [path($0, base: "crt-base", for: line)] }
+    let paths = files.flatMap {
+      $0.hasPrefix("@") ? stored($0) : bundle(path($0, base: "crt-base", for: line), for: line)
+    }
     for words in paths.flatMap({ draft.surroundings.unservedCertificates[$0] ?? [] }) {
       line.note(.incomplete, "HAProxy may serve a file that Afloat does not: \(words).")
     }
@@ -122,11 +124,22 @@ extension HAProxyTranslator {
     }
     if verify != "none", let authorities {
       line.note(.changed, "In mode http, servers get the client's certificate in Client-Cert.")
-      tls["client_ca"] = .text(path(authorities, base: "ca-base", for: line))
+      line.note(.changed, "A request gets 421 if its Host is not the name of its TLS connection.")
+      let file = path(authorities, base: "ca-base", for: line)
+      if draft.surroundings.names(file) != nil {
+        line.note(.incomplete, "client_ca takes one file, and \(file) is a directory. Join its certificates into one.")
+      }
+      tls["client_ca"] = .text(file)
       tls["client_auth"] = verify == "optional" ? "optional" : "required"
       tls["client_crl"] = options["crl-file"].map { .text(path($0, base: "ca-base", for: line)) }
     }
     return tls
+  }
+
+  /// HAProxy takes `site.pem.rsa` and `site.pem.ecdsa` for a `site.pem` that does not exist.
+  private func bundle(_ path: String, for line: Directive) -> [String] {
+    let parts = [".ecdsa", ".rsa"].map { path + $0 }.filter { draft.read($0, for: line) != nil }
+    return parts.isEmpty || draft.read(path, for: line) != nil ? [path] : parts
   }
 
   /// The certificate and key of `@STORE/NAME`.

@@ -35,7 +35,9 @@ extension HAProxyTranslator {
       body["timeouts"] = timeouts(frontend, used, isHTTP: isHTTP)
       body["limits"] = limits(frontend, perSource: compiler.connectionsPerSource, isHTTP: isHTTP)
       if isHTTP {
-        body["http2"] = bind.takesPlainHTTP2 ? "yes" : bind.offersHTTP2 == false ? "no" : nil
+        // HAProxy recognises HTTP/2 on every plain port, and clients of gRPC rely on that.
+        let hasCalls = bind.tls == nil && used.contains(where: \.speaksHTTP2)
+        body["http2"] = bind.takesPlainHTTP2 || hasCalls ? "yes" : bind.offersHTTP2 == false ? "no" : nil
         body["forwarded"] = forwarding.keys(frontend: frontend, backends: used)
         body["error_pages"] = errorPages(frontend, used)
       }
@@ -82,6 +84,8 @@ extension HAProxyTranslator {
         "Messages with LF as a line end, folded fields, padded chunk sizes, or both a length and chunks are refused.",
         "Afloat's own responses have other texts and fields. Too large a head gets 431 or 414, and CONNECT is refused.",
         "Servers get HTTP/1.1 without Proxy-* fields, and names of fields keep their case.",
+        "Plain ports take HTTP/2 only with http2: yes. HTTP/1.1 without Host gets 400.",
+        "A POST may get 502 if its server closes a kept connection in that moment. reuse: never of a pool prevents that.",
         "A client that half-closes waits one second for a response. Time-outs of bodies hold for each KiB.",
       ] : ["A connection without a server, or past its time-out, ends with a reset."]
     for text in differences {
@@ -121,7 +125,11 @@ extension HAProxyTranslator {
     // Without `timeout tunnel`, the shorter of the two sides' times ends a silent connection.
     let tunnels = used.filter { pools[$0.name] != nil }.map { backend -> YAML in
       let sides = [frontend.timeout("client", hours: week), backend.timeout("server", hours: week)]
-      return backend.timeout("tunnel", hours: week) ?? sides.compactMap { $0 }.min(by: isShorter) ?? .word("\(week)h")
+      let tunnel =
+        backend.timeout("tunnel", hours: week) ?? sides.compactMap { $0 }.min(by: isShorter) ?? .word("\(week)h")
+      // The same key limits a quiet call of gRPC, which had the server's time.
+      let call = sides[1] ?? .word("\(week)h")
+      return isHTTP && backend.speaksHTTP2 && isShorter(tunnel, call) ? call : tunnel
     }
     if tunnels.distinct.count > 1 {
       frontend.head.note(.changed, "timeouts: {tunnel} is the longest time of its backends, and holds for all of them.")
@@ -136,5 +144,14 @@ extension HAProxyTranslator {
       "request_head": frontend.timeout("http-request") ?? client, "idle": client, "client_body": client,
       "tunnel": tunnel,
     ])
+  }
+}
+
+extension Section {
+  fileprivate var speaksHTTP2: Bool {
+    lines.contains { line in
+      line[0].isOne(of: "server default-server server-template")
+        && ["proto", "alpn"].contains { line.words.value(after: $0) == "h2" }
+    }
   }
 }

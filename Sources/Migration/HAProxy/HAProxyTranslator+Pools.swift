@@ -195,6 +195,8 @@ extension HAProxyTranslator {
     where server.options.takes("alpn", "h2,http/1.1") || server.options.takes("alpn", "http/1.1,h2") {
       server.line.note(.incomplete, "A pool speaks one protocol, here HTTP/1.1. For gRPC, give it protocol: h2.")
     }
+    servers.first { $0.options.has("ssl") }?.line
+      .note(.changed, "A response without a length is cut off unless the server ends it with close_notify.")
     for server in servers where server.options.takes("proto", "fcgi") {
       server.line.note(.incomplete, "Afloat speaks no FastCGI. Put a web server before this one.")
     }

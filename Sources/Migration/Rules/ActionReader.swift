@@ -224,6 +224,9 @@ struct ActionReader {
   private func redirect(_ words: [String]) -> Rule.Action {
     let addsSlash = words.contains("append-slash")
     let tail = addsSlash ? "{path}/" : words.contains("drop-query") ? "{path}" : "{uri}"
+    if words.contains("keep-query") {
+      line.note(.incomplete, "The redirect drops the query. Write {query} into its target.")
+    }
     if addsSlash { line.note(.changed, "The slash is always added, and the query is dropped.") }
     var target =
       words.value(after: "location") ?? words.value(after: "prefix").map { ($0 == "/" ? "" : $0) + tail }

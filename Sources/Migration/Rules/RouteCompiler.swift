@@ -214,7 +214,12 @@ final class RouteCompiler {
       exceeded.counterValue = .max
       let matches = exceeded.read().possibly
       if counter.sample.name.hasSuffix("_conn_cur"), matches == [Match()] {
-        rule.line.note(.changed, "limits: {connections_per_source} holds for every client of the listener.")
+        let hasExemption = book.rules(of: rule.proxy).prefix { $0.line !== rule.line }.contains {
+          if case .allow = $0.action { $0.phase == rule.phase } else { false }
+        }
+        rule.line.note(
+          hasExemption ? .incomplete : .changed,
+          "limits: {connections_per_source} holds for every client of the listener.")
         connectionsPerSource = most
         return []
       }

@@ -17,6 +17,9 @@ extension DebianCluster {
     describeArchive(&details)
     for member in terms.members.keys where member != terms.node {
       details.signInErrors[member.text] = session.probes.lastingError(of: member)
+      if session.probes.isPortClosed(at: member) {
+        details.closedPorts = ((details.closedPorts ?? []) + [member.text]).sorted()
+      }
     }
     do throws(HookEnd) {
       try describeSettings(connection, isLeader: report.role == .leader, &details)

@@ -15,6 +15,7 @@ extension DebianCluster {
       try setSource(nil)
       try startFollowing()
     }
+    if runsAsFollower { try? expectOwnSlots() }
     let wasClosed = isClosedStandby
     if wasClosed { try promoteWhileClosed() }
     let state = try ServerState(connect())

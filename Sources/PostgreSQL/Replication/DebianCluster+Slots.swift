@@ -137,6 +137,14 @@ extension DebianCluster {
     if Files.exists(lostSlotsFile) { try remove([lostSlotsFile]) }
   }
 
+  /// Before a promotion. The last leader may have failed before this node saw it, and its slots came from here.
+  func expectOwnSlots() throws(HookEnd) {
+    let (own, known) = (lines(of: ownSlotsFile), lines(of: leaderFile))
+    guard !own.isEmpty else { return }
+    let slots = Set(known.dropFirst() + own).sorted()
+    try write(leaderFile, ([known.first ?? ""] + slots).map { "\($0)\n" }.joined(), mode: 0o600)
+  }
+
   /// Once after a promotion: takes over the previous leader's archive backlog, and names the slots that are gone.
   func inherit(_ connection: Connection) throws(HookEnd) {
     let known = lines(of: leaderFile)

@@ -48,6 +48,8 @@ final class PeerProbes: Sendable {
   struct Result: Sendable {
     var beganAt: Instant
     var error: String?
+    /// Not even a TCP connection comes about, as behind a firewall.
+    var isPortClosed = false
     /// Nil unless the peer leads.
     var leader: LeaderFacts?
   }
@@ -95,13 +97,23 @@ final class PeerProbes: Sendable {
       let state = try ServerState(remote)
       if state.isLeader { result.leader = try LeaderFacts(state, remote, peer, replica) }
       try peer.testReplication()
-    } catch { result.error = error.reason }
+    } catch {
+      result.error = error.reason
+      if let address = IPAddress(peer.address), let port = UInt16(peer.port) {
+        result.isPortClosed = PortProbe.run([Endpoint(address: address, port: port)], timeout: .seconds(1)).values
+          .contains { $0 != .open }
+      }
+    }
     return result
   }
 
   /// The last result, if its probe began at `since` or later.
   func result(of node: NodeName, since: Instant) -> Result? {
     states.withLock { $0[node]?.result }.flatMap { $0.beganAt >= since ? $0 : nil }
+  }
+
+  func isPortClosed(at node: NodeName) -> Bool {
+    states.withLock { $0[node] }.map { $0.failures >= 2 && $0.result?.isPortClosed == true } ?? false
   }
 
   /// One failure may be a restart of the peer, so only the second counts.
