@@ -18,9 +18,8 @@ extension ClusterRequests {
         !own.isPaused
       else { continue }
       let successor = replicas.first { node in
-        own.copies.contains(node) && own.database?.signInErrors[node.text] == nil
-          && store.intents.drain(of: node) == nil
-          && views[node, name].map { $0.isFit && $0.isDelayed != true } == true
+        own.copies.contains(node) && store.intents.drain(of: node) == nil
+          && views[node, name].map { $0.isFit && $0.isStreaming && $0.isDelayed != true } == true
       }
       guard let successor else { continue }
       closedSince[name] = now

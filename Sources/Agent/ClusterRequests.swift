@@ -379,6 +379,7 @@ package actor ClusterRequests: OperatorRequests, Service {
     report.network = NetworkSights(
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     report.network?.add(listenerProbes)
+    report.network?.serving = serving(view)
     report.network?.isFallback = sharedBoard?.isFallback == true ? true : nil
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)

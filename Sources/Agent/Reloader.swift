@@ -344,7 +344,12 @@ package actor Reloader: ReloadRequests {
     defer { isBusy = false }
     let rollback = try Rollback(
       to: request.number, of: options.configurationFile, history, fixesFile: board.refusal != nil)
-    _ = try await prepare(rollback.text)
+    do { _ = try await prepare(rollback.text) } catch let refusal as Refusal where needsRestart(rollback.text) {
+      // The restart reads the file.
+      throw Refusal(
+        409, "\(options.configurationFile) is rolled back, and not in force yet: \(refusal)",
+        lines: try rollback.write())
+    }
     let warnings = try rollback.write()
     do {
       var answer = try await take(rollback.text, check: false, by: request.by)
@@ -356,6 +361,15 @@ package actor Reloader: ReloadRequests {
       try rollback.undo()
       throw error
     }
+  }
+
+  private func needsRestart(_ file: FileContents) -> Bool {
+    guard let loaded = try? ConfigurationFiles.load(options.configurationFile, text: file),
+      let node = try? loaded.configuration.nodeName(option: options.node, hostname: Host.name),
+      var next = try? AgentProgram.makePlan(loaded, node: node, directories: directories)
+    else { return false }
+    let threadsChange = loaded.configuration.balancer.threads != board.configuration.balancer.threads
+    return !ReloadObstacles.between(plan, &next, threadsChange: threadsChange).isEmpty
   }
 }
 

@@ -101,6 +101,16 @@ package struct LoadedConfiguration: Sendable {
     return loaded
   }
 
+  /// The errors that the keys and tokens of a running configuration would give now.
+  package static func faultsOfSecrets(of configuration: Configuration, file: String, read: ReadFile) -> [String] {
+    var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
+    var problems = loaded.loadTokens(besides: file, mayLack: false, read: read)
+    for files in [configuration.cluster?.keyFiles ?? [], configuration.siteKeyFiles] {
+      _ = loaded.loadKeys(files, besides: file, false, &problems, read)
+    }
+    return problems.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }
+  }
+
   private mutating func loadKeys(
     _ files: [Configuration.KeyFile], besides path: String, _ mayLack: Bool, _ problems: inout [Problem],
     _ read: ReadFile

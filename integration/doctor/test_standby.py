@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import time
+from pathlib import Path
 
 from lab import wait_until
 from lab.zone import ask
@@ -56,10 +57,48 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder = cluster.holder()
+    # The port has to be seen open first.
+    time.sleep(8)
     holder.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
                            f"add rule inet own in ip daddr {cluster.vip} tcp dport 80 drop")
     wait_until(lambda: f"do not reach TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
     assert holder.query("status")["verdict"] == "CRITICAL"
+
+
+def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    holder = cluster.holder()
+    holder.host.run("nft", "-f", "-", input=CLOSED)
+    wait_until(lambda: "could not serve clients" in reasons(holder), 30, "the closed port", every=0.3)
+    time.sleep(2)
+    assert cluster.agreed() is holder
+
+
+def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    holder = cluster.holder()
+    standby = next(one for one in cluster.agents if one is not holder)
+    standby.host.run("ip", "route", "add", "unreachable", cluster.lan.backends[0].address)
+    words = f"{standby.name} could not serve clients: it reaches no server of pool app"
+    wait_until(lambda: words in reasons(holder), 40, words, every=0.3)
+    assert words in holder.afloat("drain").stderr and holder.holder() == holder.name
+
+
+def test_a_standby_without_the_holders_listener_is_named(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    holder = cluster.holder()
+    standby = next(one for one in cluster.agents if one is not holder)
+    file = Path(standby.configuration)
+    file.write_text(file.read_text().replace("*:80", "*:81"))
+    assert standby.afloat("reload").returncode == 0
+    wait_until(lambda: "has no listener on port 80" in reasons(holder), 30, "the lacking listener", every=0.3)
+
+
+def test_a_key_that_would_stop_the_next_start_is_named(stage):
+    agent = stage.cluster(nodes=2, heartbeat="100ms").holder()
+    for key in Path(agent.configuration).parent.glob("*.key"):
+        key.chmod(0o640)
+    assert any("would not start again" in one and "chmod 600" in one for one in agent.query("status")["warnings"])
 
 
 def test_a_node_that_stood_still_is_not_said_to_start(stage):

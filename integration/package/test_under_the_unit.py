@@ -42,6 +42,16 @@ def served(machine):
     return machine.run("curl", "-s", "http://127.0.0.1/").stdout
 
 
+def test_a_rollback_that_needs_a_restart_writes_the_file(machines):
+    (machine,) = machines()
+    file = machine.path(FILE)
+    for threads in (1, 2):
+        file.write_text(SITE % ("routes", "first") + f"balancer: {{threads: {threads}}}\n")
+        machine.run("systemctl", "restart", "afloat")
+    done = machine.run("afloat", "config", "rollback", check=False)
+    assert done.returncode == 2 and "restart the agent" in done.stderr and "threads: 1" in file.read_text()
+
+
 def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(machines):
     (machine,) = machines()
     file = machine.path(FILE)

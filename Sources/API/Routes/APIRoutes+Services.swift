@@ -67,6 +67,7 @@ extension APIRoutes {
       return try await environment.requests.pauseService(request, isPaused: false)
     }
     try await checkChoice(of: from, request, environment)
+    try await waitUntilHealthy(from, request.service, environment)
     let loss =
       request.acceptLoss == true ? await environment.requests.serviceViews().cost(of: from, in: request.service) : nil
     let unreached = try await environment.requests.chooseCopy(request)
@@ -74,6 +75,23 @@ extension APIRoutes {
     answer.pending = Set(answer.pending + unreached).sorted()
     answer.lost = loss
     return answer
+  }
+
+  /// The choice would expire, and a replica with the data that the operator gave up would lead.
+  private static func waitUntilHealthy(_ from: String, _ name: String, _ environment: APIEnvironment) async throws {
+    guard let node = NodeName(from) else { return }
+    var reason = ""
+    for _ in 0..<50 {
+      guard let view = await environment.requests.serviceViews()[node, name], view.role == .follower, !view.isFit else {
+        return
+      }
+      reason = view.reason
+      try await Task.sleep(for: .milliseconds(100))
+    }
+    throw Refusal(
+      409,
+      "\(from) cannot lead \(name) now: \(reason). Let its recovery end first; at a recovery target, pg_wal_replay_resume() does that"
+    )
   }
 
   /// A replica would take over and undo the restore, which may have taken hours.

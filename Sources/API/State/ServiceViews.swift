@@ -99,12 +99,13 @@ package struct ServiceViews: Equatable, Sendable {
     return (view.unreplayed ?? 0) + unreceived <= limit
   }
 
-  /// The replicas that stream from the leader, if none of them can open another connection to its port. Clients then hardly can.
+  /// The running replicas that the leader reaches, if no running replica can open a connection to its port. Clients then hardly can.
   package func replicasShutOut(in service: String) -> [NodeName] {
     guard let leader = leader(of: service) else { return [] }
-    let replicas = nodes(in: service) { $0.role == .follower && $0.isStreaming }
+    let replicas = nodes(in: service) { $0.role == .follower && $0.database != nil }
+    let reached = replicas.filter { self[leader, service]?.database?.signInErrors[$0.text] == nil }
     return replicas.allSatisfy { self[$0, service]?.database?.closedPorts?.contains(leader.text) == true }
-      ? replicas : []
+      ? reached : []
   }
 
   /// The newest term that any node knows.

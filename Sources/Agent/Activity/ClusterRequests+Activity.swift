@@ -13,16 +13,36 @@ extension ClusterRequests {
   func noteNetwork(_ now: Instant) {
     let view = controls.view
     let links = view.elector == nil ? [] : view.links.known(to: plan.node)
-    for event in networkBook.note(links, sights: freshSights(now), now: now) {
+    let sights = freshSights(now)
+    let shared = sights.values.contains { $0.serving?.deadPools.isEmpty == false } ? sharedPools : []
+    for event in networkBook.note(links, sights: sights, sharedPools: shared, now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
     // One hidden port must not keep a VIP on a holder that cannot serve at all, so it counts only beside a better candidate.
+    // It never takes a VIP from its holder: clients may pass where probes do not, as under a rate limit or on another interface.
+    let probed = Set(plan.cluster.vips.filter { $0.interface == plan.cluster.interfaces.first }.map(\.name))
     let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
     let next: [String: Set<UInt16>] = (view.elector?.vips ?? []).reduce(into: [:]) { all, vip in
-      if vip.eligible.contains(where: { closed[$0] == nil }) { all[vip.name] = closed[plan.node] }
+      guard vip.holder != plan.node, probed.contains(vip.name), vip.eligible.contains(where: { closed[$0] == nil })
+      else { return }
+      all[vip.name] = closed[plan.node]
     }
     if next != toldClosedPorts { controls.setClosedPorts(next) }
     toldClosedPorts = next
+  }
+
+  /// Servers at a loopback address may run on the holder alone.
+  private var sharedPools: Set<String> {
+    let used = Set((plan.balancer?.listeners ?? []).flatMap(\.pools))
+    let pools = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
+    return used.intersection(pools.map(\.name))
+  }
+
+  func serving(_ view: NodeView) -> ServingState? {
+    guard let binds = bindsOfVIPs, plan.cluster.members.contains(where: { $0.name == plan.node && $0.role == .voter })
+    else { return nil }
+    let holdsVIP = view.elector?.vips.contains { $0.role == .holder } == true
+    return ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
   }
 
   private func freshSights(_ now: Instant) -> [NodeName: NetworkSights] {

@@ -11,6 +11,8 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   /// A round probes only the first members and the lowest ports.
   static let maximumMemberCount = 8
   static let maximumPortCount = 16
+  /// Of one holder's VIPs.
+  static let maximumAddressCount = 2
   static let interval = TimeSpan.seconds(3)
   static let timeout = TimeSpan.seconds(2)
 
@@ -29,18 +31,20 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
 
   /// Blocks. A listener that is bound to a VIP alone refuses at the member's address, which proves that the firewall lets it pass.
   static func run(
-    _ members: [MemberConfiguration], binds: [Endpoint], vips: Set<IPAddress>, held: [NodeName: AddressPrefix]
+    _ members: [MemberConfiguration], binds: [Endpoint], held: [NodeName: [IPAddress]]
   ) -> [ListenerProbe] {
-    let ofClients = binds.filter { $0.address.isUnspecified || vips.contains($0.address) }
-    let ports = Set(ofClients.map(\.port)).sorted().prefix(maximumPortCount)
+    let ports = Set(binds.map(\.port)).sorted().prefix(maximumPortCount)
     let targets = members.prefix(maximumMemberCount).flatMap { member in
       ports.map { (member.name, Endpoint(address: member.address, port: $0)) }
     }
-    // A VIP of another network may have no route from here.
-    let atVIPs = members.prefix(maximumMemberCount).flatMap { member -> [(NodeName, Endpoint)] in
-      guard let vip = held[member.name], vip.contains(member.address) else { return [] }
-      let served = ports.filter { port in binds.contains { $0.port == port && $0.address.receives(at: vip.address) } }
-      return served.map { (member.name, Endpoint(address: vip.address, port: $0)) }
+    // A probe of a VIP in another network would leave by a router.
+    let networks = NetlinkConnection.ownNetworks().values.joined()
+    let atVIPs = members.prefix(maximumMemberCount).flatMap { member in
+      let near = (held[member.name] ?? []).filter { vip in networks.contains { $0.contains(vip) } }
+      return near.prefix(maximumAddressCount).flatMap { vip in
+        ports.filter { port in binds.contains { $0.port == port && $0.address.receives(at: vip) } }
+          .map { (member.name, Endpoint(address: vip, port: $0)) }
+      }
     }
     let outcomes = PortProbe.run((targets + atVIPs).map(\.1), timeout: timeout)
     let ofVIPs = atVIPs.compactMap { member, endpoint in
@@ -50,7 +54,7 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
     }
     return ofVIPs
       + targets.compactMap { member, endpoint in
-        let listens = ofClients.contains(
+        let listens = binds.contains(
           Endpoint(address: endpoint.address.family == .v4 ? .anyV4 : .anyV6, port: endpoint.port))
         return outcomes[endpoint].map {
           ListenerProbe(member: member, port: endpoint.port, isOpen: $0 == .open || $0 == .refused && !listens)
@@ -63,13 +67,15 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   }
 
   /// Ports that nobody reaches on one member, and somebody on another. A firewall may admit only the VIP or only certain clients,
-  /// and then hides the port on all members alike. At a VIP the holder's own address is the comparison.
-  package static func closed(among probes: [ListenerProbe]) -> [ListenerProbe] {
+  /// and then hides the port on all members alike. So a VIP's port counts only if a probe has `reached` it before.
+  package static func closed(among probes: [ListenerProbe], reached before: Set<Endpoint> = []) -> [ListenerProbe] {
     let open = probes.filter(\.isOpen)
     return probes.filter { probe in
       let reached = open.filter { $0.port == probe.port }
       let there = reached.filter { $0.member == probe.member }
-      if probe.vip != nil { return !there.isEmpty && !there.contains { $0.vip == probe.vip } }
+      if let vip = probe.vip {
+        return before.contains(Endpoint(address: vip, port: probe.port)) && !there.contains { $0.vip == vip }
+      }
       return there.isEmpty && reached.contains { $0.vip == nil }
     }
   }
@@ -82,10 +88,7 @@ extension ClusterRequests {
       let seen = controls.view.elector?.members ?? []
       let alike = seen.filter { $0.state == .alive && $0.configurationDigest == plan.cluster.digest }.map(\.name)
       let members = plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node && alike.contains($0.name) }
-      let vips = Set(plan.cluster.vips.flatMap { $0.addresses.map(\.address) })
-      let binds =
-        vips.isEmpty || controls.view.adoption?.phase ?? .adopted != .adopted
-        ? [] : plan.balancer?.listeners.flatMap(\.bind) ?? []
+      let binds = bindsOfVIPs ?? []
       guard !members.isEmpty, !binds.isEmpty else {
         listenerProbes = []
         continue
@@ -93,21 +96,30 @@ extension ClusterRequests {
       let held = heldAddresses
       let (results, continuation) = AsyncStream.makeStream(of: [ListenerProbe].self)
       probing.async {
-        continuation.yield(ListenerProbe.run(members, binds: binds, vips: vips, held: held))
+        continuation.yield(ListenerProbe.run(members, binds: binds, held: held))
         continuation.finish()
       }
       for await probes in results { listenerProbes = probes }
     }
   }
 
-  /// One address of a VIP for each holder. A VIP whose connections this node keeps would lead back here.
-  private var heldAddresses: [NodeName: AddressPrefix] {
+  /// The listeners' addresses that get the clients of VIPs; nil while this node could hold none.
+  var bindsOfVIPs: [Endpoint]? {
+    let vips = Set(plan.cluster.vips.flatMap { $0.addresses.map(\.address) })
+    guard !vips.isEmpty, controls.view.adoption?.phase ?? .adopted == .adopted else { return nil }
+    return (plan.balancer?.listeners ?? []).flatMap(\.bind).filter {
+      $0.address.isUnspecified || vips.contains($0.address)
+    }
+  }
+
+  /// By holder. A VIP whose connections this node keeps would lead back here.
+  private var heldAddresses: [NodeName: [IPAddress]] {
     let view = controls.view
     return (view.elector?.vips ?? []).reduce(into: [:]) { held, status in
-      guard let holder = status.holder, held[holder] == nil, !view.keptVIPs.contains(status.name),
+      guard let holder = status.holder, !view.keptVIPs.contains(status.name),
         !plan.services.contains(where: { $0.vip == status.name })
       else { return }
-      held[holder] = plan.cluster.vips.first { $0.name == status.name }?.addresses.first
+      held[holder, default: []] += plan.cluster.vips.first { $0.name == status.name }?.addresses.map(\.address) ?? []
     }
   }
 }

@@ -15,6 +15,7 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   package var listeners: [ListenerProbe]?
   /// Older members would take these for probes at a member's own address.
   package var vipListeners: [ListenerProbe]?
+  var serving: ServingState?
   /// The node has refused its file at the start, and runs on the last accepted one.
   package var isFallback: Bool?
 
@@ -49,6 +50,8 @@ package struct NetworkBook: Sendable {
   static let maximumNamedCount = 3
   /// A report leaves further dead pools out.
   static let maximumPoolCount = 16
+  /// A VIP's port that has been closed for longer is taken to admit only certain clients.
+  private static let reachedLifetime = TimeSpan.seconds(3_600)
 
   private struct Way: Hashable {
     var from: NodeName
@@ -61,12 +64,16 @@ package struct NetworkBook: Sendable {
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
   private var closedSince: [ListenerProbe: Instant] = [:]
+  private var gapSince: [ServingState.Gap: Instant] = [:]
+  private var reachedAt: [Endpoint: Instant] = [:]
   private var deadSince: [NetworkFaults.DeadPool: Instant] = [:]
 
   package init() {}
 
   /// Returns an event for the first fault of a kind, and for the end of the last.
-  package mutating func note(_ links: [LinkStatus], sights: [NodeName: NetworkSights], now: Instant) -> [DisputeBook
+  package mutating func note(
+    _ links: [LinkStatus], sights: [NodeName: NetworkSights], sharedPools: Set<String> = [], now: Instant
+  ) -> [DisputeBook
     .Event]
   {
     let before = faults
@@ -81,7 +88,11 @@ package struct NetworkBook: Sendable {
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
     let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
-    let closed = ListenerProbe.closed(among: probes)
+    for probe in probes where probe.isOpen {
+      if let vip = probe.vip { reachedAt[Endpoint(address: vip, port: probe.port)] = now }
+    }
+    reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
+    let closed = ListenerProbe.closed(among: probes, reached: Set(reachedAt.keys))
     let byMember = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member)
     forgetPorts(clearedBy: probes, closed: closed)
     for probe in byMember.values.joined() where probe.vip == nil {
@@ -90,6 +101,10 @@ package struct NetworkBook: Sendable {
     faults.closedPorts = byMember.mapValues { probes in
       "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
         + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
+    }
+    let gaps = ServingState.gaps(among: sights.compactMapValues(\.serving), sharedPools: sharedPools)
+    for gap in Self.lasting(gaps, &gapSince, now) {
+      faults.closedPorts[gap.member] = "\(gap.member) could not serve clients: \(gap.cause)"
     }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first, faults.links.first)
