@@ -59,7 +59,7 @@ struct CheckCommand: ParsableCommand {
           exists: Files.exists)
         + configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
-        + configuration.handoverWarnings
+        + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
         + loaded.absentKeys.map { "the key \($0) is not here" }
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))

@@ -22,6 +22,8 @@ struct ElectorPlan: Sendable {
   let authenticator: HeartbeatAuthenticator
   /// This node's addresses, by path: from these heartbeats are sent.
   let addresses: [IPAddress]
+  /// This node's addresses beside each VIP that keeps its connections on an interface without heartbeats.
+  let offPath: [String: LinkAddresses]
 
   init(_ configuration: ElectorConfiguration) throws(PlanFault) {
     self.configuration = configuration
@@ -53,6 +55,8 @@ struct ElectorPlan: Sendable {
     for member in configuration.members where member.addresses.map(\.family) != own.addresses.map(\.family) {
       throw PlanFault("\(member.name) has addresses of other families than \(own.name)")
     }
+    let offPath = Self.offPath(configuration, own: own.address)
+    self.offPath = offPath
     authenticator = HeartbeatAuthenticator(clusterKeys: configuration.keys)
     cluster = ClusterConfiguration(
       clusterName: configuration.clusterName, node: configuration.node, heartbeat: configuration.heartbeat,
@@ -65,7 +69,8 @@ struct ElectorPlan: Sendable {
         .init(
           name: $0.name, prefer: $0.prefer, failback: FailbackRule($0.failback), isConditional: !$0.requires.isEmpty,
           announce: $0.announce, isGated: configuration.gateSlots?[$0.name] != nil,
-          keepsConnections: Self.pathOfConnections(of: $0, configuration) != nil, lease: $0.lease,
+          keepsConnections: Self.pathOfConnections(of: $0, configuration) != nil || offPath[$0.name] != nil,
+          lease: $0.lease,
           addresses: AddressesDigest($0.addresses.map(\.address)).value, service: Self.service(of: $0, configuration))
       },
       services: (configuration.services ?? []).map {
@@ -78,10 +83,21 @@ struct ElectorPlan: Sendable {
     configuration.services?.first { $0.vip == vip.name }.map { StableHash.hash($0.slotName) } ?? 0
   }
 
-  /// The path whose interface is the VIP's: there members reach each other beside it, and its connections can be kept. Nil
-  /// where it has none.
+  /// The path by whose addresses members reach each other beside the VIP, so that its connections can be kept. Nil where it has none.
   func pathOfConnections(ofVIP name: String) -> Int? {
-    configuration.vips.first { $0.name == name }.flatMap { Self.pathOfConnections(of: $0, configuration) }
+    if offPath[name] != nil { return 0 }
+    return configuration.vips.first { $0.name == name }.flatMap { Self.pathOfConnections(of: $0, configuration) }
+  }
+
+  private static func offPath(_ configuration: ElectorConfiguration, own: IPAddress) -> [String: LinkAddresses] {
+    let vips = configuration.vips.filter { !configuration.interfaces.contains($0.interface) }
+    let networks = vips.isEmpty ? [:] : NetlinkConnection.ownNetworks()
+    return vips.reduce(into: [:]) { all, vip in
+      let there = (networks[vip.interface] ?? []).filter { prefix in !vips.contains { $0.addresses.contains(prefix) } }
+      guard vip.keepsConnectionsWithoutHeartbeats(members: configuration.members, own: there) else { return }
+      all[vip.name] = LinkAddresses(
+        v4: there.map(\.address).first { $0.family == .v4 }, v6: LinkAddresses(ofMember: own).v6)
+    }
   }
 
   private static func pathOfConnections(of vip: VIPConfiguration, _ configuration: ElectorConfiguration) -> Int? {
@@ -94,6 +110,7 @@ struct ElectorPlan: Sendable {
   /// The link-local address by which this node is reached beside an IPv6 VIP, where members have IPv4 addresses; nil where it
   /// needs none.
   func linkAddress(beside vip: VIPConfiguration) -> IPAddress? {
+    if configuration.gateSlots?[vip.name] != nil, let own = offPath[vip.name] { return own.v6 }
     guard configuration.gateSlots?[vip.name] != nil, vip.addresses.contains(where: { $0.address.family == .v6 }),
       let path = Self.pathOfConnections(of: vip, configuration), addresses[path].family == .v4
     else { return nil }

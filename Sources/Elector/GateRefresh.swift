@@ -17,6 +17,8 @@ struct GateRefresh {
   /// Members' addresses on the links of VIPs whose connections can be kept, path by path; and each such VIP's path.
   private var addresses = [LinkAddresses?](repeating: nil, count: MemberIndex.limit * Arrival.pathLimit)
   private var paths = [Int](repeating: GateRefresh.none, count: VIPIndex.limit)
+  /// See `ElectorPlan.offPath`.
+  private var offPath = [LinkAddresses?](repeating: nil, count: VIPIndex.limit)
   /// By service of the node: the slot of its fence.
   private var services = [Int](repeating: GateRefresh.none, count: ServiceLimits.services)
   private let ownIndex: MemberIndex
@@ -55,6 +57,7 @@ struct GateRefresh {
     for vip in 0..<VIPIndex.limit {
       let name = node.vipName(VIPIndex(vip))
       paths[vip] = name.flatMap { plan.pathOfConnections(ofVIP: $0) } ?? Self.none
+      offPath[vip] = name.flatMap { plan.offPath[$0] }
       let slot = name.flatMap { plan.configuration.gateSlots?[$0] } ?? Self.none
       guard slot != slots[vip] else { continue }
       shut(VIPIndex(vip))
@@ -64,7 +67,10 @@ struct GateRefresh {
   }
 
   private func address(of member: MemberIndex, beside vip: VIPIndex) -> LinkAddresses? {
-    paths[vip.value] == Self.none ? nil : addresses[member.value * Arrival.pathLimit + paths[vip.value]]
+    guard paths[vip.value] != Self.none, let known = addresses[member.value * Arrival.pathLimit + paths[vip.value]]
+    else { return nil }
+    guard let own = offPath[vip.value] else { return known }
+    return member == ownIndex ? own : LinkAddresses(v4: nil, v6: known.v6)
   }
 
   /// Whether something was open and its deadline has passed: a stall, or heartbeats that the system refused.

@@ -92,8 +92,10 @@ extension Hands {
     // A connection by IPVS has no socket that would give it an exception.
     let virtual = Set(ForwardedConnections.virtual.keys.map(\.address))
     return kept.addresses.compactMap { address in
+      let isOffPath = names.vips[vip.value].flatMap { plan.offPath[$0.name] } != nil
       let own =
-        [plan.addresses[path]] + otherAddresses.filter { $0.interface == address.interface }.map(\.prefix.address)
+        (isOffPath ? [] : [plan.addresses[path]])
+        + otherAddresses.filter { $0.interface == address.interface }.map(\.prefix.address)
       let source = own.first { $0.family == address.prefix.address.family && !$0.isLinkLocal }
       let networks = all.filter { other in
         !virtual.contains(address.prefix.address) && other.interface != address.interface

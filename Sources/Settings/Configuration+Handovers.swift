@@ -1,14 +1,19 @@
-// A handover keeps connections only where the members know each other's addresses.
+// A handover keeps connections only where the members reach each other beside the VIP.
 
 internal import Control
+package import Primitives
 
 extension Configuration {
-  package var handoverWarnings: [String] {
+  /// - Parameter own: as for `networkWarnings`.
+  package func handoverWarnings(_ own: [String: [AddressPrefix]]) -> [String] {
     guard let cluster, cluster.members.count > 1 else { return [] }
-    return vips.filter { vip in !cluster.interfaces.contains(vip.interface) && !services.contains { $0.vip == vip.name }
-    }.map {
-      "VIP \($0.name): a move, a drain or a restart ends its connections, because \($0.interface) is not in cluster.interface "
-        + "(add it there, with each member's address on it)"
+    return vips.compactMap { vip in
+      guard !cluster.interfaces.contains(vip.interface), !services.contains(where: { $0.vip == vip.name }),
+        let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
+      else { return nil }
+      return
+        "VIP \(vip.name): a move, a drain or a restart ends its connections (add \(vip.interface) to cluster.interface, "
+        + "or give it IPv6 and an address of its own)"
     }
   }
 }

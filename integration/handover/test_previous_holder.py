@@ -45,6 +45,22 @@ def test_its_containers_reach_the_new_holder_and_keep_their_old_connections(stag
     assert new.asks("still") and "proto 175" not in first.host.run("ip", "rule").stdout
 
 
+def test_a_vip_on_an_interface_without_heartbeats_keeps_its_connections(stage):
+    private = {"second": True, "interface": "eth1", "member": lambda node: node.second_address}
+    cluster, addresses = echo_cluster(stage, "both", {**SLOW, **private}, interface="eth0")
+    first, second, _ = first_and_others(cluster)
+    lines = [Line(cluster.lan.client, address, port) for address in addresses for port in (PORT, SERVICE)]
+    assert all(line.asks("before") for line in lines)
+    move(cluster, second.name)
+    time.sleep(1.2)
+    first.host.run("ip", "neighbour", "flush", "dev", "eth0")
+    assert all(line.asks("after") for line in lines)
+    assert all(Line(first.host, address, SERVICE).asks("own") for address in addresses)
+    for line in lines:
+        line.close()
+    lets_go_in_the_end(addresses, first)
+
+
 def test_the_successors_own_connections_hold_no_drain(stage):
     cluster, _ = echo_cluster(stage, timing=SLOW)
     first, second, _ = first_and_others(cluster)

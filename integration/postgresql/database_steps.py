@@ -187,6 +187,8 @@ class Operator:
                 leader.run("afloat", "service", "db", "restart", leader.name, timeout=240)
                 wait_until(system.calm, 120, "the restarted leader", every=0.3)
             self.back_up(leader, random)
+            # pgBackRest counts whole seconds, and takes an older backup for a target in the second of this one's end.
+            time.sleep(1.1)
         target = time.time()
         self.ledger.wait_for_write()
         timeline = int(system.sql(leader, "select pg_walfile_name(pg_current_wal_lsn())")[:8], 16)

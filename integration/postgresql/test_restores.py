@@ -74,9 +74,10 @@ def test_a_restore_that_pauses_at_its_target_is_not_chosen_before_its_end(stage)
     system.shell(leader, f"runuser -u postgres -- psql -c checkpoint; {SAVE}")
     system.sql(leader, "select pg_create_restore_point('before')")
     system.write(100)
-    system.shell(leader, f"""afloat pause db; systemctl stop {UNIT}; cp -a {DATA}/pg_wal /root/wal; rm -r {DATA}
-        tar -C / -xf /root/snapshot.tar {DATA[1:]}; cp -a /root/wal/0* {DATA}/pg_wal/; runuser -u postgres touch {DATA}/recovery.signal
-        printf "restore_command = 'false'\\nrecovery_target_name = 'before'\\n" >> {DATA}/postgresql.auto.conf; systemctl start {UNIT}""")
+    system.shell(leader, f"""afloat pause db; systemctl stop {UNIT}; cp -a {DATA}/pg_wal {DATA}-wal; rm -r {DATA}
+        tar -C / -xf /root/snapshot.tar {DATA[1:]}; runuser -u postgres touch {DATA}/recovery.signal
+        printf "restore_command = 'cp {DATA}-wal/%%f %%p'\\nrecovery_target_name = 'before'\\n" >> {DATA}/postgresql.auto.conf
+        systemctl start {UNIT}""")
     system.wait_for_status(leader, "replay is paused")
     refused = leader.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False)
     assert refused.returncode != 0 and "pg_wal_replay_resume()" in refused.stderr
