@@ -36,6 +36,7 @@ extension ServiceNode {
     if leadership.isOpen { effects.append(.shutGate) }
     leadership.isOpen = false
     leadership.handover?.hasBegun = true
+    triedSuccessor = leadership.handover?.successor
     standsUntil = now + setup.patience
     if let handover = leadership.handover, handover.isOrdered, let node = handover.successor {
       effects.append(.send(.placed(after: leadership.record.term), to: node))
@@ -46,8 +47,10 @@ extension ServiceNode {
   mutating func leave(_ now: Instant) {
     guard case .leading(let leadership) = phase, leadership.isOpen, leadership.handover == nil else { return }
     let flushed = copy.report?.flushed ?? [:]
-    let ready = setup.databases.filter { couldSucceed($0, leadership, now) }
-    if let best = ready.max(by: { (flushed[$0] ?? 0, $1) < (flushed[$1] ?? 0, $0) }) { move(to: best, now) }
+    var ready = setup.databases.filter { couldSucceed($0, leadership, now) }
+    if ready.count > 1 { ready.removeAll { $0 == triedSuccessor } }
+    guard let best = ready.max(by: { (flushed[$0] ?? 0, $1) < (flushed[$1] ?? 0, $0) }) else { return }
+    move(to: best, now)
   }
 
   mutating func failBack(_ now: Instant) {

@@ -139,6 +139,7 @@ extension ServiceNode {
     // The operator's choice was about the time before this leader.
     if isNewTerm { (firstLeader, acceptsLoss) = (nil, false) }
     guard record.record.leader != me else { return }
+    triedSuccessor = nil
     if let term = placedAfter, record.record.term > term { placedAfter = nil }
     // Another has led since: a lease that is still here does not count any more.
     if ownTerm.map({ $0 < record.stamp.term }) ?? hasLease { handOn(to: record.record.leader, now) }

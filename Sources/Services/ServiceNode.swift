@@ -50,6 +50,8 @@ package struct ServiceNode: Sendable {
   var standbys = Standbys()
   /// An operator moved the service here from the leader of this term. Nil once another node has led since.
   var placedAfter: Term?
+  /// The last handover went there. Nil once another node has led since.
+  var triedSuccessor: NodeName?
   /// No failback begins here before then.
   var failbackAt = Instant(nanoseconds: .min)
   var failbackPause = TimeSpan.zero

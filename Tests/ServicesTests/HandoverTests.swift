@@ -69,6 +69,28 @@ import Testing
     #expect(stage.effects.contains(.handLease(to: node("n3"))), "it need not run again before")
   }
 
+  @Test func `tries the other copy after a handover has failed`() {
+    var (stage, report) = leader(acknowledgements: 1, flushed: ["n2": 200, "n3": 210])
+    let own = stage.node.voter.accepted
+    ready(&stage, "n2", "n3")
+    stage.tell(.draining(true))
+    if stage.hook == .check { stage.end(.done, report(200)) }
+    stage.tell(.databaseEnded)
+    #expect(stage.effects.contains(.handLease(to: node("n3"))))
+    stage.end()
+    stage.look(report(200))
+    stage.tell(.leaseGained)
+    stage.answer("n2", record: own, nil)
+    stage.write("n2")
+    for _ in 0..<20 where stage.hook != .demote {
+      ready(&stage, "n3", "n2")
+      if stage.hook == .check { stage.end(.done, report(200)) } else if stage.hook != nil { stage.end() }
+      stage.wait(.milliseconds(30))
+    }
+    stage.tell(.databaseEnded)
+    #expect(stage.effects.contains(.handLease(to: node("n2"))))
+  }
+
   @Test func `whose writes nobody acknowledges has the successor acknowledge them first`() {
     var (stage, report) = leader(acknowledgements: 0, flushed: ["n2": 200, "n3": 200])
     ready(&stage, "n2")
