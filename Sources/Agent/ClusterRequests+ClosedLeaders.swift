@@ -6,8 +6,8 @@ internal import Intents
 internal import Primitives
 
 extension ClusterRequests {
-  /// Every probe is renewed within this time, so a leader that has only restarted stays.
-  private static let closedGracePeriod = TimeSpan.seconds(3)
+  /// Within this time the leader's own probes find a replica that is closed too.
+  private static let closedGracePeriod = TimeSpan.seconds(15)
 
   func leaveIfClosed(_ views: ServiceViews, _ now: Instant) {
     for service in plan.services where service.isAutomatic {

@@ -85,6 +85,9 @@ package actor ClusterRequests: OperatorRequests, Service {
   /// By service that this node leads: since then no replica has reached its port.
   var closedSince: [String: Instant] = [:]
   var toldClosedPorts: [String: Set<UInt16>] = [:]
+  /// The VIPs that this node has not held at some time since its ports were found closed.
+  var closedAsStandby: Set<String> = []
+  var otherAddresses = OtherAddresses()
   /// By the number of the command that waits for it.
   var arrivingActivity: [UInt64: NodeActivity] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
@@ -358,6 +361,7 @@ package actor ClusterRequests: OperatorRequests, Service {
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     report.network?.add(listenerProbes)
     report.network?.serving = serving(view)
+    report.network?.otherAddresses = otherAddresses.byMember[plan.node]
     report.network?.isFallback = sharedBoard?.isFallback == true ? true : nil
     report.vipAddresses = addressesInQuestion(view)
     report.formerMembers = formerMembers(intents)

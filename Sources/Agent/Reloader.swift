@@ -201,7 +201,9 @@ package actor Reloader: ReloadRequests {
   }
 
   /// Reads and compares. Throws `Refusal` with every error, or with everything that needs a restart.
-  private func prepare(_ file: FileContents) async throws -> (LoadedConfiguration, SupervisorPlan, CertificatePlan) {
+  private func prepare(_ file: FileContents, forRestart: Bool = false) async throws -> (
+    LoadedConfiguration, SupervisorPlan, CertificatePlan
+  ) {
     let path = options.configurationFile
     let accepted = await cluster?.keysAccepted() ?? [:]
     do {
@@ -222,7 +224,7 @@ package actor Reloader: ReloadRequests {
       if let after = loaded.configuration.dns, let obstacle = board.configuration.dns?.obstacle(to: after) {
         throw Refusal(409, obstacle)
       }
-      guard obstacles.isEmpty else {
+      guard obstacles.isEmpty || forRestart else {
         throw Refusal(
           409, "\(obstacles.joined(separator: "; ")): restart the agent for that, one node after another")
       }
@@ -344,7 +346,8 @@ package actor Reloader: ReloadRequests {
     defer { isBusy = false }
     let rollback = try Rollback(
       to: request.number, of: options.configurationFile, history, fixesFile: board.refusal != nil)
-    do { _ = try await prepare(rollback.text) } catch let refusal as Refusal where needsRestart(rollback.text) {
+    do { _ = try await prepare(rollback.text) } catch let refusal as Refusal {
+      _ = try await prepare(rollback.text, forRestart: true)
       // The restart reads the file.
       throw Refusal(
         409, "\(options.configurationFile) is rolled back, and not in force yet: \(refusal)",
@@ -361,15 +364,6 @@ package actor Reloader: ReloadRequests {
       try rollback.undo()
       throw error
     }
-  }
-
-  private func needsRestart(_ file: FileContents) -> Bool {
-    guard let loaded = try? ConfigurationFiles.load(options.configurationFile, text: file),
-      let node = try? loaded.configuration.nodeName(option: options.node, hostname: Host.name),
-      var next = try? AgentProgram.makePlan(loaded, node: node, directories: directories)
-    else { return false }
-    let threadsChange = loaded.configuration.balancer.threads != board.configuration.balancer.threads
-    return !ReloadObstacles.between(plan, &next, threadsChange: threadsChange).isEmpty
   }
 }
 

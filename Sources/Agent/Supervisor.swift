@@ -6,7 +6,7 @@ package import API
 package import Control
 internal import Kernel
 package import Logging
-internal import Primitives
+package import Primitives
 package import Quorum
 internal import ServiceLifecycle
 internal import Synchronization
@@ -37,6 +37,7 @@ package final class Supervisor: NodeControls, Service {
     /// The listeners whose paths hold no usable certificate.
     case bareListeners(Set<String>)
     case closedPorts([String: Set<UInt16>])
+    case otherAddresses([NodeName: [IPAddress]])
     case stop
   }
 
@@ -156,6 +157,7 @@ package final class Supervisor: NodeControls, Service {
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
   package func setClosedPorts(_ ports: [String: Set<UInt16>]) { post(.closedPorts(ports)) }
+  package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) { post(.otherAddresses(addresses)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }
   package func resetClients(of service: String, outgoing: Bool) {

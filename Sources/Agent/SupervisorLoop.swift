@@ -49,6 +49,7 @@ final class SupervisorLoop {
   var draining = false
   /// 0 until it is known.
   var intentsDigest: UInt64 = 0
+  var otherAddresses: [NodeName: [IPAddress]]?
   /// Nil until the voters have agreed on a document.
   var voters: VoterStanding?
   /// The last wishes that the elector was told, by service.
@@ -166,6 +167,9 @@ final class SupervisorLoop {
       draining = new
       // A stop drains the node whatever operators say.
       if phase == .running { tellElector(.draining(new)) }
+    case .otherAddresses(let addresses):
+      otherAddresses = addresses
+      tellElector(.otherAddresses(addresses))
     case .intentsDigest(let new):
       guard new != intentsDigest else { return }
       intentsDigest = new

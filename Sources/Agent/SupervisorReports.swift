@@ -158,6 +158,7 @@ extension SupervisorLoop {
       // Whatever an elector before this one had opened.
       supervisor.gate?.deadlines?.shutAll()
       configuration.gateSlots = gateSlots
+      configuration.otherAddresses = otherAddresses
       gateSlotsTold = configuration.gateSlots.map { ($0, 0) }
       let first = try MessageCoding.encode(ElectorCommand.configure(configuration))
       try elector.start(

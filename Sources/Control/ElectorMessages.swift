@@ -94,6 +94,8 @@ package struct ElectorConfiguration: Codable, Equatable, Sendable {
   /// VIP → its slot in the kernel gate's deadlines, whose descriptor comes with the message; nil without a gate. A VIP that
   /// is missing here is not behind it. The same for services, by `LeasedService.slotName`.
   package var gateSlots: [String: Int]?
+  /// See `ElectorCommand.otherAddresses`.
+  package var otherAddresses: [NodeName: [IPAddress]]?
 
   package init(
     clusterName: String, node: NodeName, interfaces: [String], transport: Transport = .multicast, group: Endpoint,
@@ -135,6 +137,8 @@ package enum ElectorCommand: Codable, Sendable {
   case reconfigure(ElectorConfiguration, revision: UInt64, onlyCheck: Bool)
   /// Which VIPs are behind the kernel gate from now on, and in which slots. Answered by `reconfigured`.
   case gateSlots([String: Int], revision: UInt64)
+  /// By member: its addresses on the VIPs' interfaces, besides the first one of heartbeats. They outlast a reload.
+  case otherAddresses([NodeName: [IPAddress]])
   /// Operators asked this node to give everything away, and to take nothing.
   case draining(Bool)
   /// For VIPs with requirements: whether this node meets them. VIPs that are not named stay as they were.

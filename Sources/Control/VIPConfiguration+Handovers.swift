@@ -1,14 +1,14 @@
-// On an interface without heartbeats the members know no address of each other. They use link-local ones that follow from their
-// first IPv4 addresses, so that a handover keeps connections there too.
+// A handover keeps connections on an interface without heartbeats too. The members tell each other their IPv4 addresses there,
+// and IPv6 segments go to link-local addresses that follow from those of their heartbeats.
 
 package import Primitives
 
 extension VIPConfiguration {
+  package func has(_ family: IPAddress.Family) -> Bool { addresses.contains { $0.address.family == family } }
+
   /// - Parameter own: this node's addresses on the VIP's interface, without VIPs.
   package func keepsConnectionsWithoutHeartbeats(members: [MemberConfiguration], own: [AddressPrefix]) -> Bool {
-    func has(_ family: IPAddress.Family, _ prefixes: [AddressPrefix]) -> Bool {
-      prefixes.contains { $0.address.family == family }
-    }
-    return members.allSatisfy { $0.address.family == .v4 } && has(.v6, own) && (has(.v4, own) || !has(.v4, addresses))
+    (!has(.v4) || own.contains { $0.address.family == .v4 && $0.length < 32 })
+      && (!has(.v6) || members.allSatisfy { $0.address.family == .v4 })
   }
 }

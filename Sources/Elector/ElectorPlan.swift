@@ -22,8 +22,8 @@ struct ElectorPlan: Sendable {
   let authenticator: HeartbeatAuthenticator
   /// This node's addresses, by path: from these heartbeats are sent.
   let addresses: [IPAddress]
-  /// This node's addresses beside each VIP that keeps its connections on an interface without heartbeats.
-  let offPath: [String: LinkAddresses]
+  /// The members' addresses beside each VIP that keeps its connections on an interface without heartbeats.
+  let offPath: [String: [NodeName: LinkAddresses]]
 
   init(_ configuration: ElectorConfiguration) throws(PlanFault) {
     self.configuration = configuration
@@ -55,7 +55,7 @@ struct ElectorPlan: Sendable {
     for member in configuration.members where member.addresses.map(\.family) != own.addresses.map(\.family) {
       throw PlanFault("\(member.name) has addresses of other families than \(own.name)")
     }
-    let offPath = Self.offPath(configuration, own: own.address)
+    let offPath = Self.offPath(configuration)
     self.offPath = offPath
     authenticator = HeartbeatAuthenticator(clusterKeys: configuration.keys)
     cluster = ClusterConfiguration(
@@ -89,14 +89,20 @@ struct ElectorPlan: Sendable {
     return configuration.vips.first { $0.name == name }.flatMap { Self.pathOfConnections(of: $0, configuration) }
   }
 
-  private static func offPath(_ configuration: ElectorConfiguration, own: IPAddress) -> [String: LinkAddresses] {
+  private static func offPath(_ configuration: ElectorConfiguration) -> [String: [NodeName: LinkAddresses]] {
     let vips = configuration.vips.filter { !configuration.interfaces.contains($0.interface) }
-    let networks = vips.isEmpty ? [:] : NetlinkConnection.ownNetworks()
+    guard !vips.isEmpty, let known = configuration.otherAddresses else { return [:] }
+    let networks = NetlinkConnection.ownNetworks()
     return vips.reduce(into: [:]) { all, vip in
-      let there = (networks[vip.interface] ?? []).filter { prefix in !vips.contains { $0.addresses.contains(prefix) } }
-      guard vip.keepsConnectionsWithoutHeartbeats(members: configuration.members, own: there) else { return }
-      all[vip.name] = LinkAddresses(
-        v4: there.map(\.address).first { $0.family == .v4 }, v6: LinkAddresses(ofMember: own).v6)
+      let own = networks[vip.interface] ?? []
+      guard vip.keepsConnectionsWithoutHeartbeats(members: configuration.members, own: own) else { return }
+      let members: [NodeName: LinkAddresses] = configuration.members.reduce(into: [:]) { members, member in
+        guard let addresses = known[member.name] else { return }
+        let v4 = addresses.first { address in address.family == .v4 && own.contains { $0.contains(address) } }
+        guard v4 != nil || !vip.has(.v4) else { return }
+        members[member.name] = LinkAddresses(v4: v4, v6: LinkAddresses(ofMember: member.address).v6)
+      }
+      if members[configuration.node] != nil, members.count > 1 { all[vip.name] = members }
     }
   }
 
@@ -110,9 +116,9 @@ struct ElectorPlan: Sendable {
   /// The link-local address by which this node is reached beside an IPv6 VIP, where members have IPv4 addresses; nil where it
   /// needs none.
   func linkAddress(beside vip: VIPConfiguration) -> IPAddress? {
-    if configuration.gateSlots?[vip.name] != nil, let own = offPath[vip.name] { return own.v6 }
-    guard configuration.gateSlots?[vip.name] != nil, vip.addresses.contains(where: { $0.address.family == .v6 }),
-      let path = Self.pathOfConnections(of: vip, configuration), addresses[path].family == .v4
+    // The holder needs it before it knows the others' addresses on an interface without heartbeats.
+    let path = configuration.interfaces.contains(vip.interface) ? Self.pathOfConnections(of: vip, configuration) : 0
+    guard configuration.gateSlots?[vip.name] != nil, vip.has(.v6), let path, addresses[path].family == .v4
     else { return nil }
     return LinkAddresses(ofMember: addresses[path]).v6
   }
@@ -135,9 +141,16 @@ struct ElectorPlan: Sendable {
     applied.clusterName = configuration.clusterName
     applied.interfaces = configuration.interfaces
     applied.group = configuration.group
+    applied.otherAddresses = configuration.otherAddresses
     // The deadlines came with the first message, or never.
     if configuration.gateSlots == nil { applied.gateSlots = nil }
     return (try ElectorPlan(applied), kept)
+  }
+
+  func knowing(_ otherAddresses: [NodeName: [IPAddress]]) -> ElectorPlan {
+    var changed = configuration
+    changed.otherAddresses = otherAddresses
+    do { return try ElectorPlan(changed) } catch { preconditionFailure("a plan that was good: \(error)") }
   }
 
   /// The same with other VIPs behind the kernel gate; nil if nothing changes.

@@ -17,8 +17,8 @@ struct GateRefresh {
   /// Members' addresses on the links of VIPs whose connections can be kept, path by path; and each such VIP's path.
   private var addresses = [LinkAddresses?](repeating: nil, count: MemberIndex.limit * Arrival.pathLimit)
   private var paths = [Int](repeating: GateRefresh.none, count: VIPIndex.limit)
-  /// See `ElectorPlan.offPath`.
-  private var offPath = [LinkAddresses?](repeating: nil, count: VIPIndex.limit)
+  /// `ElectorPlan.offPath`, by the indices of VIP and member.
+  private var offPath = [[Int: LinkAddresses]?](repeating: nil, count: VIPIndex.limit)
   /// By service of the node: the slot of its fence.
   private var services = [Int](repeating: GateRefresh.none, count: ServiceLimits.services)
   private let ownIndex: MemberIndex
@@ -57,7 +57,11 @@ struct GateRefresh {
     for vip in 0..<VIPIndex.limit {
       let name = node.vipName(VIPIndex(vip))
       paths[vip] = name.flatMap { plan.pathOfConnections(ofVIP: $0) } ?? Self.none
-      offPath[vip] = name.flatMap { plan.offPath[$0] }
+      offPath[vip] = nil
+      for (member, addresses) in name.flatMap({ plan.offPath[$0] }) ?? [:] {
+        guard let index = node.memberIndex(member)?.value else { continue }
+        offPath[vip] = (offPath[vip] ?? [:]).merging([index: addresses]) { $1 }
+      }
       let slot = name.flatMap { plan.configuration.gateSlots?[$0] } ?? Self.none
       guard slot != slots[vip] else { continue }
       shut(VIPIndex(vip))
@@ -67,10 +71,8 @@ struct GateRefresh {
   }
 
   private func address(of member: MemberIndex, beside vip: VIPIndex) -> LinkAddresses? {
-    guard paths[vip.value] != Self.none, let known = addresses[member.value * Arrival.pathLimit + paths[vip.value]]
-    else { return nil }
-    guard let own = offPath[vip.value] else { return known }
-    return member == ownIndex ? own : LinkAddresses(v4: nil, v6: known.v6)
+    if let members = offPath[vip.value] { return members[member.value] }
+    return paths[vip.value] == Self.none ? nil : addresses[member.value * Arrival.pathLimit + paths[vip.value]]
   }
 
   /// Whether something was open and its deadline has passed: a stall, or heartbeats that the system refused.

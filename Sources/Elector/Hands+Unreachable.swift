@@ -57,7 +57,9 @@ extension Hands {
   }
 
   private func addressesOfSuccessor(_ kept: VIPConnections.Kept) -> [IPAddress] {
-    kept.successor.flatMap { index in plan.configuration.members.first { $0.name == names.members[index.value] } }?
-      .addresses ?? []
+    guard let index = kept.successor,
+      let member = plan.configuration.members.first(where: { $0.name == names.members[index.value] })
+    else { return [] }
+    return member.addresses + (plan.configuration.otherAddresses?[member.name] ?? [])
   }
 }

@@ -228,6 +228,9 @@ final class Hands: @unchecked Sendable {
     case .reconfigure(let configuration, let revision, let onlyCheck):
       reconfigure(configuration, revision: revision, onlyCheck: onlyCheck)
     case .gateSlots(let slots, let revision): regate(slots, revision: revision)
+    case .otherAddresses(let addresses):
+      plan = plan.knowing(addresses)
+      tellNode(.reconfigure(plan, revision: nil))
     case .draining(let flag): tellNode(.command(.draining(flag)))
     case .standings(let told):
       for standing in told { standings[standing.vip] = standing }

@@ -176,7 +176,7 @@ struct HeartbeatLoop: ~Copyable {
       if !payNames() { counters.lostOrders &+= 1 }
       versionsTold = 0
       gate.assign(node, plan)
-      revisionOwed = revision
+      revisionOwed = revision ?? revisionOwed
     }
     statusDueAt = now
     carryOut(now: now)

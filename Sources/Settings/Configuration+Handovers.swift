@@ -13,7 +13,7 @@ extension Configuration {
       else { return nil }
       return
         "VIP \(vip.name): a move, a drain or a restart ends its connections (add \(vip.interface) to cluster.interface, "
-        + "or give it IPv6 and an address of its own)"
+        + "with an address of each member in one network)"
     }
   }
 }

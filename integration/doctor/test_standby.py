@@ -52,6 +52,19 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
     wait_until(lambda: "ports" in json.dumps(standby.query("vips")), 30, "the standby to know", every=0.3)
     assert holder.afloat("drain", "--force", "--yes", "--deadline", "10s").returncode == 0
     assert cluster.wait_for_holder() is standby
+    assert holder.afloat("undrain").returncode == 0
+    wait_until(lambda: cluster.agreed() is holder, 20, "the VIP to leave the closed node")
+
+
+def test_a_standby_is_probed_on_the_interface_of_the_vip(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", second=True, interface="eth1", member=lambda node: node.second_address,
+                            vip_options={"interface": "eth0"})
+    holder = cluster.holder()
+    standby = next(one for one in cluster.agents if one is not holder)
+    standby.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo accept", "iif { lo, eth1 } accept"))
+    words = f"{standby.name} could not serve clients: its peers do not reach TCP port 80"
+    wait_until(lambda: words in reasons(holder), 30, words, every=0.3)
+    assert words in holder.afloat("drain").stderr
 
 
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):

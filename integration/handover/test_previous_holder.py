@@ -9,6 +9,7 @@ from handover_lines import PORT, SERVICE, VIP, Line, echo_cluster, lets_go_in_th
 from lab import wait_until
 
 SLOW = {"heartbeat": "100ms"}
+PRIVATE = {"second": True, "interface": "eth1", "member": lambda node: node.second_address}
 
 
 def first_and_others(cluster):
@@ -46,8 +47,7 @@ def test_its_containers_reach_the_new_holder_and_keep_their_old_connections(stag
 
 
 def test_a_vip_on_an_interface_without_heartbeats_keeps_its_connections(stage):
-    private = {"second": True, "interface": "eth1", "member": lambda node: node.second_address}
-    cluster, addresses = echo_cluster(stage, "both", {**SLOW, **private}, interface="eth0")
+    cluster, addresses = echo_cluster(stage, "both", {**SLOW, **PRIVATE}, interface="eth0")
     first, second, _ = first_and_others(cluster)
     lines = [Line(cluster.lan.client, address, port) for address in addresses for port in (PORT, SERVICE)]
     assert all(line.asks("before") for line in lines)
@@ -61,8 +61,11 @@ def test_a_vip_on_an_interface_without_heartbeats_keeps_its_connections(stage):
     lets_go_in_the_end(addresses, first)
 
 
-def test_the_successors_own_connections_hold_no_drain(stage):
-    cluster, _ = echo_cluster(stage, timing=SLOW)
+@pytest.mark.parametrize("layout", [{}, PRIVATE], ids=["one interface", "two interfaces"])
+def test_the_successors_own_connections_hold_no_drain(stage, layout):
+    cluster, _ = echo_cluster(stage, timing={**SLOW, **layout}, interface="eth0")
+    for agent in cluster.agents:
+        agent.host.run("nft", "add table ip6 none; add chain ip6 none in { type filter hook input priority 0; policy drop; }")
     first, second, _ = first_and_others(cluster)
     own, other = Line(second.host, VIP, SERVICE), Line(cluster.lan.client, VIP, SERVICE)
     assert own.asks("before") and other.asks("before")

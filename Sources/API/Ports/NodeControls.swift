@@ -46,6 +46,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setDraining(_ draining: Bool)
   /// By VIP that a better node could hold: the ports of listeners that no peer reaches here.
   func setClosedPorts(_ ports: [String: Set<UInt16>])
+  /// See `ElectorCommand.otherAddresses`. Kept over restarts of the elector.
+  func setOtherAddresses(_ addresses: [NodeName: [IPAddress]])
   /// The digest of the intents that heartbeats carry, so that nodes notice a difference. Kept over restarts of the elector.
   func setIntentsDigest(_ digest: UInt64)
   /// This node's standing as a voter, from its disk. Kept over restarts of the elector.
@@ -66,6 +68,7 @@ package protocol NodeControls: AnyObject, Sendable {
 
 extension NodeControls {
   package func setClosedPorts(_ ports: [String: Set<UInt16>]) {}
+  package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}
   /// A node without a gate leads no service.
   package func resetClients(of service: String, outgoing: Bool) {}
 }

@@ -17,7 +17,12 @@ extension Verdict {
         continue
       }
       critical += [loss, stalledCommits(service, sources)].compactMap(\.self)
-      if let leader = service.leader, !sources.serviceViews.replicasShutOut(in: service.name).isEmpty {
+      // The replicas' probes from before the leader's start are replaced within seconds.
+      if let leader = sources.serviceViews.leader(of: service.name),
+        let since = sources.serviceViews[leader, service.name]?.sinceUnixNanoseconds,
+        abs(sources.now.unixNanoseconds - since) > TimeSpan.seconds(5).nanoseconds,
+        !sources.serviceViews.replicasShutOut(in: service.name).isEmpty
+      {
         critical.append(
           "service \(service.name): no replica reaches the port of the leader \(leader) (look at its firewall)")
       }

@@ -18,12 +18,18 @@ extension ClusterRequests {
     for event in networkBook.note(links, sights: sights, sharedPools: shared, now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
+    if otherAddresses.note(sights, plan.cluster, now: now) { controls.setOtherAddresses(otherAddresses.byMember) }
     // One hidden port must not keep a VIP on a holder that cannot serve at all, so it counts only beside a better candidate.
-    // It never takes a VIP from its holder: clients may pass where probes do not, as under a rate limit or on another interface.
-    let probed = Set(plan.cluster.vips.filter { $0.interface == plan.cluster.interfaces.first }.map(\.name))
+    // It takes no VIP from a node that has held it all along: clients may pass where probes do not, as under a rate limit.
+    let interface = probedInterface
+    let probed = Set(plan.cluster.vips.filter { $0.interface == interface }.map(\.name))
     let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
-    let next: [String: Set<UInt16>] = (view.elector?.vips ?? []).reduce(into: [:]) { all, vip in
-      guard vip.holder != plan.node, probed.contains(vip.name), vip.eligible.contains(where: { closed[$0] == nil })
+    let vips = view.elector?.vips ?? []
+    closedAsStandby =
+      closed[plan.node] == nil ? [] : closedAsStandby.union(vips.filter { $0.holder != plan.node }.map(\.name))
+    let next: [String: Set<UInt16>] = vips.reduce(into: [:]) { all, vip in
+      guard closedAsStandby.contains(vip.name), probed.contains(vip.name),
+        vip.eligible.contains(where: { closed[$0] == nil })
       else { return }
       all[vip.name] = closed[plan.node]
     }
@@ -41,7 +47,9 @@ extension ClusterRequests {
   func serving(_ view: NodeView) -> ServingState? {
     guard let binds = bindsOfVIPs, plan.cluster.members.contains(where: { $0.name == plan.node && $0.role == .voter })
     else { return nil }
-    let holdsVIP = view.elector?.vips.contains { $0.role == .holder } == true
+    let holdsVIP = (view.elector?.vips ?? []).contains { vip in
+      vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
+    }
     return ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
   }
 

@@ -31,7 +31,7 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
 
   /// Blocks. A listener that is bound to a VIP alone refuses at the member's address, which proves that the firewall lets it pass.
   static func run(
-    _ members: [MemberConfiguration], binds: [Endpoint], held: [NodeName: [IPAddress]]
+    _ members: [(name: NodeName, address: IPAddress)], binds: [Endpoint], held: [NodeName: [IPAddress]]
   ) -> [ListenerProbe] {
     let ports = Set(binds.map(\.port)).sorted().prefix(maximumPortCount)
     let targets = members.prefix(maximumMemberCount).flatMap { member in
@@ -87,7 +87,8 @@ extension ClusterRequests {
     while (try? await Task.sleep(for: .milliseconds(ListenerProbe.interval.milliseconds))) != nil {
       let seen = controls.view.elector?.members ?? []
       let alike = seen.filter { $0.state == .alive && $0.configurationDigest == plan.cluster.digest }.map(\.name)
-      let members = plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node && alike.contains($0.name) }
+      let members = probedAddresses(
+        of: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node && alike.contains($0.name) })
       let binds = bindsOfVIPs ?? []
       guard !members.isEmpty, !binds.isEmpty else {
         listenerProbes = []
@@ -100,6 +101,23 @@ extension ClusterRequests {
         continuation.finish()
       }
       for await probes in results { listenerProbes = probes }
+    }
+  }
+
+  /// The cluster's first interface, unless the clients of all VIPs come by others.
+  var probedInterface: String? {
+    let used = plan.cluster.vips.filter { vip in !plan.services.contains { $0.vip == vip.name } }.map(\.interface)
+    return used.first { $0 == plan.cluster.interfaces.first } ?? used.first ?? plan.cluster.interfaces.first
+  }
+
+  private func probedAddresses(of members: [MemberConfiguration]) -> [(name: NodeName, address: IPAddress)] {
+    guard let interface = probedInterface, interface != plan.cluster.interfaces.first else {
+      return members.map { ($0.name, $0.address) }
+    }
+    let networks = NetlinkConnection.ownNetworks()[interface] ?? []
+    return members.compactMap { member in
+      otherAddresses.byMember[member.name]?.first { address in networks.contains { $0.contains(address) } }
+        .map { (member.name, $0) }
     }
   }
 

@@ -16,6 +16,8 @@ package struct NetworkSights: Codable, Equatable, Sendable {
   /// Older members would take these for probes at a member's own address.
   package var vipListeners: [ListenerProbe]?
   var serving: ServingState?
+  /// See `OtherAddresses`.
+  var otherAddresses: [IPAddress]?
   /// The node has refused its file at the start, and runs on the last accepted one.
   package var isFallback: Bool?
 

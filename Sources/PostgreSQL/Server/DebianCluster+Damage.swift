@@ -75,9 +75,9 @@ extension DebianCluster {
     guard let missing = try missingWAL(report, connection) else { return }
     // The checkpoint may take minutes, and each switch takes a segment of a disk that is probably full.
     if let last = session.switchedFor, last == (postmaster, missing) { return }
+    try connection.ask("select pg_switch_wal()")
     session.switchedFor = (postmaster, missing)
     session.notify("makes a checkpoint, because WAL files were removed")
-    try connection.ask("select pg_switch_wal()")
     // The checkpointer goes on when the statement ends.
     try connection.ask("set statement_timeout = '2s'")
     _ = try? connection.ask("checkpoint")
