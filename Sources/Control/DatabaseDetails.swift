@@ -26,6 +26,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
 
   /// A report lists at most this many slots, logical ones first. A move keeps at most this many.
   package static let maximumSlotCount = 32
+  /// Further libraries and settings are left out.
+  package static let maximumNameCount = 32
 
   package var timeline: UInt32?
   /// Of a replica: how far it has replayed.
@@ -51,6 +53,12 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var walLevel: String?
   /// It offers TLS to its clients.
   package var hasTLS: Bool?
+  /// Its files set archive_command or archive_library.
+  package var hasArchiveCommand: Bool?
+  /// shared_preload_libraries, by its files.
+  package var preloadedLibraries: [String]?
+  /// The names of the settings that an operator has made by ALTER SYSTEM.
+  package var alteredSettings: [String]?
   /// The first reason why it would not start again.
   package var startError: String?
   /// These make the status DEGRADED.
@@ -72,6 +80,9 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     case closedPorts = "closed_ports"
     case walLevel = "wal_level"
     case hasTLS = "tls"
+    case hasArchiveCommand = "archive_command"
+    case preloadedLibraries = "preloaded_libraries"
+    case alteredSettings = "altered_settings"
     case startError = "start_error"
     case accessRulesDigest = "access_rules_digest"
   }

@@ -3,12 +3,15 @@
 import re
 import time
 from pathlib import Path
+from typing import Any
 
 import pytest
 from database_system import at_once
 from database_trial import Trials
 from database_upgradable import CONFIGURATION, Upgradable
 from database_versions import NO_MICROMAMBA, has_micromamba
+
+from lab import Machine
 
 pytestmark = pytest.mark.skipif(not has_micromamba(), reason=NO_MICROMAMBA)
 
@@ -24,13 +27,13 @@ create index on orders (item);
 DIGEST = "\\connect shop\nselect count(*), md5(string_agg(item, '' order by number)) from orders"
 
 
-def steps():
+def steps() -> list[str]:
     """The text of each numbered step."""
     section = PAGE.read_text().partition("\n## Major upgrades\n")[2].partition("\n## ")[0]
     return re.split(r"(?m)^\*\*\d+\. ", section)[1:]
 
 
-def carry_out(system, leader, step):
+def carry_out(system: Upgradable, leader: Machine, step: str) -> None:
     """Runs the blocks of a step on the nodes that their first lines name."""
     places = {"every node": system.machines, "the leader": [leader], "every replica": system.others(leader)}
     blocks = re.findall(r"(?ms)^```(\w+)\n# on ([^\n]+)\n(.*?)^```$", step)
@@ -42,10 +45,10 @@ def carry_out(system, leader, step):
                 file.write_text(file.read_text().partition("services:")[0] + text[text.index("services:"):])
         else:
             script = APT + re.sub(r"\bn1\b", leader.name, text)
-            at_once(lambda machine: machine.run("bash", "-ec", script, timeout=300), places[place])
+            at_once(lambda machine, script=script: machine.run("bash", "-ec", script, timeout=300), places[place])
 
 
-def test_the_commands_of_the_guide_upgrade_a_cluster(stage):
+def test_the_commands_of_the_guide_upgrade_a_cluster(stage: Any) -> None:
     system = Upgradable(stage.lan(nodes=3, clients=1), beside=[17], settings="max_connections = 150")
     stage.item.clusters.append(system)
     system.start()

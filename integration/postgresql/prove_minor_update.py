@@ -1,6 +1,7 @@
 """A minor update of PostgreSQL by apt alone, under ordinary clients: none hangs, no write is lost, and the new programs run."""
 
 import time
+from typing import Any
 
 from database_faults import kill_database
 from database_judge import RANGE, judge, longest_gap
@@ -16,12 +17,12 @@ from lab import Machine, wait_until
 LONGEST_GAP = 20
 
 
-def running_program(machine):
+def running_program(machine: Machine) -> str:
     """The path of the postmaster's program. It ends with "(deleted)" once dpkg has replaced the file."""
     return machine.run("sh", "-c", "readlink /proc/$(head -n 1 /var/lib/postgresql/15/main/postmaster.pid)/exe").stdout.strip()
 
 
-def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage):
+def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage: Any) -> None:
     old, new = minor_versions()
     system = Upgradable(stage.lan(nodes=3, clients=1), packages=[*pinned(old), "pgbouncer"])
     stage.item.clusters.append(system)
@@ -35,12 +36,12 @@ def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage):
     start_pgbouncer(application)
     clients = {"directly": Pgbench(application, VIP, 5432, RANGE), "through PgBouncer": Pgbench(application, "127.0.0.1", 6432, 2 * RANGE)}
 
-    def wait_for_writes():
+    def wait_for_writes() -> float:
         now = time.time()
         wait_until(lambda: all(client.served_since(now) for client in clients.values()), 60, "writes of every client", every=0.2)
         return now
 
-    def install(machine):
+    def install(machine: Machine) -> None:
         began = time.monotonic()
         machine.run("apt-get", "install", "--yes", "--reinstall", *files, timeout=300)
         print(f"apt took {time.monotonic() - began:.1f} s on {machine.name}")

@@ -104,6 +104,11 @@ extension Verdict {
       leaders.archiveBacklog != nil && own.archiveBacklog == nil ? "archive_mode" : nil,
       leaders.walLevel == "logical" && own.walLevel == "replica" ? "wal_level = logical" : nil,
       leaders.hasTLS == true && own.hasTLS == false ? "ssl = on" : nil,
+      leaders.archiveBacklog != nil && leaders.hasArchiveCommand == true && own.hasArchiveCommand == false
+        ? "archive_command" : nil,
+      leaders.preloadedLibraries?.first { own.preloadedLibraries?.contains($0) == false }.map {
+        "preloaded library \($0)"
+      },
     ]
     return lacking.compactMap {
       $0.map { "\(member.name) lacks the leader's \($0), so a failover would turn that off" }
@@ -143,6 +148,7 @@ extension Verdict {
         let restart =
           "a restart is pending for \(database.pendingRestart.joined(separator: ", ")) (afloat service \(service.name) restart)"
         for note in database.notes + (database.pendingRestart.isEmpty ? [] : [restart]) + otherRules(database, service)
+          + otherSettings(database, service)
         {
           if let index = notes.firstIndex(where: { $0.text == note }) {
             notes[index].nodes.append(member.name)
@@ -153,6 +159,15 @@ extension Verdict {
       }
       return notes.map { "service \(service.name) on \($0.nodes.joined(separator: ", ")): \($0.text)" }
     }
+  }
+
+  private static func otherSettings(_ database: DatabaseDetails, _ service: APIService) -> [String] {
+    guard let leader = service.members.first(where: { $0.role == "leader" }), let own = database.alteredSettings,
+      let lacking = leader.database?.alteredSettings?.filter({ !own.contains($0) }), !lacking.isEmpty
+    else { return [] }
+    return [
+      "ALTER SYSTEM has set \(lacking.shortList) on \(leader.name) and not here (postgresql.settings applies to all nodes)"
+    ]
   }
 
   /// pg_hba.conf does not replicate. The difference may be intended, so it is only a warning.

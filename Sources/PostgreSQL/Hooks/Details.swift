@@ -70,6 +70,7 @@ extension DebianCluster {
     details.startError = errors.first
     details.problems += errors.map { "PostgreSQL would not start again: \($0)" }
     details.hasTLS = try connection.holds("current_setting('ssl') = 'on'")
+    describeLocalSettings(&details)
     details.walLevel = settings["wal_level"]?.lowercased() == "logical" ? "logical" : "replica"
     for row in try connection.ask(
       "select name, setting from pg_settings where pending_restart and name !~ '^recovery_target' order by 1")
@@ -84,6 +85,21 @@ extension DebianCluster {
     if let pid = postmaster, Files.linkTarget(of: "/proc/\(pid)/exe")?.hasSuffix(" (deleted)") ?? false {
       details.pendingRestart.append("program")
     }
+  }
+
+  /// Settings do not replicate, so the verdict compares these.
+  private func describeLocalSettings(_ details: inout DatabaseDetails) {
+    details.hasArchiveCommand = ["archive_command", "archive_library"].contains { settings[$0] ?? "" != "" }
+    let libraries = (settings["shared_preload_libraries"] ?? "").split(separator: ",").compactMap { word in
+      word.filter { !$0.isWhitespace && $0 != "\"" }.split(separator: "/").last.map { $0.replacing(".so", with: "") }
+    }
+    details.preloadedLibraries = libraries.prefix(DatabaseDetails.maximumNameCount).map { String($0) }
+    // Afloat, a restore or an earlier life as a standby sets the others.
+    let altered = settings.entries.filter { $0.file == automaticFile }.map(\.name).filter { name in
+      !isTemporary(name) && !["synchronous_standby_names", "restore_command"].contains(name)
+        && !name.hasPrefix("recovery_") && !name.hasPrefix("primary_")
+    }
+    details.alteredSettings = Array(Set(altered).sorted().prefix(DatabaseDetails.maximumNameCount))
   }
 
   private func slots(_ connection: Connection) throws(HookEnd) -> [DatabaseDetails.Slot] {

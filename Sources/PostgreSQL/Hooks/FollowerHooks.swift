@@ -46,12 +46,25 @@ extension DebianCluster {
       throw holdsUserData ? Self.foreignData(peer.name) : .rebuild(Self.message(for: .foreign, peer.name))
     }
     guard let replica else {
+      try endConflictingQueries(connect())
       try endHungArchiveReplay()
       throw .tryAgain(report.reason)
     }
     let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
     if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
     guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
+  }
+
+  /// The replay waits for a conflicting query as long as max_standby_streaming_delay allows. Meanwhile the server can neither be
+  /// promoted nor start a stream.
+  func endConflictingQueries(_ connection: Connection) throws(HookEnd) {
+    let ended = try connection.ask(
+      """
+      select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
+        and state is distinct from 'idle' and usename <> '\(Self.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
+          and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
+      """)
+    if !ended.isEmpty { session.notify("ended sessions that held up the replay: \(ended.count)") }
   }
 
   /// A replica whose replay from the archive stands still for this long gets a new copy.

@@ -50,13 +50,7 @@ extension DebianCluster {
     try connection.ask("select pg_promote(false)")
     for _ in 0..<100 {
       if try connection.wait(until: "not pg_is_in_recovery()", within: .milliseconds(300)) { return }
-      // The replay would wait for a conflicting query as long as max_standby_streaming_delay allows.
-      try connection.ask(
-        """
-        select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
-          and exists(select from pg_stat_activity where backend_type = 'startup'
-            and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
-        """)
+      try endConflictingQueries(connection)
     }
     throw .tryAgain("the promotion takes long")
   }

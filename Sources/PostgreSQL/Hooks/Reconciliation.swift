@@ -45,6 +45,7 @@ extension DebianCluster {
       session.storedPassword = nil
       attempt { try restartIfUnusable(connection) }
       if report.isStreaming { attempt { try hideRestoreCommand() } }
+      if !report.isStreaming, leaderFacts != nil { attempt { try endConflictingQueries(connection) } }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       removeAbandonedCopy()
       attempt { try replaceOwnSource(connection) }

@@ -44,9 +44,15 @@ extension DebianCluster {
       try runTool("pg_rewind", arguments + ["--dry-run"])
       // The leader's file would replace this node's own settings.
       let own = read(automaticFile)
+      let files = ownTLSFiles
       var earlier = openSegments(before: fork)
+      setLogsAside()
       try write(tornMark, "", mode: 0o644)
-      try runTool("pg_rewind", arguments)
+      do throws(HookEnd) { try runTool("pg_rewind", arguments) } catch {
+        try? restore(files, in: data)
+        throw error
+      }
+      try restore(files, in: data)
       try restore(&earlier)
       if let own { try write(automaticFile, own, mode: 0o600, isTheirs: true) }
       forgetArchiveBacklog()

@@ -40,7 +40,7 @@ extension DebianCluster {
   }
 
   /// Links and mount points in the data directory. They stay, with their content.
-  private var attachments: [String] { Files.entries(of: data).filter { Files.isLink("\(data)/\($0)") } + mounts }
+  var attachments: [String] { Files.entries(of: data).filter { Files.isLink("\(data)/\($0)") } + mounts }
 
   // MARK: Obstacles
 
@@ -148,6 +148,8 @@ extension DebianCluster {
     if ControlFile(in: data)?.identity == ControlFile(in: newData)?.identity, !isTorn, let own = read(automaticFile) {
       try write("\(newData)/postgresql.auto.conf", own, mode: 0o600, isTheirs: true)
     }
+    try restore(ownTLSFiles, in: newData)
+    setLogsAside()
     try write(swapMark, "\(leader)\n", mode: 0o600, isTheirs: true)
   }
 
