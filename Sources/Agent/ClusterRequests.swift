@@ -84,8 +84,9 @@ package actor ClusterRequests: OperatorRequests, Service {
   var sharedBoard: ConfigurationBoard?
   /// By service that this node leads: since then no replica has reached its port.
   var closedSince: [String: Instant] = [:]
-  var toldClosedPorts: [String: Set<UInt16>] = [:]
-  /// The VIPs that this node has not held at some time since its ports were found closed.
+  var toldObstacles: [String: ServingObstacle] = [:]
+  var servingJudge = ServingJudge()
+  /// The VIPs that this node has not served all along since its ports were found closed.
   var closedAsStandby: Set<String> = []
   var otherAddresses = OtherAddresses()
   /// By the number of the command that waits for it.

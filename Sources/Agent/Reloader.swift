@@ -128,6 +128,7 @@ package actor Reloader: ReloadRequests {
   /// - Parameter guardsPools: refuses a file that takes the last server from a pool in use.
   func take(_ file: FileContents, check: Bool, guardsPools: Bool = false, by: String?) async throws -> APIReloadAnswer {
     let (loaded, prepared, nextCertificates) = try await prepare(file)
+    let otherAddresses = await cluster?.otherAddresses.byMember ?? [:]
     var next = prepared
     var configuration = AgentProgram.noting(next, in: loaded.configuration)
     var before = board.configuration
@@ -135,7 +136,8 @@ package actor Reloader: ReloadRequests {
     let differences = try await before.changes(to: configuration) + network.check(loaded)
     before = board.configuration
     configuration.pools = ZonePools.fill(
-      configuration.pools, from: cluster?.zone.register, next.elector, inUse: serversInUse)
+      configuration.pools, from: cluster?.zone.register, next.elector, inUse: serversInUse,
+      otherAddresses: otherAddresses)
     if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
     let whole = next
     next = try shaped(whole, by: configuration)
@@ -289,9 +291,11 @@ package actor Reloader: ReloadRequests {
 
   /// False if it has to be tried again.
   func followZone() async -> Bool {
+    let otherAddresses = await cluster?.otherAddresses.byMember ?? [:]
     guard !isBusy else { return false }
     guard let register = cluster?.zone.register else { return true }
-    let pools = ZonePools.fill(written, from: register, plan.elector, inUse: serversInUse)
+    let pools = ZonePools.fill(
+      written, from: register, plan.elector, inUse: serversInUse, otherAddresses: otherAddresses)
     let isFinal = !ZonePools.haveLeavers(pools, register)
     guard pools != board.configuration.pools else { return isFinal }
     let task = Task { await take(pools: pools) }

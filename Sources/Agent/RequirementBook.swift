@@ -1,6 +1,7 @@
 // What the VIPs require at this node and what is known of it: answers come in one by one, standings go out to the elector
 // when they change. A value without any looking of its own.
 
+package import API
 package import Control
 internal import Primitives
 
@@ -29,8 +30,8 @@ package struct RequirementBook: Sendable {
   package var lackingCertificates: [String: [String]] = [:]
   /// The listeners whose paths hold no usable certificate.
   package var bareListeners: Set<String> = []
-  /// See `NodeControls.setClosedPorts`.
-  package var closedPorts: [String: Set<UInt16>] = [:]
+  /// See `NodeControls.setObstacles`.
+  package var obstacles: [String: ServingObstacle] = [:]
   /// VIPs that pass between keepalived and Afloat on another node.
   package var withheld: Set<String> = []
 
@@ -129,9 +130,12 @@ package struct RequirementBook: Sendable {
     let binds = listeners.flatMap(\.bind).filter { bind in
       vip.addresses.contains { bind.address.receives(at: $0.address) }
     }
-    let closed = closedPorts[vip.name, default: []].intersection(binds.map(\.port))
-    return closed.isEmpty
-      ? [] : [APIRequirement(requirement: "ports", met: false, strict: false, cause: ListenerProbe.cause(closed))]
+    guard let obstacle = obstacles[vip.name] else { return [] }
+    let closed = obstacle.closedPorts.intersection(binds.map(\.port))
+    let causes = [("ports", closed.isEmpty ? nil : ListenerProbe.cause(closed)), ("listeners", obstacle.gap)]
+    return causes.compactMap { name, cause in
+      cause.map { APIRequirement(requirement: name, met: false, strict: false, cause: $0) }
+    }
   }
 
   private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {

@@ -36,7 +36,7 @@ package final class Supervisor: NodeControls, Service {
     case lackingCertificates([String: [String]])
     /// The listeners whose paths hold no usable certificate.
     case bareListeners(Set<String>)
-    case closedPorts([String: Set<UInt16>])
+    case obstacles([String: ServingObstacle])
     case otherAddresses([NodeName: [IPAddress]])
     case stop
   }
@@ -156,7 +156,7 @@ package final class Supervisor: NodeControls, Service {
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
-  package func setClosedPorts(_ ports: [String: Set<UInt16>]) { post(.closedPorts(ports)) }
+  package func setObstacles(_ obstacles: [String: ServingObstacle]) { post(.obstacles(obstacles)) }
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) { post(.otherAddresses(addresses)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }

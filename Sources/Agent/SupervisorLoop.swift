@@ -206,7 +206,7 @@ final class SupervisorLoop {
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
     case .lackingCertificates(let names): certificatesLack(names)
     case .bareListeners(let names): listenersAreBare(names)
-    case .closedPorts(let ports): portsAreClosed(ports)
+    case .obstacles(let obstacles): take(obstacles: obstacles)
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)
     case .stop: beginStop()
     }

@@ -44,8 +44,8 @@ extension SupervisorLoop {
     tellStandings(isNews: true)
   }
 
-  func portsAreClosed(_ ports: [String: Set<UInt16>]) {
-    requirements.closedPorts = ports
+  func take(obstacles: [String: ServingObstacle]) {
+    requirements.obstacles = obstacles
     tellStandings(isNews: true)
   }
 

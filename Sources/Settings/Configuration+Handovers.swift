@@ -7,13 +7,25 @@ extension Configuration {
   /// - Parameter own: as for `networkWarnings`.
   package func handoverWarnings(_ own: [String: [AddressPrefix]]) -> [String] {
     guard let cluster, cluster.members.count > 1 else { return [] }
-    return vips.compactMap { vip in
-      guard !cluster.interfaces.contains(vip.interface), !services.contains(where: { $0.vip == vip.name }),
-        let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
-      else { return nil }
-      return
-        "VIP \(vip.name): a move, a drain or a restart ends its connections (add \(vip.interface) to cluster.interface, "
-        + "with an address of each member in one network)"
-    }
+    return carrierWarnings
+      + vips.compactMap { vip in
+        guard !cluster.interfaces.contains(vip.interface), !services.contains(where: { $0.vip == vip.name }),
+          let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
+        else { return nil }
+        return
+          "VIP \(vip.name): a move, a drain or a restart ends its connections (add \(vip.interface) to cluster.interface, "
+          + "with an address of each member in one network)"
+      }
+  }
+
+  /// On a direct cable between two nodes, each loses its carrier when the other is switched off.
+  private var carrierWarnings: [String] {
+    guard let cluster, cluster.members.count == 2, let first = cluster.interfaces.first, cluster.interfaces.count == 1,
+      let vip = vips.first(where: { $0.interface != first })
+    else { return [] }
+    return [
+      "VIP \(vip.name): no node holds it while \(first) has no carrier, as on a direct cable to a node that is off "
+        + "(add \(vip.interface) to cluster.interface)"
+    ]
   }
 }

@@ -12,6 +12,7 @@ from lab.zone import ask
 CLOSED = """table inet filter { chain input { type filter hook input priority 0; policy drop;
   iif lo accept; ct state established,related accept; meta l4proto igmp accept; udp dport 7076 accept; tcp dport 7076 accept; }; }
 """
+PRIVATE = {"second": True, "interface": "eth1", "member": lambda node: node.second_address, "vip_options": {"interface": "eth0"}}
 
 
 def reasons(agent):
@@ -57,14 +58,30 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
 
 
 def test_a_standby_is_probed_on_the_interface_of_the_vip(stage):
-    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", second=True, interface="eth1", member=lambda node: node.second_address,
-                            vip_options={"interface": "eth0"})
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", **PRIVATE)
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo accept", "iif { lo, eth1 } accept"))
     words = f"{standby.name} could not serve clients: its peers do not reach TCP port 80"
     wait_until(lambda: words in reasons(holder), 30, words, every=0.3)
     assert words in holder.afloat("drain").stderr
+
+
+def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blamed_on_both(stage):
+    own = ["  own:", "    servers: {a: 192.0.2.11:81, b: 192.0.2.12:81}", "    check: none"]
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", pools=own, listeners=['  own: {bind: ["*:82"], pool: own}'], **PRIVATE)
+    holder = cluster.holder()
+    standby = next(one for one in cluster.agents if one is not holder)
+    assert "direct cable" in holder.afloat("check", str(holder.configuration)).stdout
+    assert standby.afloat("drain").returncode == 0
+    (pool,) = (one for one in holder.query("pools") if one["name"] == "own")
+    assert [one["member"] for one in pool["servers"] if one["state"] == "drain"] == [standby.name]
+    assert standby.afloat("undrain").returncode == 0
+    time.sleep(5)
+    standby.host.run("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; "
+                            f"add rule inet cut in ip saddr {{ {holder.host.address}, {cluster.vip} }} drop")
+    wait_until(lambda: f"{standby.name} may be cut off" in reasons(holder), 30, "the cut", every=0.3)
+    assert holder.afloat("drain").returncode == 3
 
 
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
@@ -81,6 +98,8 @@ def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
 def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     holder = cluster.holder()
+    # The port has to be seen open first.
+    time.sleep(8)
     holder.host.run("nft", "-f", "-", input=CLOSED)
     wait_until(lambda: "could not serve clients" in reasons(holder), 30, "the closed port", every=0.3)
     time.sleep(2)
@@ -95,6 +114,10 @@ def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
     words = f"{standby.name} could not serve clients: it reaches no server of pool app"
     wait_until(lambda: words in reasons(holder), 40, words, every=0.3)
     assert words in holder.afloat("drain").stderr and holder.holder() == holder.name
+    holder.stop()
+    wait_until(lambda: standby.holder() == standby.name, 10, "the last resort")
+    holder.start()
+    wait_until(lambda: standby.holder() == holder.name, 30, "the VIP to leave the node without servers", every=0.3)
 
 
 def test_a_standby_without_the_holders_listener_is_named(stage):

@@ -14,27 +14,43 @@ extension ClusterRequests {
     let view = controls.view
     let links = view.elector == nil ? [] : view.links.known(to: plan.node)
     let sights = freshSights(now)
-    let shared = sights.values.contains { $0.serving?.deadPools.isEmpty == false } ? sharedPools : []
-    for event in networkBook.note(links, sights: sights, sharedPools: shared, now: now) {
+    for event in networkBook.note(links, sights: sights, now: now) {
       controls.record(event.kind, subject: event.subject, cause: event.cause)
     }
-    if otherAddresses.note(sights, plan.cluster, now: now) { controls.setOtherAddresses(otherAddresses.byMember) }
-    // One hidden port must not keep a VIP on a holder that cannot serve at all, so it counts only beside a better candidate.
-    // It takes no VIP from a node that has held it all along: clients may pass where probes do not, as under a rate limit.
+    if otherAddresses.note(sights, plan.cluster, now: now) {
+      controls.setOtherAddresses(otherAddresses.byMember)
+      zone.refillPools()
+    }
+    if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
+      var judge = servingJudge
+      judge.note(own, pools: pools, others: sights.filter { $0.key != plan.node }.compactMap(\.value.serving)) {
+        sharedPools
+      }
+      servingJudge = judge
+    }
+    tellObstacles(view.elector?.vips ?? [])
+  }
+
+  /// One hidden port must not keep a VIP on a holder that cannot serve at all, so an obstacle counts only beside a better candidate.
+  /// A holder whose port was open keeps its VIP: clients may pass where probes do not, as under a rate limit.
+  private func tellObstacles(_ vips: [VIPStatus]) {
     let interface = probedInterface
     let probed = Set(plan.cluster.vips.filter { $0.interface == interface }.map(\.name))
     let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
-    let vips = view.elector?.vips ?? []
-    closedAsStandby =
-      closed[plan.node] == nil ? [] : closedAsStandby.union(vips.filter { $0.holder != plan.node }.map(\.name))
-    let next: [String: Set<UInt16>] = vips.reduce(into: [:]) { all, vip in
-      guard closedAsStandby.contains(vip.name), probed.contains(vip.name),
-        vip.eligible.contains(where: { closed[$0] == nil })
+    let wasOpen = closed[plan.node]?.isSubset(of: networkBook.reachedPorts[plan.node] ?? []) ?? true
+    let unproven = vips.filter { $0.holder != plan.node || !wasOpen }.map(\.name)
+    closedAsStandby = closed[plan.node] == nil ? [] : closedAsStandby.union(unproven)
+    let next: [String: ServingObstacle] = vips.reduce(into: [:]) { all, vip in
+      let isProbed = probed.contains(vip.name)
+      let ports = isProbed && closedAsStandby.contains(vip.name) ? closed[plan.node] : nil
+      let gap = networkBook.gaps[plan.node]
+      guard ports != nil || gap != nil, !plan.services.contains(where: { $0.vip == vip.name }),
+        vip.eligible.contains(where: { (!isProbed || closed[$0] == nil) && networkBook.gaps[$0] == nil })
       else { return }
-      all[vip.name] = closed[plan.node]
+      all[vip.name] = ServingObstacle(closedPorts: ports ?? [], gap: gap)
     }
-    if next != toldClosedPorts { controls.setClosedPorts(next) }
-    toldClosedPorts = next
+    if next != toldObstacles { controls.setObstacles(next) }
+    toldObstacles = next
   }
 
   /// Servers at a loopback address may run on the holder alone.
@@ -50,7 +66,9 @@ extension ClusterRequests {
     let holdsVIP = (view.elector?.vips ?? []).contains { vip in
       vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
     }
-    return ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
+    var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
+    state.gap = servingJudge.gap
+    return state
   }
 
   private func freshSights(_ now: Instant) -> [NodeName: NetworkSights] {

@@ -15,6 +15,8 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   static let maximumAddressCount = 2
   static let interval = TimeSpan.seconds(3)
   static let timeout = TimeSpan.seconds(2)
+  /// A member that has just started is probed, and has probed the others, within this time.
+  static let firstVerdict = TimeSpan.seconds(7)
 
   package var member: NodeName
   package var port: UInt16

@@ -60,13 +60,22 @@ package struct NetworkBook: Sendable {
     var to: NodeName
   }
 
+  private struct Gap: Hashable {
+    var member: NodeName
+    var cause: String
+  }
+
   package private(set) var faults = NetworkFaults()
   /// By member: the ports that are closed at its own address. A fault at a VIP would vanish with a move, and move it back.
   package private(set) var closedPorts: [NodeName: Set<UInt16>] = [:]
+  /// By member: the ports that a probe has ever reached.
+  private(set) var reachedPorts: [NodeName: Set<UInt16>] = [:]
+  /// By member: see `ServingState.gap`.
+  private(set) var gaps: [NodeName: String] = [:]
   private var brokenSince: [Way: Instant] = [:]
   private var unicastSince: [Way: Instant] = [:]
   private var closedSince: [ListenerProbe: Instant] = [:]
-  private var gapSince: [ServingState.Gap: Instant] = [:]
+  private var gapSince: [Gap: Instant] = [:]
   private var reachedAt: [Endpoint: Instant] = [:]
   private var deadSince: [NetworkFaults.DeadPool: Instant] = [:]
 
@@ -74,7 +83,7 @@ package struct NetworkBook: Sendable {
 
   /// Returns an event for the first fault of a kind, and for the end of the last.
   package mutating func note(
-    _ links: [LinkStatus], sights: [NodeName: NetworkSights], sharedPools: Set<String> = [], now: Instant
+    _ links: [LinkStatus], sights: [NodeName: NetworkSights], now: Instant
   ) -> [DisputeBook
     .Event]
   {
@@ -91,6 +100,7 @@ package struct NetworkBook: Sendable {
     faults.deadPools = Self.lasting(dead, &deadSince, now)
     let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
     for probe in probes where probe.isOpen {
+      reachedPorts[probe.member, default: []].insert(probe.port)
       if let vip = probe.vip { reachedAt[Endpoint(address: vip, port: probe.port)] = now }
     }
     reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
@@ -104,13 +114,30 @@ package struct NetworkBook: Sendable {
       "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
         + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
     }
-    let gaps = ServingState.gaps(among: sights.compactMapValues(\.serving), sharedPools: sharedPools)
-    for gap in Self.lasting(gaps, &gapSince, now) {
-      faults.closedPorts[gap.member] = "\(gap.member) could not serve clients: \(gap.cause)"
-    }
+    for holder in byMember.keys { shareBlame(of: holder, sights) }
+    let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
+    gaps = Self.lasting(told, &gapSince, now).reduce(into: [:]) { $0[$1.member] = $1.cause }
+    for (member, cause) in gaps { faults.closedPorts[member] = "\(member) could not serve clients: \(cause)" }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first, faults.links.first)
       + Self.change("multicast", before.multicast, faults.multicast)
+  }
+
+  /// Also a fault that has not lasted yet.
+  func suspicion(of member: NodeName) -> String? {
+    let ports = Set(closedSince.keys.filter { $0.member == member }.map(\.port))
+    return gapSince.keys.first { $0.member == member }?.cause ?? (ports.isEmpty ? nil : ListenerProbe.cause(ports))
+  }
+
+  /// Of two members that reach nothing of each other, either may be the one that is cut off.
+  private mutating func shareBlame(of holder: NodeName, _ sights: [NodeName: NetworkSights]) {
+    guard let probes = sights[holder]?.listeners, let other = probes.first?.member,
+      probes.allSatisfy({ $0.member == other && !$0.isOpen }),
+      sights[other]?.listeners?.contains(where: \.isOpen) == false
+    else { return }
+    for (one, two) in [(holder, other), (other, holder)] {
+      faults.closedPorts[one] = "\(one) may be cut off from clients: it and \(two) do not reach each other's listeners"
+    }
   }
 
   /// A round without probes, as during a reload, proves nothing, and a failback would follow it.

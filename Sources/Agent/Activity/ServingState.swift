@@ -1,20 +1,17 @@
-// A standby that lacks a holder's listener, or reaches no server of its pool, is found before a failover.
+// A node that lacks a holder's listener, or reaches no server of a pool that others reach, is found before a failover.
 
 internal import Control
 internal import Primitives
 
 /// A voter's own account of what it could serve.
 struct ServingState: Codable, Equatable, Sendable {
-  struct Gap: Hashable {
-    var member: NodeName
-    var cause: String
-  }
-
   var holdsVIP: Bool
   /// The lowest ports of its listeners at VIPs.
   var ports: [UInt16]
   /// The pools whose servers are all down, as seen from there.
   var deadPools: [String]
+  /// The reason why it could not serve what another member serves.
+  var gap: String?
 
   init(holdsVIP: Bool, binds: [Endpoint], pools: [PoolStatus]) {
     self.holdsVIP = holdsVIP
@@ -23,21 +20,33 @@ struct ServingState: Codable, Equatable, Sendable {
     deadPools = dead.prefix(NetworkBook.maximumPoolCount).map(\.name)
   }
 
-  private static let maximumPortCount = 64
+  static let maximumPortCount = 64
+}
+
+/// Finds this node's gap. One that it had as a standby lasts when it gets a VIP; a holder that has served gets no new one.
+struct ServingJudge: Sendable {
+  private(set) var gap: String?
+  private var lackingPorts: Set<UInt16> = []
+  /// The pools that have had a server since this node last found them dead as a standby.
+  private var reachedPools: Set<String> = []
 
   /// - Parameter sharedPools: the pools in use whose servers are the same machines for every member.
-  static func gaps(among members: [NodeName: ServingState], sharedPools: Set<String>) -> [Gap] {
-    let holders = members.values.filter(\.holdsVIP)
-    guard !holders.isEmpty else { return [] }
-    return members.filter { !$0.value.holdsVIP }.compactMap { member, standby in
-      let lacking = Set(holders.flatMap(\.ports)).subtracting(standby.ports).min()
-      if let lacking, standby.ports.count < maximumPortCount {
-        return Gap(member: member, cause: "its configuration has no listener on port \(lacking)")
+  mutating func note(_ own: ServingState, pools: [PoolStatus], others: [ServingState], sharedPools: () -> Set<String>) {
+    if !own.holdsVIP {
+      reachedPools.subtract(own.deadPools)
+      if own.ports.count < ServingState.maximumPortCount {
+        lackingPorts.formUnion(others.filter(\.holdsVIP).flatMap(\.ports))
       }
-      let pool = standby.deadPools.first { name in
-        sharedPools.contains(name) && !holders.contains { $0.deadPools.contains(name) }
-      }
-      return pool.map { Gap(member: member, cause: "it reaches no server of pool \($0)") }
     }
+    lackingPorts.subtract(own.ports)
+    reachedPools.formUnion(pools.filter { $0.servers.contains { $0.state == .up || $0.state == .backup } }.map(\.name))
+    reachedPools.formIntersection(pools.map(\.name))
+    let port = lackingPorts.filter { port in others.contains { $0.ports.contains(port) } }.min()
+    let pool = own.deadPools.first { name in
+      !reachedPools.contains(name) && others.contains { !$0.deadPools.contains(name) } && sharedPools().contains(name)
+    }
+    gap =
+      port.map { "its configuration has no listener on port \($0)" }
+      ?? pool.map { "it reaches no server of pool \($0)" }
   }
 }

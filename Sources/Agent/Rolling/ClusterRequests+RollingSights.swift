@@ -63,6 +63,9 @@ extension ClusterRequests {
     guard isCore else { return sight }
     sight.ailment = ailment(ofMember: name) ?? sight.ailment
     sight.settling = (VotersKeeper.Settings(plan.cluster).lease ?? .zero) * 2
+    if bindsOfVIPs?.isEmpty == false, plan.cluster.members.count > 1 {
+      sight.settling = max(sight.settling, ListenerProbe.firstVerdict)
+    }
     // Another voter may have failed since the drain was admitted.
     do { try keepMajority(without: name) } catch { sight.blocker = "\(error)" }
     return sight
@@ -103,7 +106,7 @@ extension ClusterRequests {
         return "its copy of \(service.name) does not follow"
       }
     }
-    return nil
+    return networkBook.suspicion(of: node)
   }
 
   private func idleCause(of node: NodeName) -> String? {

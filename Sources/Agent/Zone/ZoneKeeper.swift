@@ -66,6 +66,9 @@ final class ZoneKeeper: Sendable {
   /// Yields after changes of the register.
   let changes: AsyncStream<Void>
   private let changed: AsyncStream<Void>.Continuation
+
+  /// The owners of servers' addresses have changed.
+  func refillPools() { changed.yield() }
   private let store: ZoneStore
   private let ports: Ports
   private let shared: Mutex<Shared>

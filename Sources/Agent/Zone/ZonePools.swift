@@ -13,10 +13,11 @@ enum ZonePools {
   /// `pools` are as the file says them. A server that has lost the label stays while it is `inUse`, so that a drain sees its connections.
   static func fill(
     _ pools: [PoolConfiguration], from register: ZoneRegister?, _ cluster: ElectorConfiguration?,
-    inUse: [Place: Set<String>] = [:]
+    inUse: [Place: Set<String>] = [:], otherAddresses: [NodeName: [IPAddress]] = [:]
   )
     -> [PoolConfiguration]
   {
+    let pools = owned(pools, by: cluster?.members ?? [], otherAddresses)
     guard let register, let cluster, register.count > 0 else { return pools }
     let reserved = ZoneDesk.Reserved(cluster)
     var owners: [IPAddress: ServerRecord] = [:]
@@ -41,6 +42,25 @@ enum ZonePools {
           name: record.name.text, endpoint: Endpoint(address: address, port: labelled.port), member: record.name)
         server.tls = labelled.tls
         return server
+      }
+      return pool
+    }
+  }
+
+  /// The file knows only a member's first address. A server on another one is drained with the member too.
+  private static func owned(
+    _ pools: [PoolConfiguration], by members: [MemberConfiguration], _ otherAddresses: [NodeName: [IPAddress]]
+  ) -> [PoolConfiguration] {
+    let claims = members.flatMap { member in
+      Set(member.addresses.dropFirst() + (otherAddresses[member.name] ?? [])).map { ($0, member.name) }
+    }
+    // An address that several members have belongs to none.
+    let owners = Dictionary(grouping: claims, by: \.0).compactMapValues { $0.count == 1 ? $0[0].1 : nil }
+    guard !owners.isEmpty else { return pools }
+    return pools.map { pool in
+      var pool = pool
+      for index in pool.servers.indices where pool.servers[index].member == nil {
+        pool.servers[index].member = owners[pool.servers[index].endpoint.address]
       }
       return pool
     }
