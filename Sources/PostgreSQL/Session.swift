@@ -25,6 +25,8 @@ final class Session {
   var refusedSettings: (text: String, error: String)?
   /// The marks of the leader from which the replica last streamed.
   var streamedMarks: Marks?
+  /// The position at which a query held the replay of a replica without a stream.
+  var replayHeldAt: UInt64?
   /// Earlier probes say nothing about the replica as it is now.
   var comparedSince = Instant(nanoseconds: .min)
   /// A receiver that has taken a member's name.

@@ -74,8 +74,8 @@ def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blam
     standby = next(one for one in cluster.agents if one is not holder)
     assert "direct cable" in holder.afloat("check", str(holder.configuration)).stdout
     assert standby.afloat("drain").returncode == 0
-    (pool,) = (one for one in holder.query("pools") if one["name"] == "own")
-    assert [one["member"] for one in pool["servers"] if one["state"] == "drain"] == [standby.name]
+    wait_until(lambda: [one["member"] for pool in holder.query("pools") for one in pool["servers"] if one["state"] == "drain"]
+               == [standby.name], 5, "the drain of its server")
     assert standby.afloat("undrain").returncode == 0
     time.sleep(5)
     standby.host.run("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; "

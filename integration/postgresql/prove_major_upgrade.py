@@ -33,6 +33,10 @@ def steps() -> list[str]:
     return re.split(r"(?m)^\*\*\d+\. ", section)[1:]
 
 
+def run_on(machines: list[Machine], script: str) -> None:
+    at_once(lambda machine: machine.run("bash", "-ec", script, timeout=300), machines)
+
+
 def carry_out(system: Upgradable, leader: Machine, step: str) -> None:
     """Runs the blocks of a step on the nodes that their first lines name."""
     places = {"every node": system.machines, "the leader": [leader], "every replica": system.others(leader)}
@@ -45,7 +49,7 @@ def carry_out(system: Upgradable, leader: Machine, step: str) -> None:
                 file.write_text(file.read_text().partition("services:")[0] + text[text.index("services:"):])
         else:
             script = APT + re.sub(r"\bn1\b", leader.name, text)
-            at_once(lambda machine, script=script: machine.run("bash", "-ec", script, timeout=300), places[place])
+            run_on(places[place], script)
 
 
 def test_the_commands_of_the_guide_upgrade_a_cluster(stage: Any) -> None:

@@ -23,7 +23,9 @@ extension ClusterRequests {
     }
     if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
       var judge = servingJudge
-      judge.note(own, pools: pools, others: sights.filter { $0.key != plan.node }.compactMap(\.value.serving)) {
+      let others = sights.filter { $0.key != plan.node }.compactMap(\.value.serving)
+      let hearsAll = others.count + 1 == plan.cluster.members.count { $0.role == .voter }
+      judge.note(own, pools: pools, others: others, hearsAll: hearsAll) {
         sharedPools
       }
       servingJudge = judge
@@ -55,7 +57,8 @@ extension ClusterRequests {
 
   /// Servers at a loopback address may run on the holder alone.
   private var sharedPools: Set<String> {
-    let used = Set((plan.balancer?.listeners ?? []).flatMap(\.pools))
+    let binds = Set(bindsOfVIPs ?? [])
+    let used = Set((plan.balancer?.listeners ?? []).filter { !binds.isDisjoint(with: $0.bind) }.flatMap(\.pools))
     let pools = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
     return used.intersection(pools.map(\.name))
   }

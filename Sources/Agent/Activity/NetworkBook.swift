@@ -70,6 +70,8 @@ package struct NetworkBook: Sendable {
   package private(set) var closedPorts: [NodeName: Set<UInt16>] = [:]
   /// By member: the ports that a probe has ever reached.
   private(set) var reachedPorts: [NodeName: Set<UInt16>] = [:]
+  /// The members that a probe has ever reached at their own addresses.
+  private var reachedMembers: Set<NodeName> = []
   /// By member: see `ServingState.gap`.
   private(set) var gaps: [NodeName: String] = [:]
   private var brokenSince: [Way: Instant] = [:]
@@ -101,6 +103,7 @@ package struct NetworkBook: Sendable {
     let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
     for probe in probes where probe.isOpen {
       reachedPorts[probe.member, default: []].insert(probe.port)
+      if probe.vip == nil { reachedMembers.insert(probe.member) }
       if let vip = probe.vip { reachedAt[Endpoint(address: vip, port: probe.port)] = now }
     }
     reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
@@ -123,15 +126,15 @@ package struct NetworkBook: Sendable {
       + Self.change("multicast", before.multicast, faults.multicast)
   }
 
-  /// Also a fault that has not lasted yet.
+  /// Closed ports, also if they have not lasted yet.
   func suspicion(of member: NodeName) -> String? {
     let ports = Set(closedSince.keys.filter { $0.member == member }.map(\.port))
-    return gapSince.keys.first { $0.member == member }?.cause ?? (ports.isEmpty ? nil : ListenerProbe.cause(ports))
+    return ports.isEmpty ? nil : ListenerProbe.cause(ports)
   }
 
   /// Of two members that reach nothing of each other, either may be the one that is cut off.
   private mutating func shareBlame(of holder: NodeName, _ sights: [NodeName: NetworkSights]) {
-    guard let probes = sights[holder]?.listeners, let other = probes.first?.member,
+    guard let probes = sights[holder]?.listeners, let other = probes.first?.member, reachedMembers.contains(other),
       probes.allSatisfy({ $0.member == other && !$0.isOpen }),
       sights[other]?.listeners?.contains(where: \.isOpen) == false
     else { return }

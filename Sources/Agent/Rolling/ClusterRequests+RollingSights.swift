@@ -106,6 +106,8 @@ extension ClusterRequests {
         return "its copy of \(service.name) does not follow"
       }
     }
+    // The run itself may remove a listener, so only a gap in the pools counts.
+    if let serving = report.network?.serving, !serving.deadPools.isEmpty, let gap = serving.gap { return gap }
     return networkBook.suspicion(of: node)
   }
 

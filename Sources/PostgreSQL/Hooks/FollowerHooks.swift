@@ -61,7 +61,7 @@ extension DebianCluster {
     let ended = try connection.ask(
       """
       select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
-        and state is distinct from 'idle' and usename <> '\(Self.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
+        and state is distinct from 'idle' and usename is distinct from '\(Self.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
           and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
       """)
     if !ended.isEmpty { session.notify("ended sessions that held up the replay: \(ended.count)") }

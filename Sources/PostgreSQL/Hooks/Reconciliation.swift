@@ -45,7 +45,7 @@ extension DebianCluster {
       session.storedPassword = nil
       attempt { try restartIfUnusable(connection) }
       if report.isStreaming { attempt { try hideRestoreCommand() } }
-      if !report.isStreaming, leaderFacts != nil { attempt { try endConflictingQueries(connection) } }
+      if !report.isStreaming, leaderFacts != nil { attempt { try releaseHeldReplay(connection) } }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       removeAbandonedCopy()
       attempt { try replaceOwnSource(connection) }
@@ -149,6 +149,13 @@ extension DebianCluster {
     guard !causes.isEmpty, let pid = postmaster else { return }
     session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
     kill(pid, SIGINT)
+  }
+
+  /// A conflict that passes by itself within one check costs no session.
+  private func releaseHeldReplay(_ connection: Connection) throws(HookEnd) {
+    let replay = try ReplayState(connection)
+    if replay.isHeld, session.replayHeldAt == replay.applied { try endConflictingQueries(connection) }
+    session.replayHeldAt = replay.isHeld ? replay.applied : nil
   }
 
   /// A standby from before the first start streams with its own settings until the role exists.

@@ -138,7 +138,7 @@ extension DebianCluster {
     guard !isSwapping else { return }
     let places = [data, wal.path] + tablespaceLinks(in: data).map(\.target)
     let staging = places.map { "\($0)/\(Self.staged)" }.filter { Files.exists($0) }
-    if !staging.isEmpty { try? runOnFiles("timeout", ["1", "rm", "-rf", "--one-file-system", "--"] + staging) }
+    if !staging.isEmpty { _ = try? runOnFiles("timeout", ["1", "rm", "-rf", "--one-file-system", "--"] + staging) }
   }
 
   // MARK: The swap

@@ -1,5 +1,6 @@
 // A rewind and a new copy bring the leader's data directory. The node's own certificates and logs outlast both.
 
+internal import Glibc
 internal import Kernel
 internal import Primitives
 
@@ -12,11 +13,21 @@ extension DebianCluster {
   /// Older directories of logs are removed. A failed rewind and the copy after it make one each.
   private static let maximumLogCount = 4
 
-  /// The content of the TLS files in the data directory, by their paths below it.
+  /// The content of the TLS files in the data directory, by their paths below it. All or none, since a certificate needs its key.
   var ownTLSFiles: [String: [UInt8]] {
-    Self.tlsSettings.reduce(into: [:]) { files, setting in
-      if let name = pathBelowData(settings[setting.key] ?? setting.value) { files[name] = read("\(data)/\(name)") }
+    var files: [String: [UInt8]] = [:]
+    for name in Self.tlsSettings.compactMap({ pathBelowData(settings[$0.key] ?? $0.value) }) {
+      // A key may be readable only by a group of PostgreSQL's user.
+      guard
+        let bytes = read("\(data)/\(name)")
+          ?? (try? runOnFiles("cat", ["--", "\(data)/\(name)"])).map({ Array($0.utf8) })
+      else {
+        session.notify("cannot read \(data)/\(name), so the leader's TLS files replace those here")
+        return [:]
+      }
+      files[name] = bytes
     }
+    return files
   }
 
   func restore(_ files: [String: [UInt8]], in directory: String) throws(HookEnd) {
@@ -38,9 +49,22 @@ extension DebianCluster {
     do throws(HookEnd) {
       try makeDirectory(parent)
       try remove(Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
+      try checkRoom(forLogs: "\(data)/\(name)", in: parent)
       try runOnFiles("mv", ["--no-target-directory", "--", "\(data)/\(name)", kept])
       session.notify("moved the earlier logs to \(kept)")
-    } catch { session.notify("could not keep the earlier logs: \(error.reason)") }
+    } catch {
+      try? remove([kept])
+      session.notify("could not keep the earlier logs: \(error.reason)")
+    }
+  }
+
+  /// On another disk they may take a quarter of the free room.
+  private func checkRoom(forLogs logs: String, in directory: String) throws(HookEnd) {
+    guard Files.status(of: logs)?.st_dev != Files.status(of: directory)?.st_dev else { return }
+    let size = Files.entries(of: logs).reduce(UInt64(0)) {
+      $0 + UInt64(clamping: Files.status(of: "\(logs)/\($1)")?.st_size ?? 0)
+    }
+    guard size <= (Files.freeBytes(in: directory) ?? 0) / 4 else { throw .notHere("\(directory) has too little room") }
   }
 
   /// Nil for a path outside the data directory, and for one that leads by a link or a mount point.

@@ -137,9 +137,10 @@ struct DebianCluster {
   }
 
   /// Runs `cp`, `mkdir` or `rm` as PostgreSQL's user, who controls the links on the way.
-  func runOnFiles(_ name: String, _ arguments: [String]) throws(HookEnd) {
+  @discardableResult
+  func runOnFiles(_ name: String, _ arguments: [String]) throws(HookEnd) -> String {
     let user = ["--reuid=\(account.id)", "--regid=\(account.group)", "--init-groups"]
-    try Self.run("/usr/bin/setpriv", user + [name] + arguments, within: .seconds(24 * 3600), as: name)
+    return try Self.run("/usr/bin/setpriv", user + [name] + arguments, within: .seconds(24 * 3600), as: name)
   }
 
   func remove(_ paths: [String]) throws(HookEnd) {
