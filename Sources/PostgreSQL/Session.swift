@@ -27,6 +27,10 @@ final class Session {
   var streamedMarks: Marks?
   /// The position at which a query held the replay of a replica without a stream.
   var replayHeldAt: UInt64?
+  /// A replica without a stream has received WAL behind this position, and does not replay it.
+  var stuckReplay: (position: UInt64, since: Instant, hasRestarted: Bool)?
+  /// The leader's stream does not get the replay past this position, even after a restart.
+  var unreplayableAt: UInt64?
   /// Earlier probes say nothing about the replica as it is now.
   var comparedSince = Instant(nanoseconds: .min)
   /// A receiver that has taken a member's name.

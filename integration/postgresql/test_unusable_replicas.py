@@ -48,3 +48,20 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     assert count > 100 and system.rows(system.fail_over(leader)) == count
     leader.boot()
     system.wait_for_rows(count)
+
+
+def test_a_replica_with_a_damaged_segment_streams_again(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    replica = system.others(leader)[0]
+    system.sql(replica, "select pg_wal_replay_pause()")
+    for _ in range(2):
+        system.write(100)
+        system.sql(leader, "select pg_switch_wal()")
+    system.write(100)
+    position, name = system.sql(leader, "select pg_current_wal_lsn(), pg_walfile_name(pg_current_wal_lsn())").split("|")
+    system.wait(lambda: system.sql(replica, f"select pg_last_wal_receive_lsn() >= '{position}'") == "t", "the WAL")
+    system.shell(replica, f"dd if=/dev/zero of={DATA}/pg_wal/{name} bs=8k count=1 conv=notrunc")
+    system.sql(replica, "select pg_wal_replay_resume()")
+    system.wait_for_rows(300)
+    assert system.wait_until_ok() is leader

@@ -46,6 +46,7 @@ extension DebianCluster {
       attempt { try restartIfUnusable(connection) }
       if report.isStreaming { attempt { try hideRestoreCommand() } }
       if !report.isStreaming, leaderFacts != nil { attempt { try releaseHeldReplay(connection) } }
+      attempt { try restartIfReplayIsStuck(report, connection) }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       removeAbandonedCopy()
       attempt { try replaceOwnSource(connection) }

@@ -24,6 +24,7 @@ extension DebianCluster {
     if relation == .ahead, let term = replica.history.stretches.compactMap(\.term).last {
       _ = try? write(aheadFile, "\(leader.name)\n\(term)\n", mode: 0o644)
     }
+    if relation == .canFollow, replica.history.applied == session.unreplayableAt { return .tooOld }
     return relation != .canFollow && isAhead(of: leader) ? .ahead : relation
   }
 

@@ -54,6 +54,29 @@ extension DebianCluster {
     kill(pid, SIGTERM)
   }
 
+  private static let stuckTime = TimeSpan.seconds(10)
+
+  /// PostgreSQL rereads a damaged segment for ever if it has received that once, and ends each new receiver before it connects.
+  /// A restart fetches the segment again. If the leader's file is the damaged one, only the archive or a new copy helps.
+  func restartIfReplayIsStuck(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
+    guard let history = report.history, let leader = leaderPeer, let postmaster else { return }
+    if session.stuckReplay?.position != history.applied { session.stuckReplay = nil }
+    let now = Clock.monotonic
+    guard !report.isStreaming, history.end > history.applied, leaderFacts?.relation == .canFollow,
+      session.probes.lastingError(of: leader.name) == nil, try !ReplayState(connection).isHeld
+    else {
+      session.stuckReplay?.since = now
+      return
+    }
+    let stuck = session.stuckReplay ?? (history.applied, now, false)
+    session.stuckReplay = stuck
+    guard now >= stuck.since + Self.stuckTime else { return }
+    guard !stuck.hasRestarted else { return session.unreplayableAt = history.applied }
+    session.stuckReplay = (history.applied, now, true)
+    session.notify("restarts the replica, which cannot replay the WAL at \(history.applied.lsn)")
+    kill(postmaster, SIGINT)
+  }
+
   /// A clean-up of old files takes the history first. Without it nobody can copy from this server, or follow it to a new timeline.
   func keepHistoryFile() throws(HookEnd) {
     guard let postmaster else { return }
