@@ -28,15 +28,15 @@ package enum PostgreSQLHooks {
   private static let urgent = ["promote", "follow", "demote", "sync"]
   private static let hurry = TimeSpan.milliseconds(700)
 
-  /// Returns the exit status.
+  /// Returns the exit status. No output is left in a buffer.
   package static func run(_ words: [String], environment: [String: String]) -> Int32 {
     guard let hook = words.first, hook != "--help", hook != "-h" else {
-      print(usage, terminator: "")
+      writeLine(String(usage.dropLast()), to: STDOUT_FILENO)
       return words.isEmpty ? 6 : 0
     }
     if hook == HookCall.command { return serve() }
     let answer = answer(words, environment, Session())
-    if !answer.output.isEmpty { print(answer.output) }
+    if !answer.output.isEmpty { writeLine(answer.output, to: STDOUT_FILENO) }
     if !answer.reason.isEmpty { writeLine(answer.reason, to: STDERR_FILENO) }
     return answer.status
   }

@@ -14,7 +14,8 @@ extension ConfigurationHistory: StoredConfigurations {}
 @main struct Afloat {
   static func main() async {
     if CommandLine.arguments.first?.hasSuffix("/\(PostgreSQLHooks.programName)") ?? false {
-      exit(PostgreSQLHooks.run(Array(CommandLine.arguments.dropFirst()), environment: hookEnvironment))
+      // The exit handlers of OpenSSL would free memory that a probe's thread still uses.
+      _exit(PostgreSQLHooks.run(Array(CommandLine.arguments.dropFirst()), environment: hookEnvironment))
     }
     if CommandLine.arguments.count == 3, CommandLine.arguments[1] == ACMEProgram.command {
       exit(ACMEProgram.run(user: CommandLine.arguments[2]))
