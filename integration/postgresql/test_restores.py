@@ -43,7 +43,8 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
     for machine in system.machines:
         machine.cut_power()
     first.boot()
-    system.shell(first, f"systemctl stop afloat {UNIT}; rm -r /var/lib/afloat {DATA}; tar -C / -xf /root/snapshot.tar")
+    system.shell(first, f"systemctl stop afloat; systemctl stop {UNIT}")
+    system.shell(first, f"rm -r /var/lib/afloat {DATA}; tar -C / -xf /root/snapshot.tar")
     first.run("systemctl", "start", "afloat")
     second, third = system.others(first)
     second.boot()
