@@ -9,7 +9,10 @@ SAVE = f"tar -C / -cf /root/snapshot.tar var/lib/afloat {DATA[1:]} || [ $? = 1 ]
 
 def set_back(system, leader):
     """Starts the leader's old data by hand, on the same timeline, while the service is paused."""
-    system.shell(leader, f"afloat pause db; systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}")
+    leader.run("afloat", "pause", "db")
+    for replica in system.others(leader):
+        system.wait(lambda: system.sql(replica, "show wal_retrieve_retry_interval") == "5s", "a replica that reconnects late")
+    system.shell(leader, f"systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}")
     system.wait_for_status(leader, "^CRITICAL")
     code = leader.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--unix-socket", "/run/afloat/afloat.sock", "http://a/v1/leader/db")
     assert code.stdout == "503"

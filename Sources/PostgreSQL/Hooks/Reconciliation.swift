@@ -184,6 +184,7 @@ extension DebianCluster {
       session.streamedMarks = facts.marks
       forgetBeingAhead()
     }
+    if terms.isPaused, replay.sender == leader.address { delayReconnection(to: leader) }
     guard !report.isStreaming else { return }
     if let relation = facts?.relation, let replica {
       report.isAhead = remember(relation, of: replica, to: leader) == .ahead
@@ -196,6 +197,12 @@ extension DebianCluster {
       session.comparedSince = Clock.monotonic
     }
     if mayFollow { report.isDetached = false }
+  }
+
+  /// A snapshot can be back within a moment. The check that detaches a paused replica must come before its next attempt to connect.
+  private func delayReconnection(to leader: Peer) {
+    guard settings["primary_conninfo"] == source(leader) else { return }
+    if (try? setSource(leader, reconnectsLate: true)) == true { reload() }
   }
 
   /// A leader probes too: nobody else would try the port of its only replica.

@@ -153,10 +153,10 @@ extension DebianCluster {
 
   /// Nil: follow nobody. True if that is new.
   @discardableResult
-  func setSource(_ peer: Peer?) throws(HookEnd) -> Bool {
+  func setSource(_ peer: Peer?, reconnectsLate: Bool = false) throws(HookEnd) -> Bool {
     let slot = peer == nil ? "" : Self.slot(of: terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
-    let retry = peer == nil ? "5s" : "100ms"
+    let retry = peer == nil || reconnectsLate ? "5s" : "100ms"
     let lines = [
       ("primary_conninfo", source(peer)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
     ]
