@@ -166,7 +166,7 @@ class Pair:
     def __init__(self, lan, server):
         self.lan = lan
         self.cluster = Cluster(
-            lan, backends=[Dripping(server)], pool_options={"check": "none"}, extra=["balancer: {stop_timeout: 8s}"], heartbeat="100ms",
+            lan, backends=[Dripping(server)], pool_options={"check": "none"}, extra=["balancer: {stop_timeout: 8s}"],
             vip_options={"prefer": "[n1, n2]", "failback": "at_once"})
         self.cluster.start()
         self.giver, self.other = self.cluster["n1"], self.cluster["n2"]

@@ -13,8 +13,8 @@ from database_versions import minor_update_files, minor_versions, pinned
 
 from lab import Machine, wait_until
 
-# Seconds. A gap is a few seconds at most. If all nodes are updated at once, the time of apt comes on top.
-LONGEST_GAP = 20
+# Seconds. A gap is a few seconds at most, or lasts as long as dpkg if all nodes are updated at once.
+LONGEST_GAP = 40
 
 
 def running_program(machine: Machine) -> str:
@@ -46,7 +46,7 @@ def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage: Any) -> None:
         machine.run("apt-get", "install", "--yes", "--reinstall", *files, timeout=300)
         print(f"apt took {time.monotonic() - began:.1f} s on {machine.name}")
 
-    spans, outages = {}, {}
+    spans = {}
     try:
         wait_for_writes()
         # The gap of a failover is the yardstick.
@@ -61,7 +61,6 @@ def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage: Any) -> None:
             name = ", ".join(f"{one.name} ({'leader' if one is system.holder() else 'replica'})" for one in machines)
             began = time.time()
             at_once(install, machines)
-            outages[name] = time.time() - began if len(machines) > 1 else 0
             system.wait_until_ok()
             for machine in machines:
                 assert running_program(machine) == "/usr/lib/postgresql/15/bin/postgres", name
@@ -80,5 +79,5 @@ def test_apt_updates_every_node_under_pgbench_and_pgbouncer(stage: Any) -> None:
         print(f"{way}: {len(client.writes)} writes, {len(client.aborts)} aborted runs")
         assert client.hangs == 0, way
         assert judge(client.writes, [], rows).sound, way
-    assert all(gap < outages.get(name, 0) + LONGEST_GAP for (name, _), gap in gaps.items()), gaps
+    assert max(gaps.values()) < LONGEST_GAP
     assert untouched.copied_anew() == []
