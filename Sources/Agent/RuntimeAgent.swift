@@ -195,7 +195,7 @@ package enum AgentProgram {
       acme.warnings + sites.warnings + [events.failure, accessLog.failure].compactMap { $0 }
     }
     environment.warners.append { await network.warnings }
-    environment.warners.append { [file = options.configurationFile] in
+    environment.startErrors = { [file = options.configurationFile] in
       LoadedConfiguration.faultsOfSecrets(of: board.configuration, file: file, read: ConfigurationFiles.read)
         .map { "the agent would not start again: \($0)" }
     }

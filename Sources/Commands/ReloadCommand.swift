@@ -25,7 +25,7 @@ struct ReloadCommand: ParsableCommand {
   @Flag(help: "With --all: the members' files may differ.")
   var allowDifferent = false
 
-  @Flag(help: "Apply the file although a pool in use loses its last server.")
+  @Flag(help: "Apply the file although it has no listeners, or a pool in use loses its last server.")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions

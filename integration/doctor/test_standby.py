@@ -134,7 +134,9 @@ def test_a_key_that_would_stop_the_next_start_is_named(stage):
     agent = stage.cluster(nodes=2, heartbeat="100ms").holder()
     for key in Path(agent.configuration).parent.glob("*.key"):
         key.chmod(0o640)
-    assert any("would not start again" in one and "chmod 600" in one for one in agent.query("status")["warnings"])
+    status = agent.query("status")
+    assert status["verdict"] == "DEGRADED"
+    assert any("would not start again" in one and "chmod 600" in one for one in status["reasons"])
 
 
 def test_a_node_that_stood_still_is_not_said_to_start(stage):

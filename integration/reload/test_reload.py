@@ -124,6 +124,18 @@ def test_a_port_comes_and_goes(pool):
     assert [item["bind"] for item in pool.agent.query("listeners")] == [[f"{node.address}:80"]]
 
 
+def test_a_file_that_is_cut_short_before_its_listeners_is_refused(stage):
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    agent = cluster.holder()
+    with open(agent.configuration) as file:
+        agent.write(file.read().partition("listeners:")[0])
+    done = agent.afloat("reload")
+    assert done.returncode == 2 and "has no listeners" in done.stderr and "--force" in done.stderr
+    assert agent.query("listeners")
+    assert agent.afloat("reload", "--force").returncode == 0
+    assert agent.query("listeners") == []
+
+
 def test_a_port_that_another_program_has_is_refused(pool):
     node = pool.lan.nodes[0]
     other = node.start("/usr/bin/python3", "-m", "http.server", "8090", log="other.log")

@@ -27,6 +27,7 @@ package struct APIEnvironment: Sendable {
   package var membership: (any MembershipRequests)?
   package var alerts: (any AlertRequests)?
   package var dns: @Sendable () -> APIDNS? = { nil }
+  package var startErrors: @Sendable () -> [String] = { [] }
   /// Further sources of the warnings in `status`.
   package var warners: [@Sendable () async -> [String]] = []
 
@@ -62,6 +63,7 @@ package struct APIEnvironment: Sendable {
       addressDifferences: await requests.addressDifferences())
     sources.network = await requests.networkFaults()
     sources.fallbackReason = board.isFallback ? board.refusal : nil
+    sources.startErrors = startErrors()
     sources.clocksAhead = await requests.clocksAhead()
     sources.serviceViews = await requests.serviceViews()
     sources.formerVoters = await requests.formerVoters()

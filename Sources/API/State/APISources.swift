@@ -23,6 +23,8 @@ package struct APISources: Sendable {
   package var network = NetworkFaults()
   /// See `ConfigurationBoard.isFallback`.
   package var fallbackReason: String?
+  /// The next restart or upgrade would leave the agent down for these reasons.
+  package var startErrors: [String] = []
   /// See `OperatorRequests`.
   package var formerVoters: [NodeName] = []
   package var addressDifferences: [AddressDifference]

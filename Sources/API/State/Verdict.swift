@@ -20,7 +20,7 @@ package enum Verdict {
     degraded += sources.certificates.reasons
     judgeMembers(sources, &degraded)
     judgePaths(sources, &degraded)
-    degraded += sources.network.links + [sources.fallbackReason].compactMap(\.self)
+    degraded += sources.network.links + [sources.fallbackReason].compactMap(\.self) + sources.startErrors
     degraded += sources.network.fallbacks.filter { $0 != sources.node }.map {
       "\($0) has refused its configuration file, and runs on the last accepted one (afloat status there says why)"
     }

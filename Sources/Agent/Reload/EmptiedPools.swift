@@ -1,4 +1,5 @@
-// Pools that a reload would leave without a server while clients use them. More often than not a label is mistyped.
+// Pools that a reload would leave without a server while clients use them. More often than not a label is mistyped,
+// or the file is cut short.
 
 internal import API
 internal import Control
@@ -9,6 +10,7 @@ struct EmptiedPools {
 
   /// These had a server, and clients were sent there.
   private var emptied: [String] = []
+  private var remedy = "add servers first"
   private(set) var warnings: [String] = []
 
   /// The pools of both configurations have the zone's servers.
@@ -24,6 +26,12 @@ struct EmptiedPools {
             return order?.administration ?? .ready == .ready && order?.weight ?? server.weight > 0
           }
       }
+    }
+    if !before.listeners.isEmpty, after.listeners.isEmpty {
+      let words = "the file has no listeners, so this node would serve no client"
+      warnings.append(words)
+      emptied.append(words)
+      remedy = "check that the file is complete"
     }
     let (wasUsed, isUsed) = (used(before), used(after))
     for pool in after.pools where isUsed.contains(pool.name) && isEmpty(pool.name, in: after) {
@@ -41,6 +49,6 @@ struct EmptiedPools {
     emptied.isEmpty
       ? nil
       : Refusal(
-        409, "\(emptied.shortList) (add servers first, or override with \(Self.override))", override: Self.override)
+        409, "\(emptied.shortList) (\(remedy), or override with \(Self.override))", override: Self.override)
   }
 }
