@@ -1,5 +1,5 @@
 // swift-tools-version: 6.3
-// The rooms of Afloat, from the bottom up. docs/ARCHITECTURE.md says what each owns; Tests/TidyTests checks the arrows.
+// The modules of Afloat, layer by layer. docs/ARCHITECTURE.md says what each owns; Tests/TidyTests checks the arrows.
 import PackageDescription
 
 let swift: [SwiftSetting] = [
@@ -27,9 +27,9 @@ enum Optimized {
   }
 }
 
-/// A room in plain Swift. `inlined`: its small functions are inlined into the rooms above it, in release builds; for what runs
+/// A module in plain Swift. `inlined`: its small functions are inlined into the modules above it, in release builds; for what runs
 /// with every heartbeat. (Without these flags nothing with `package` access is, not even what is marked `@inlinable`.)
-func room(
+func module(
   _ name: String, _ dependencies: [Target.Dependency] = [], inlined: Bool = false, optimized: Optimized = .inRelease,
   plugins: [Target.PluginUsage] = [], exclude: [String] = []
 ) -> Target {
@@ -54,6 +54,216 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
   .testTarget(name: name, dependencies: dependencies, swiftSettings: swift)
 }
 
+/// The modules of one directory below Sources, and their tests in the same directory below Tests.
+func layer(_ directory: String, _ targets: [Target]) -> [Target] {
+  for target in targets { target.path = "\(target.isTest ? "Tests" : "Sources")/\(directory)/\(target.name)" }
+  return targets
+}
+
+let targets: [[Target]] = [
+  layer(
+    "Base",
+    [
+      module("Primitives", inlined: true, optimized: .always),
+      module("Patterns", ["CPCRE2"]),
+      module("Kernel", ["CLinux", "CNetlink", "Primitives"]),
+      module("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
+      module("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
+      module("TLS", ["COpenSSL", "Primitives", "Control"]),
+      tests("PrimitivesTests", ["Primitives"]),
+      tests("PatternsTests", ["Patterns"]),
+      tests("TLSTests", ["TLS", "Control"]),
+      tests("KernelTests", ["CLinux", "Kernel", "Primitives"]),
+      tests("GateTests", ["Gate", "Kernel", "Primitives"]),
+      tests("CryptographyTests", ["Cryptography", "Wire", "Primitives"]),
+    ]),
+  layer(
+    "C",
+    [
+      .target(name: "CLinux", dependencies: ["CNetlink"], linkerSettings: [.linkedLibrary("cap")]),
+      .target(
+        name: "CGate", dependencies: ["CNetlink"], exclude: ["kernel"], linkerSettings: [.linkedLibrary("bpf")]),
+      .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
+      .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
+      .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
+      .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
+      .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
+      .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
+      .target(name: "CEmptyICU"),
+      .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+    ]),
+  layer(
+    "Election",
+    [
+      module("Wire", ["Primitives"], inlined: true, optimized: .always),
+      module("Membership", ["Primitives"], inlined: true, optimized: .always),
+      module("Election", ["Primitives", "Membership"], inlined: true, optimized: .always),
+      module("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"], optimized: .always),
+      module("Quorum", ["Primitives"], inlined: true, optimized: .always),
+      module(
+        "Elector",
+        ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Kernel", "Cryptography", "Control"]),
+      tests("WireTests", ["Wire", "Primitives", "Cryptography"]),
+      tests("MembershipTests", ["Membership", "Primitives"]),
+      tests("ElectionTests", ["Election", "Membership", "Primitives"]),
+      tests("ClusterNodeTests", ["ClusterNode", "Wire", "Membership", "Election", "Quorum", "Primitives"]),
+      tests("QuorumTests", ["Quorum", "Primitives"]),
+      tests(
+        "ElectorTests",
+        ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),
+    ]),
+  layer(
+    "Proxy",
+    [
+      module("DNS", ["Primitives"]),
+      module("Health", ["Primitives"]),
+      module("Balancing", ["Primitives", "Health"], optimized: .always),
+      module("HTTP1", ["Primitives"], optimized: .always),
+      module("ProxyProtocol", ["Primitives"]),
+      module("Routing", ["Primitives", "HTTP1", "Patterns"]),
+      module("HTTP2", ["CNGHTTP2", "HTTP1"]),
+      module(
+        "Balancer",
+        [
+          "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
+          "TLS", "HTTP2", "DNS",
+        ]),
+      tests("DNSTests", ["DNS", "Primitives"]),
+      tests("HealthTests", ["Health", "Primitives"]),
+      tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
+      tests("HTTP1Tests", ["HTTP1", "Primitives"]),
+      tests("HTTP2Tests", ["HTTP2"]),
+      tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
+      tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives"]),
+      tests("BalancerTests", ["Balancer", "Balancing", "Health", "HTTP1", "Control", "Primitives", "Kernel"]),
+    ]),
+  layer(
+    "Model",
+    [
+      module("Intents", ["Primitives"]),
+      module(
+        "Settings", ["Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
+      module("Control", ["Primitives", "Quorum"]),
+      tests("IntentsTests", ["Intents", "Primitives"]),
+      tests("SettingsTests", ["Settings", "Control", "Primitives"]),
+      tests("ControlTests", ["Control", "Primitives"]),
+    ]),
+  layer(
+    "Agent",
+    [
+      module(
+        "API",
+        [
+          "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
+          .product(name: "Hummingbird", package: "hummingbird"),
+          .product(name: "Logging", package: "swift-log"),
+          .product(name: "NIOCore", package: "swift-nio"),
+          .product(name: "NIOHTTP1", package: "swift-nio"),
+          .product(name: "NIOPosix", package: "swift-nio"),
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ], plugins: ["EmbedStatic"], exclude: ["Static"]),
+      module(
+        "Agent",
+        [
+          "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography",
+          "Control",
+          "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites",
+          "DNSClient",
+          .product(name: "Logging", package: "swift-log"),
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+          .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+        ]),
+      tests("APITests", ["API", "Settings", "Control", "Primitives"]),
+      tests(
+        "AgentTests",
+        [
+          "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
+          "Alerts", "API",
+          .product(name: "Logging", package: "swift-log"),
+        ]),
+    ]),
+  layer(
+    "Features/Services",
+    [
+      module("Services", ["Primitives"]),
+      module("PostgreSQL", ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"]),
+      tests("ServicesTests", ["Services", "Primitives"]),
+      tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
+    ]),
+  layer(
+    "Features/Zone",
+    [
+      module("Zone", ["Primitives", "Intents"]),
+      tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
+    ]),
+  layer(
+    "Features/Sites",
+    [
+      module("Sites", ["Primitives", "Quorum"]),
+      module("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control"]),
+      tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
+      tests("DNSClientTests", ["DNSClient", "Control", "Primitives"]),
+    ]),
+  layer(
+    "Features/Certificates",
+    [
+      module("ACME", ["Primitives"]),
+      module("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
+      module("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
+      tests("ACMETests", ["ACME", "Primitives"]),
+      tests("ACMEClientTests", ["ACMEClient", "ACME"]),
+      tests("CertificatesTests", ["Certificates", "Control", "Settings", "Primitives"]),
+    ]),
+  layer(
+    "Features/Alerts",
+    [
+      module("Alerts", ["Primitives"]),
+      module("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
+      tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
+    ]),
+  layer(
+    "CLI",
+    [
+      module("Migration", ["Primitives"], optimized: .never),
+      module(
+        "Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: .never),
+      module(
+        "Commands",
+        [
+          "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+          .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        ], optimized: .never),
+      tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
+      tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),
+      tests("CommandsTests", ["Commands", "Control", "Doctor", "Primitives"]),
+    ]),
+  layer(
+    "Programs",
+    [
+      module(
+        "Simulator",
+        [
+          "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
+          "Alerts", "Sites",
+        ], optimized: .always),
+      program(
+        "afloat",
+        [
+          "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "DNSClient", "CEmptyICU",
+          .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        ]),
+      program("afloat-elector", ["Elector"]),
+      program("afloat-balancer", ["Balancer"]),
+      program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
+      tests("SimulatorTests", ["Simulator", "ClusterNode", "Services", "Primitives"]),
+    ]),
+  [
+    .plugin(name: "CompileGate", capability: .buildTool()),
+    .plugin(name: "EmbedStatic", capability: .buildTool()),
+    tests("TidyTests", []),
+  ],
+]
+
 let package = Package(
   name: "afloat",
   products: [
@@ -70,161 +280,7 @@ let package = Package(
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
   ],
-  targets: [
-    // C: constants and calls that Swift cannot import.
-    .target(name: "CLinux", dependencies: ["CNetlink"], linkerSettings: [.linkedLibrary("cap")]),
-    .target(
-      name: "CGate", dependencies: ["CNetlink"], exclude: ["kernel"], linkerSettings: [.linkedLibrary("bpf")]),
-    .plugin(name: "CompileGate", capability: .buildTool()),
-    .plugin(name: "EmbedStatic", capability: .buildTool()),
-    .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),
-    .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
-    .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
-    .target(name: "CPostgreSQL", linkerSettings: [.linkedLibrary("dl")]),
-    .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
-    .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
-    .target(name: "CEmptyICU"),
-    .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-
-    // Pure rooms: no I/O, clock, randomness or logger.
-    room("Primitives", inlined: true, optimized: .always),
-    room("Wire", ["Primitives"], inlined: true, optimized: .always),
-    room("Membership", ["Primitives"], inlined: true, optimized: .always),
-    room("Election", ["Primitives", "Membership"], inlined: true, optimized: .always),
-    room("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"], optimized: .always),
-    room("Quorum", ["Primitives"], inlined: true, optimized: .always),
-    room("Intents", ["Primitives"]),
-    room("Zone", ["Primitives", "Intents"]),
-    room("Services", ["Primitives"]),
-    room("ACME", ["Primitives"]),
-    room("Alerts", ["Primitives"]),
-    room("Sites", ["Primitives", "Quorum"]),
-    room("DNS", ["Primitives"]),
-    room("Migration", ["Primitives"], optimized: .never),
-    room("Health", ["Primitives"]),
-    room("Balancing", ["Primitives", "Health"], optimized: .always),
-    room("HTTP1", ["Primitives"], optimized: .always),
-    room("ProxyProtocol", ["Primitives"]),
-    room("Routing", ["Primitives", "HTTP1", "Patterns"]),
-    room(
-      "Settings", ["Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
-    room(
-      "Simulator",
-      [
-        "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
-        "Alerts", "Sites",
-      ], optimized: .always),
-
-    // Rooms that touch the system.
-    room("Patterns", ["CPCRE2"]),
-    room("Kernel", ["CLinux", "CNetlink", "Primitives"]),
-    room("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
-    room("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
-    room("PostgreSQL", ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"]),
-    room("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
-    room("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
-    room("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
-    room("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control"]),
-    room("Control", ["Primitives", "Quorum"]),
-    room("HTTP2", ["CNGHTTP2", "HTTP1"]),
-    room("TLS", ["COpenSSL", "Primitives", "Control"]),
-    room(
-      "Elector",
-      ["Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Kernel", "Cryptography", "Control"]),
-    room(
-      "Balancer",
-      [
-        "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
-        "TLS", "HTTP2", "DNS",
-      ]),
-    room(
-      "API",
-      [
-        "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
-        .product(name: "Hummingbird", package: "hummingbird"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-      ], plugins: ["EmbedStatic"], exclude: ["Static"]),
-    room(
-      "Agent",
-      [
-        "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography", "Control",
-        "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites",
-        "DNSClient",
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-      ]),
-    room("Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: .never),
-    room(
-      "Commands",
-      [
-        "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ], optimized: .never),
-
-    // Programs.
-    program(
-      "afloat",
-      [
-        "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "DNSClient", "CEmptyICU",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ]),
-    program("afloat-elector", ["Elector"]),
-    program("afloat-balancer", ["Balancer"]),
-    program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
-
-    // Tests.
-    tests("PrimitivesTests", ["Primitives"]),
-    tests("WireTests", ["Wire", "Primitives", "Cryptography"]),
-    tests("MembershipTests", ["Membership", "Primitives"]),
-    tests("ElectionTests", ["Election", "Membership", "Primitives"]),
-    tests("ClusterNodeTests", ["ClusterNode", "Wire", "Membership", "Election", "Quorum", "Primitives"]),
-    tests("SimulatorTests", ["Simulator", "ClusterNode", "Services", "Primitives"]),
-    tests("QuorumTests", ["Quorum", "Primitives"]),
-    tests("ServicesTests", ["Services", "Primitives"]),
-    tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
-    tests("IntentsTests", ["Intents", "Primitives"]),
-    tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
-    tests("ACMETests", ["ACME", "Primitives"]),
-    tests("ACMEClientTests", ["ACMEClient", "ACME"]),
-    tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
-    tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
-    tests("DNSTests", ["DNS", "Primitives"]),
-    tests("DNSClientTests", ["DNSClient", "Control", "Primitives"]),
-    tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
-    tests("HealthTests", ["Health", "Primitives"]),
-    tests("BalancingTests", ["Balancing", "Health", "Primitives"]),
-    tests("HTTP1Tests", ["HTTP1", "Primitives"]),
-    tests("HTTP2Tests", ["HTTP2"]),
-    tests("PatternsTests", ["Patterns"]),
-    tests("TLSTests", ["TLS", "Control"]),
-    tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
-    tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives"]),
-    tests("SettingsTests", ["Settings", "Control", "Primitives"]),
-    tests("KernelTests", ["CLinux", "Kernel", "Primitives"]),
-    tests("GateTests", ["Gate", "Kernel", "Primitives"]),
-    tests("CryptographyTests", ["Cryptography", "Wire", "Primitives"]),
-    tests("CertificatesTests", ["Certificates", "Control", "Settings", "Primitives"]),
-    tests("ControlTests", ["Control", "Primitives"]),
-    tests(
-      "ElectorTests", ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),
-    tests("BalancerTests", ["Balancer", "Balancing", "Health", "HTTP1", "Control", "Primitives", "Kernel"]),
-    tests("APITests", ["API", "Settings", "Control", "Primitives"]),
-    tests(
-      "AgentTests",
-      [
-        "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
-        "Alerts", "API",
-        .product(name: "Logging", package: "swift-log"),
-      ]),
-    tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),
-    tests("CommandsTests", ["Commands", "Control", "Doctor", "Primitives"]),
-    tests("TidyTests", []),
-  ]
+  targets: Array(targets.joined())
 )
 
 // SwiftPM builds one product or all of them. `make build` sets this variable to get the three installed programs alone.

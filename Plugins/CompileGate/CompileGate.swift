@@ -13,7 +13,7 @@ import PackagePlugin
   #endif
 
   func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
-    let sources = context.package.directoryURL.appendingPathComponent("Sources/CGate/kernel")
+    let sources = context.package.directoryURL.appendingPathComponent("Sources/C/CGate/kernel")
     let program = sources.appendingPathComponent("gate.bpf.c")
     let headers = ["GateLayout.h", "deadlines.bpf.h", "ports.bpf.h"].map(sources.appendingPathComponent)
     let object = context.pluginWorkDirectoryURL.appendingPathComponent("gate.bpf.o")

@@ -6,7 +6,7 @@ import PackagePlugin
 
 @main struct EmbedStatic: BuildToolPlugin {
   func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
-    let folder = context.package.directoryURL.appendingPathComponent("Sources/\(target.name)/Static")
+    let folder = target.directoryURL.appendingPathComponent("Static")
     let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter { !$0.hasPrefix(".") }
     let files = names.sorted().map { folder.appendingPathComponent($0) }
     let wrapped = context.pluginWorkDirectoryURL.appendingPathComponent("EmbeddedFiles.swift")

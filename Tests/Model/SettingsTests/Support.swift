@@ -20,7 +20,7 @@ func parse(_ text: String) throws -> Configuration { try Configuration.parse(Arr
 
 enum Samples {
   static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-    .deletingLastPathComponent().appendingPathComponent("cluster")
+    .deletingLastPathComponent().deletingLastPathComponent().appendingPathComponent("cluster")
 
   static let names =
     (try? FileManager.default.contentsOfDirectory(atPath: folder.path))?.filter { $0.hasSuffix(".yaml") }.sorted() ?? []

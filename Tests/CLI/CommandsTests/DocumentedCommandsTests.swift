@@ -6,7 +6,7 @@ import Foundation
 import Testing
 
 @Suite struct DocumentedCommandsTests {
-  private static let root = "/" + #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
+  private static let root = "/" + #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
 
   @Test("the parser accepts the command lines of all pages") func commandsParse() throws {
     let pages = try FileManager.default.contentsOfDirectory(atPath: Self.root + "/docs").filter { $0.hasSuffix(".md") }
