@@ -142,8 +142,11 @@ let targets: [[Target]] = [
     [
       module("Intents", ["Primitives"]),
       module(
-        "Settings", ["Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
+        "Settings",
+        ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
       module("Control", ["Primitives", "Quorum"]),
+      module("APIModel", ["Primitives", "Control"]),
+      tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
       tests("SettingsTests", ["Settings", "Control", "Primitives"]),
       tests("ControlTests", ["Control", "Primitives"]),
@@ -154,7 +157,8 @@ let targets: [[Target]] = [
       module(
         "API",
         [
-          "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control", "Certificates", "TLS",
+          "APIModel", "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control",
+          "Certificates", "TLS",
           .product(name: "Hummingbird", package: "hummingbird"),
           .product(name: "Logging", package: "swift-log"),
           .product(name: "NIOCore", package: "swift-nio"),
@@ -165,7 +169,8 @@ let targets: [[Target]] = [
       module(
         "Agent",
         [
-          "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate", "Cryptography",
+          "APIModel", "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate",
+          "Cryptography",
           "Control",
           "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites",
           "DNSClient",
@@ -173,11 +178,12 @@ let targets: [[Target]] = [
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
         ]),
-      tests("APITests", ["API", "Settings", "Control", "Primitives"]),
+      tests("APITests", ["APIModel", "API", "Settings", "Control", "Primitives"]),
       tests(
         "AgentTests",
         [
-          "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME", "Zone",
+          "APIModel", "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME",
+          "Zone",
           "Alerts", "API",
           .product(name: "Logging", package: "swift-log"),
         ]),
@@ -208,8 +214,9 @@ let targets: [[Target]] = [
     "Features/Certificates",
     [
       module("ACME", ["Primitives"]),
-      module("Certificates", ["COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
-      module("ACMEClient", ["ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
+      module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
+      module(
+        "ACMEClient", ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
       tests("ACMETests", ["ACME", "Primitives"]),
       tests("ACMEClientTests", ["ACMEClient", "ACME"]),
       tests("CertificatesTests", ["Certificates", "Control", "Settings", "Primitives"]),
@@ -218,7 +225,7 @@ let targets: [[Target]] = [
     "Features/Alerts",
     [
       module("Alerts", ["Primitives"]),
-      module("AlertDelivery", ["Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
+      module("AlertDelivery", ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
       tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
     ]),
   layer(
@@ -226,16 +233,17 @@ let targets: [[Target]] = [
     [
       module("Migration", ["Primitives"], optimized: .never),
       module(
-        "Doctor", ["Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"], optimized: .never),
+        "Doctor", ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
+        optimized: .never),
       module(
         "Commands",
         [
-          "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+          "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),
       tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
-      tests("DoctorTests", ["Doctor", "Control", "Kernel", "Settings", "Primitives"]),
-      tests("CommandsTests", ["Commands", "Control", "Doctor", "Primitives"]),
+      tests("DoctorTests", ["APIModel", "Doctor", "Control", "Kernel", "Settings", "Primitives"]),
+      tests("CommandsTests", ["APIModel", "Commands", "Control", "Doctor", "Primitives"]),
     ]),
   layer(
     "Programs",

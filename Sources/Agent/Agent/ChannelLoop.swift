@@ -19,7 +19,7 @@ final class ChannelLoop {
     /// The one being dialed or proved by us.
     var dialing: UInt64?
     var attempts = 0
-    var backOff: TimeSpan
+    var backOff: BackOff
     var dialAt: Instant
   }
 
@@ -90,7 +90,9 @@ final class ChannelLoop {
       link.forget(name)
     }
     for (name, address) in wanted where peers[name] == nil {
-      peers[name] = PeerState(address: address, backOff: settings.timing.firstBackOff, dialAt: now)
+      peers[name] = PeerState(
+        address: address, backOff: BackOff(from: settings.timing.firstBackOff, to: settings.timing.longestBackOff),
+        dialAt: now)
     }
   }
 
@@ -229,10 +231,9 @@ final class ChannelLoop {
 
   /// Doubles up to the limit, with a quarter of jitter to either side.
   private func backOff(_ name: NodeName, _ now: Instant) {
-    guard let state = peers[name] else { return }
-    let quarter = max(1, state.backOff.nanoseconds / 4)
-    peers[name]?.dialAt = now + state.backOff + .nanoseconds(Int64.random(in: -quarter...quarter))
-    peers[name]?.backOff = min(settings.timing.longestBackOff, state.backOff * 2)
+    guard let pause = peers[name]?.backOff.next() else { return }
+    let quarter = max(1, pause.nanoseconds / 4)
+    peers[name]?.dialAt = now + pause + .nanoseconds(Int64.random(in: -quarter...quarter))
   }
 
   private func close(_ token: UInt64, _ why: String) {
@@ -246,7 +247,7 @@ final class ChannelLoop {
       peers[name]?.current = nil
       link.setConnected(name, fault: why)
       // One that lasted is forgiven its earlier failures.
-      if now - connection.startedAt > settings.timing.silence { peers[name]?.backOff = settings.timing.firstBackOff }
+      if now - connection.startedAt > settings.timing.silence { peers[name]?.backOff.reset() }
       link.handler(.disconnected(name, why: why))
     } else if state.current == nil, connection.isDialer {
       link.setConnected(name, fault: why)

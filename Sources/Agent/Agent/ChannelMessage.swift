@@ -3,6 +3,7 @@
 
 package import ACME
 package import API
+package import APIModel
 package import Alerts
 package import Control
 package import Intents

@@ -1,6 +1,7 @@
 // A leader whose firewall has closed its port passes its own checks, and serves no new client. It hands over.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Intents
 internal import Primitives

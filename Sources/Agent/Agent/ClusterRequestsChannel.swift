@@ -2,6 +2,7 @@
 // answered, answers find whoever waits for them.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Intents
 internal import Kernel

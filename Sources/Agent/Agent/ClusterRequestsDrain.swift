@@ -1,7 +1,8 @@
 // The operators' requests themselves: drain, undrain, servers, and moves that another node carries out.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Intents
 internal import Kernel
 package import Primitives

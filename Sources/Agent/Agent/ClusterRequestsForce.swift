@@ -3,6 +3,7 @@
 // A VIP that nobody else can take stays, and so do its clients: they would come back to the same node.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Dispatch
 internal import Intents

@@ -1,6 +1,7 @@
 // Orders to servers and routes: recorded as intents, on every node.
 
 internal import API
+package import APIModel
 package import Control
 internal import Intents
 internal import Kernel

@@ -1,7 +1,8 @@
 // `restart` and `reinit` of one member's database. Each goes to that member, and is answered when it has been accepted.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 internal import Services
 

@@ -1,7 +1,8 @@
 // Operators' requests about stateful services, and the nodes' reports on these. Pauses are intents; the leader does a move.
 
 package import API
-package import Control
+package import APIModel
+internal import Control
 internal import Intents
 internal import Kernel
 internal import Primitives

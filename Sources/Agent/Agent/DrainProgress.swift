@@ -2,6 +2,7 @@
 // drained only when that was observed: every living node has said freshly that it follows the drain and that nothing is
 // left, and the node itself that it holds no VIP and serves nobody behind one.
 
+package import APIModel
 package import Control
 package import Intents
 package import Primitives

@@ -3,7 +3,8 @@
 // majorities share a voter, which knows the first drain when the second is decided.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Intents
 internal import Kernel
 internal import Primitives

@@ -110,11 +110,6 @@ final class HookLoop {
       _ = run.end()
       if let event { runner.failed(event, "the agent stops and it was killed") }
     }
-    for (run, _) in running {
-      for _ in 0..<50 {
-        if run.ended(poller, killsRest: false, { _ in }) != nil { break }
-        Threads.sleep(.milliseconds(2))
-      }
-    }
+    for (run, _) in running { run.abandon(poller) }
   }
 }

@@ -2,7 +2,8 @@
 // permissions of the file. Keys are in files of their own and so are not in here.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Kernel
 internal import Settings
 

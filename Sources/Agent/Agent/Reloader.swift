@@ -2,7 +2,8 @@
 // restart, opened, handed to the children, kept. Whatever fails before the children have it changes nothing.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Kernel
 internal import Logging
 internal import Primitives

@@ -2,6 +2,7 @@
 // when they change. A value without any looking of its own.
 
 package import API
+package import APIModel
 package import Control
 internal import Primitives
 

@@ -107,7 +107,7 @@ final class RequirementLoop {
     answered = answered.filter { wanted.contains($0.key) }
     let now = Clock.monotonic
     for (check, script) in scripts where !wanted.contains(.script(check)) {
-      if let run = script.run { end(run) }
+      if let run = script.run { run.abandon(poller) }
       scripts[check] = nil
     }
     for path in files.keys where !wanted.contains(.file(path)) { files[path] = nil }
@@ -275,18 +275,9 @@ final class RequirementLoop {
     answer(.script(check), met: met, words + remark)
   }
 
-  /// Ends a run that nobody waits for, and reaps it; a process in the kernel's hands is left behind after a while.
-  private func end(_ run: ProgramRun) {
-    _ = run.end()
-    for _ in 0..<100 {
-      if run.ended(poller, killsRest: false, { _ in }) != nil { return }
-      Threads.sleep(.milliseconds(2))
-    }
-  }
-
   private func endScripts() {
     let running = scripts.values.compactMap(\.run)
     for run in running { _ = run.end() }
-    for run in running { end(run) }
+    for run in running { run.abandon(poller) }
   }
 }

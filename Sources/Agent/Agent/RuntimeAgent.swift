@@ -2,6 +2,7 @@
 // order.
 
 internal import API
+internal import APIModel
 internal import Certificates
 internal import Control
 internal import Cryptography

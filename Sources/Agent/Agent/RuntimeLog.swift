@@ -1,7 +1,8 @@
 // Log lines to standard error, as text or JSON. Written on a queue of their own: a reader of the other end that has stopped
 // (a full pipe, a stuck journal) must not stop supervision, so lines are dropped and counted instead.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Dispatch
 internal import Glibc
 internal import Kernel

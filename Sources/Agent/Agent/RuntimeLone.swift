@@ -1,6 +1,7 @@
 // Operators' requests on a node that has no cluster: orders to servers act here, and are kept over restarts of the agent.
 
 package import API
+package import APIModel
 package import Control
 internal import FoundationEssentials
 internal import Kernel

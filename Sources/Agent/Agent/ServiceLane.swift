@@ -2,6 +2,7 @@
 // nothing. Everything happens on a queue of its own; hooks run on another one, one after the other.
 
 internal import API
+internal import APIModel
 package import Control
 internal import Dispatch
 internal import Kernel

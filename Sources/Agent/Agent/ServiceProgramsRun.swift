@@ -38,11 +38,11 @@ package final class ServiceProgramRunner: Sendable {
 
   private let interruption: WakeUp
   /// The program that `call` has left running. It ends when its input is closed.
-  private let resident = Mutex<ServiceProgramRun?>(nil)
+  private let resident = Mutex<ChildRun?>(nil)
 
   package init() throws { interruption = try WakeUp() }
 
-  deinit { if let run = resident.withLock({ $0.take() }) { run.kill() } }
+  deinit { if let run = resident.withLock({ $0.take() }) { run.kill(within: Self.patienceAfterKill) } }
 
   /// A hook begins: what was interrupted before does not concern it.
   package func begin() { interruption.clear() }
@@ -54,145 +54,89 @@ package final class ServiceProgramRunner: Sendable {
   package func run(
     _ path: String, _ arguments: [String], environment: [String], within limit: TimeSpan, keepsOutput: Bool = false
   ) -> ServiceProgramEnd {
-    unlessInterrupted { poller throws(SystemError) in
-      let run = ServiceProgramRun(
-        try Program(path, arguments: arguments, environment: environment, errorsApart: keepsOutput), keepsOutput)
-      return run.wait(poller, until: Clock.monotonic + limit).end
+    unlessInterrupted { () throws(SystemError) in
+      let run = ChildRun(try Program(path, arguments: arguments, environment: environment, errorsApart: keepsOutput))
+      return try wait(for: run, within: limit, Output(keepsOutput: keepsOutput), isCall: false)
     }
   }
 
   /// As `run`, for a program that stays between hooks and so keeps its connections. It is started anew after it has ended or was killed.
   func call(_ path: String, _ call: HookCall, within limit: TimeSpan) -> ServiceProgramEnd {
-    unlessInterrupted { poller throws(SystemError) in
-      let kept = resident.withLock { $0.take() }.flatMap { $0.isAlive ? $0 : nil }
-      let run: ServiceProgramRun
-      if let kept {
+    unlessInterrupted { () throws(SystemError) in
+      let run: ChildRun
+      if let kept = resident.withLock({ $0.take() }), kept.isRunning {
         run = kept
       } else {
-        run = ServiceProgramRun(
-          try Program(path, arguments: [HookCall.command], environment: [], errorsApart: true, takesInput: true), true)
+        run = ChildRun(
+          try Program(path, arguments: [HookCall.command], environment: [], errorsApart: true, takesInput: true))
       }
-      let (end, stays) = run.wait(poller, until: Clock.monotonic + limit, after: call)
-      if stays { resident.withLock { $0 = run } }
-      return end
+      // A program that does not take its call has ended or hangs; the wait notices both.
+      if let line = try? JSONEncoder().encode(call) { _ = run.tell(Array(line) + [UInt8(ascii: "\n")]) }
+      return try wait(for: run, within: limit, Output(keepsOutput: true), isCall: true)
     }
   }
 
-  private func unlessInterrupted(
-    _ work: (borrowing Poller) throws(SystemError) -> ServiceProgramEnd
-  ) -> ServiceProgramEnd {
+  private func unlessInterrupted(_ work: () throws(SystemError) -> ServiceProgramEnd) -> ServiceProgramEnd {
     do throws(SystemError) {
-      let poller = try Poller(capacity: 4)
-      try poller.add(interruption.descriptor.raw, .read, token: Token.interruption.rawValue)
+      let poller = try Poller(capacity: 1)
+      try poller.add(interruption.descriptor.raw, .read, token: 0)
       if poller.wait(timeout: .zero) > 0 { return ServiceProgramEnd(way: .interrupted) }
-      return try work(poller)
+      return try work()
     } catch {
       return ServiceProgramEnd(way: .notStarted(error.description))
     }
   }
+
+  /// Waits for the program's end, or for its answer to a call, after which it stays.
+  private func wait(for run: ChildRun, within limit: TimeSpan, _ output: Output, isCall: Bool)
+    throws(SystemError) -> ServiceProgramEnd
+  {
+    var output = output
+    var answer: ServiceProgramEnd?
+    let outcome = try run.wait(
+      until: Clock.monotonic + limit, interruption: interruption.descriptor.raw,
+      output: { bytes, stream in
+        output.take(bytes, stream)
+        if isCall, answer == nil, stream == .output { answer = output.answer }
+      }, while: { answer == nil })
+    var end = ServiceProgramEnd(way: .late)
+    if case .ended(let ending) = outcome {
+      end.way = ending.way
+    } else if answer != nil {
+      resident.withLock { $0 = run }
+    } else {
+      if outcome == .interrupted { end.way = .interrupted }
+      run.kill(within: Self.patienceAfterKill)
+    }
+    if let answer { return answer }
+    output.lines.finish { output.last.append($0) }
+    end.output = output.bytes
+    end.lines = output.last.suffix(Self.keptLines)
+    if isCall, end.isGood { end.way = .signalled("it ended without an answer") }
+    return end
+  }
 }
 
-private enum Token: UInt64 { case interruption, end, output, errors }
+private struct Output {
+  /// Standard output goes into `bytes` instead of the lines.
+  let keepsOutput: Bool
+  var bytes: [UInt8] = []
+  var lines = OutputLines()
+  var last: [String] = []
 
-/// One run. Shared with the thread that waits for a program which cannot be killed.
-private final class ServiceProgramRun: Sendable {
-  /// Its last words fit into the pipe, which holds 64 KiB.
-  private static let readsAtEnd = 17
-  private let program: Program
-  private let keepsOutput: Bool
-
-  init(_ program: consuming Program, _ keepsOutput: Bool) {
-    self.program = program
-    self.keepsOutput = keepsOutput
-  }
-
-  var isAlive: Bool { program.ending() == nil }
-
-  /// Waits for the program's end, or for its answer to `call`, after which it stays.
-  func wait(
-    _ poller: borrowing Poller, until deadline: Instant, after call: HookCall? = nil
-  ) -> (end: ServiceProgramEnd, stays: Bool) {
-    // A program that does not take its call has ended or hangs; the loop notices both.
-    if let call, let line = try? JSONEncoder().encode(call) { _ = program.tell(Array(line) + [UInt8(ascii: "\n")]) }
-    var words = Words()
-    var end = ServiceProgramEnd(way: .late)
-    do throws(SystemError) {
-      try poller.add(program.processDescriptor, .read, token: Token.end.rawValue)
-      try poller.add(program.outputDescriptor, .read, token: Token.output.rawValue)
-      if let errors = program.errorDescriptor { try poller.add(errors, .read, token: Token.errors.rawValue) }
-    } catch {
-      kill()
-      return (ServiceProgramEnd(way: .notStarted(error.description)), false)
-    }
-    waiting: while Clock.monotonic < deadline {
-      for index in 0..<poller.wait(timeout: deadline - Clock.monotonic) {
-        switch Token(rawValue: poller.token(index)) {
-        case .end:
-          // Processes that it left in the background may go on; their output goes nowhere.
-          guard let ending = program.ending() else { continue }
-          _ = read(&words, fromErrors: false, times: Self.readsAtEnd)
-          _ = read(&words, fromErrors: true, times: Self.readsAtEnd)
-          end.way = ending.way
-          break waiting
-        case .output:
-          if !read(&words, fromErrors: false, times: 1) { poller.remove(program.outputDescriptor) }
-          if call != nil, let answer = words.answer { return (answer, true) }
-        case .errors:
-          if !read(&words, fromErrors: true, times: 1), let raw = program.errorDescriptor { poller.remove(raw) }
-        case .interruption, nil:
-          end.way = .interrupted
-          break waiting
-        }
-      }
-    }
-    if end.way == .late || end.way == .interrupted { kill() }
-    words.lines.finish { words.last.append($0) }
-    end.output = words.output
-    end.lines = words.last.suffix(ServiceProgramRunner.keptLines)
-    if call != nil, end.isGood { end.way = .signalled("it ended without an answer") }
-    return (end, false)
-  }
-
-  private struct Words {
-    var output: [UInt8] = []
-    var lines = OutputLines()
-    var last: [String] = []
-
-    var answer: ServiceProgramEnd? {
-      guard output.last == UInt8(ascii: "\n"),
-        let answer = try? JSONDecoder().decode(HookAnswer.self, from: Data(output))
-      else { return nil }
-      return ServiceProgramEnd(way: .exited(answer.status), output: Array(answer.output.utf8), lines: [answer.reason])
+  mutating func take(_ new: ArraySlice<UInt8>, _ stream: ChildRun.Stream) {
+    if keepsOutput, stream == .output {
+      bytes += new.prefix(ServiceProgramRunner.maximumOutput - bytes.count)
+    } else {
+      lines.take(new) { last.append($0) }
+      last = last.suffix(ServiceProgramRunner.keptLines)
     }
   }
 
-  /// False when nothing more will come.
-  private func read(_ words: inout Words, fromErrors: Bool, times: Int) -> Bool {
-    var room = [UInt8](repeating: 0, count: 4096)
-    for _ in 0..<times {
-      guard let bytes = fromErrors ? program.readErrors(&room) : program.read(&room) else { return true }
-      if bytes.isEmpty { return false }
-      if keepsOutput, !fromErrors {
-        words.output += bytes.prefix(ServiceProgramRunner.maximumOutput - words.output.count)
-      } else {
-        words.lines.take(bytes) { words.last.append($0) }
-        words.last = words.last.suffix(ServiceProgramRunner.keptLines)
-      }
-    }
-    return true
-  }
-
-  func kill() {
-    program.killTree()
-    let deadline = Clock.monotonic + ServiceProgramRunner.patienceAfterKill
-    while program.ending() == nil {
-      if Clock.monotonic >= deadline { return reapLater() }
-      Threads.sleep(.milliseconds(1))
-    }
-  }
-
-  private func reapLater() {
-    try? Threads.start("reaper") { [self] in while program.ending() == nil { Threads.sleep(.milliseconds(100)) } }
+  var answer: ServiceProgramEnd? {
+    guard bytes.last == UInt8(ascii: "\n"), let answer = try? JSONDecoder().decode(HookAnswer.self, from: Data(bytes))
+    else { return nil }
+    return ServiceProgramEnd(way: .exited(answer.status), output: Array(answer.output.utf8), lines: [answer.reason])
   }
 }
 

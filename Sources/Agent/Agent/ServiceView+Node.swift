@@ -1,5 +1,6 @@
 // A node's part in a service, as operators see it.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Services

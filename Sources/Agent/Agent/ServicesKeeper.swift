@@ -2,6 +2,7 @@
 // drains.
 
 internal import API
+package import APIModel
 package import Control
 internal import Kernel
 package import Primitives

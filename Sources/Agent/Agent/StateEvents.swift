@@ -2,7 +2,8 @@
 // on a queue of its own, so that a slow disk delays nothing; at 8 MiB the file becomes events.jsonl.1.
 
 internal import API
-package import Control
+package import APIModel
+internal import Control
 internal import Dispatch
 internal import FoundationEssentials
 internal import Kernel

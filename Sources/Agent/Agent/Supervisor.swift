@@ -3,6 +3,7 @@
 // wakes it.
 
 package import API
+package import APIModel
 package import Control
 internal import Kernel
 package import Logging

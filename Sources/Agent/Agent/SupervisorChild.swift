@@ -1,5 +1,6 @@
 // One child of the agent: its process, its control socket, what waits to be sent to it, and when it is started again.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -27,7 +28,7 @@ struct Child: ~Copyable {
   private var process: ChildProcess?
   private var socket: ControlSocket?
   private var waiting: [Waiting] = []
-  private var backOff = BackOff()
+  private var backOff = RestartDelay()
   private(set) var startedAt = Instant(nanoseconds: 0)
   /// Nil: running, or not to be started again.
   var restartAt: Instant?

@@ -2,6 +2,7 @@
 // operators wait for.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Glibc
 internal import Kernel

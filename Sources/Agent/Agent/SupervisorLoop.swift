@@ -2,6 +2,7 @@
 // It makes no call that can block: log lines and events are written elsewhere, a dead elector's addresses are the guardian's.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Glibc
 internal import Kernel

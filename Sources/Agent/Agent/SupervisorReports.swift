@@ -1,6 +1,7 @@
 // Starting the children, and what follows from what they report and from their end.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Logging

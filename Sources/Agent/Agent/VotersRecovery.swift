@@ -1,7 +1,8 @@
 // After the loss of a majority for good nobody can agree on anything, and no program can know that the others are gone: an operator
 // says so. The document that is written here has a higher era than any other, so every agent that meets this one takes it over.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Kernel
 internal import Primitives
 internal import Quorum

@@ -167,28 +167,14 @@ extension Program {
   package static func run(
     _ path: String, arguments: [String], limit: Int, timeout: TimeSpan
   ) throws(SystemError) -> Result {
-    let program = try Program(
-      path, arguments: arguments, environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"])
-    let poller = try Poller(capacity: 1)
-    try poller.add(program.outputDescriptor, .read, token: 0)
-    let deadline = Clock.monotonic + timeout
+    let run = ChildRun(
+      try Program(path, arguments: arguments, environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"]))
     var output: [UInt8] = []
-    var room = [UInt8](repeating: 0, count: 64 * 1024)
-    while output.count <= limit, Clock.monotonic < deadline {
-      guard let bytes = program.read(&room) else {
-        _ = poller.wait(timeout: deadline - Clock.monotonic)
-        continue
-      }
-      if bytes.isEmpty { break }
-      output += bytes
-    }
-    // Its end follows that of its output, if that was not the reason to stop.
-    while output.count <= limit, Clock.monotonic < deadline {
-      if let ending = program.ending() { return Result(ending: ending, output: output) }
-      Threads.sleep(.milliseconds(1))
-    }
-    program.killGroup()
-    while program.ending() == nil { Threads.sleep(.milliseconds(1)) }
+    let outcome = try run.wait(
+      until: Clock.monotonic + timeout, output: { bytes, _ in output += bytes }, while: { output.count <= limit })
+    if case .ended(let ending) = outcome { return Result(ending: output.count <= limit ? ending : nil, output: output) }
+    run.killGroup()
+    run.reap(within: .seconds(2))
     return Result(ending: nil, output: output)
   }
 }

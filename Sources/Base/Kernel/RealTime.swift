@@ -4,23 +4,35 @@
 internal import CLinux
 internal import Glibc
 
+/// The part of real time that the system has refused, with the message.
+package enum RealTimeRefusal: Sendable, CustomStringConvertible {
+  case scheduling(String)
+  case memory(String)
+
+  package var description: String {
+    switch self {
+    case .scheduling(let message), .memory(let message): message
+    }
+  }
+}
+
 extension Privileges {
   /// Gives the calling thread SCHED_FIFO at `priority`, which threads that it starts inherit (each may lower its own with
   /// `lowerRealTime`), and locks memory on fault. Call before `drop`. Returns refusals in words, for `status`.
-  package static func claimRealTime(priority: Int32) -> [String] {
-    var refusals: [String] = []
+  package static func claimRealTime(priority: Int32) -> [RealTimeRefusal] {
+    var refusals: [RealTimeRefusal] = []
     // The limits serve whoever has to ask again after power is dropped; a refusal alone harms nothing.
     _ = afloat_set_limit(AFLOAT_LIMIT_REAL_TIME_PRIORITY, UInt64(priority))
     if afloat_set_fifo_for_threads(priority) != 0 {
-      refusals.append(SystemError.last("get real-time scheduling").description + " (needs CAP_SYS_NICE)")
+      refusals.append(.scheduling(SystemError.last("get real-time scheduling").description + " (needs CAP_SYS_NICE)"))
     }
     if afloat_set_limit(AFLOAT_LIMIT_LOCKED_MEMORY, UInt64.max) == 0 {
-      if afloat_lock_memory_on_fault() != 0 { refusals.append(SystemError.last("lock memory").description) }
+      if afloat_lock_memory_on_fault() != 0 { refusals.append(.memory(SystemError.last("lock memory").description)) }
     } else {
       // With the limit in force, locking what comes later would make later allocations fail.
       let limit = SystemError.last("raise the limit of locked memory").description
       let locked = afloat_lock_current_memory_on_fault() == 0
-      refusals.append(limit + (locked ? ": only the memory of the start is locked" : ": memory is not locked"))
+      refusals.append(.memory(limit + (locked ? ": only the memory of the start is locked" : ": memory is not locked")))
     }
     return refusals
   }

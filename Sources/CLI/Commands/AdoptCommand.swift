@@ -1,5 +1,6 @@
 // `afloat adopt keepalived` – the agents take the VIPs over from keepalived, or give them back. The command only asks and watches.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -14,7 +15,6 @@ struct AdoptCommand: ParsableCommand {
       The agents go on if the command is interrupted; run it again to see the rest.
       Exit status: 0 done, 1 failed or not finished, 2 refused.
       """)
-  private static let path = "/v1/adoption"
   /// The command stops watching a step that takes longer.
   private static let patience = TimeSpan.seconds(60)
 
@@ -46,7 +46,7 @@ struct AdoptCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     let request = APIAdoptionRequest(undo: undo, to: to, check: check, force: force, by: Operator.name)
-    var state: APIAdoption = try client.decode(connection.post(Self.path, request, by: client), Self.path)
+    var state: APIAdoption = try connection.post(Endpoints.adopt, request, by: client).value()
     if !check { state = try watch(from: state, client) }
     Terminal.write(connection.json ? try JSONLine.text(state) : Self.text(state))
     if !state.obstacles.isEmpty { throw ExitCode(2) }
@@ -71,7 +71,7 @@ struct AdoptCommand: ParsableCommand {
           "the agents still wait, and go on by themselves: " + Words.printable(state.waiting.joined(separator: "; ")))
       }
       Threads.sleep(.milliseconds(50))
-      state = try client.get(Self.path, APIAdoption.self)
+      state = try client.get(Endpoints.adoption)
     }
     return state
   }

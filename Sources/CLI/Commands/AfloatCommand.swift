@@ -1,7 +1,8 @@
 // `afloat`: the list of commands, and the way in for `main`.
 
+package import APIModel
 package import ArgumentParser
-package import Control
+internal import Control
 internal import Kernel
 internal import Primitives
 
@@ -137,11 +138,10 @@ struct ConnectionOptions: ParsableArguments {
   /// For what is printed on standard output.
   var views: Views { Views(style: .ofOutput, now: .now, width: Terminal.width) }
 
-  /// Asks for `path` and prints it: as it came with --json, else as `render` words it.
-  func show<Value: Decodable>(_ path: String, _ type: Value.Type, _ render: (Views, Value) -> String) throws {
-    let client = self.client()
-    let bytes = try client.get(path)
-    Terminal.write(json ? line(bytes) : render(views, try client.decode(bytes, path)))
+  /// Prints an endpoint's answer: as it came with --json, else as `render` words it.
+  func show<Value>(_ endpoint: APIEndpoint<NoBody, Value>, _ render: (Views, Value) -> String) throws {
+    let answer = try client().ask(endpoint)
+    Terminal.write(json ? line(answer.bytes) : render(views, try answer.value()))
   }
 
   /// JSON with exactly one end of line.

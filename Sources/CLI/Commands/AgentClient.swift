@@ -1,6 +1,7 @@
 // Asks the agent over its Unix socket. One connection per request: commands are short, and this way nothing of an earlier
 // answer can be mistaken for a later one.
 
+internal import APIModel
 internal import Control
 internal import FoundationEssentials
 internal import Kernel
@@ -56,23 +57,28 @@ struct AgentClient {
     } catch { return error.isNoSuchFile || error.isRefused }
   }
 
-  /// The body of a good answer as it came.
-  func get(_ path: String) throws -> [UInt8] { try request("GET", path, body: nil) }
+  /// A good answer. `--json` prints its bytes, so that it keeps the fields of a later version.
+  struct Answer<Value: Decodable> {
+    let bytes: [UInt8]
+    fileprivate let path: String
 
-  func get<Value: Decodable>(_ path: String, _ type: Value.Type) throws -> Value { try decode(get(path), path) }
-
-  func post(_ path: String, _ body: some Encodable) throws -> [UInt8] {
-    try request("POST", path, body: Array(JSONEncoder().encode(body)))
-  }
-
-  func decode<Value: Decodable>(_ bytes: [UInt8], _ path: String) throws -> Value {
-    do {
-      return try JSONDecoder().decode(Value.self, from: Data(bytes))
-    } catch {
-      throw ClientFault.unreachable(
-        "cannot understand the agent's answer to \(path): is it of the same version? (\(error))")
+    func value() throws -> Value {
+      do {
+        return try JSONDecoder().decode(Value.self, from: Data(bytes))
+      } catch {
+        throw ClientFault.unreachable(
+          "cannot understand the agent's answer to \(path): is it of the same version? (\(error))")
+      }
     }
   }
+
+  func ask<Request, Value>(_ endpoint: APIEndpoint<Request, Value>, _ body: Request) throws -> Answer<Value> {
+    let bytes = endpoint.method == .get ? nil : Array(try JSONEncoder().encode(body))
+    return Answer(bytes: try request(endpoint.method.rawValue, endpoint.path, body: bytes), path: endpoint.path)
+  }
+
+  func ask<Value>(_ endpoint: APIEndpoint<NoBody, Value>) throws -> Answer<Value> { try ask(endpoint, NoBody()) }
+  func get<Value>(_ endpoint: APIEndpoint<NoBody, Value>) throws -> Value { try ask(endpoint).value() }
 
   private func request(_ method: String, _ path: String, body: [UInt8]?) throws -> [UInt8] {
     let (status, answer) = try exchange(method, path, body)
@@ -111,7 +117,7 @@ struct AgentClient {
       return "the agent behind \(socket) does not answer within \(timeout.milliseconds / 1000) s"
     }
     let remedy =
-      error.code == SystemError.permissionDenied || error.cause == "permission denied"
+      error.code == SystemError.permissionDenied || error.code == SystemError.accessDenied
       ? "run as root, or as a member of the socket's group: afloat-admin, or api.group of the configuration"
       : "start it with `systemctl start afloat` or `afloat agent --config FILE`; --socket or AFLOAT_SOCKET names another socket"
     return "no agent answers on \(socket): \(error.cause) (\(remedy))"

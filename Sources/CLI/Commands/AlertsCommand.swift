@@ -1,5 +1,6 @@
 // `afloat alerts` – the receivers, the open problems, and a test message.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -14,7 +15,7 @@ struct AlertsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Show the receivers and the open problems.")
     @OptionGroup var connection: ConnectionOptions
 
-    func run() throws { try connection.show("/v1/alerts", APIAlerts.self) { $0.alerts($1) } }
+    func run() throws { try connection.show(Endpoints.alerts) { $0.alerts($1) } }
   }
 
   struct Test: ParsableCommand {
@@ -25,13 +26,13 @@ struct AlertsCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-      let (client, path) = (connection.client(timeout: .seconds(75)), "/v1/alerts/test")
-      let bytes = try client.post(path, APIAlertTestRequest(receiver: receiver, by: Operator.name))
-      let results: [APIAlertTestResult] = try client.decode(bytes, path)
+      let client = connection.client(timeout: .seconds(75))
+      let response = try client.ask(Endpoints.testAlerts, APIAlertTestRequest(receiver: receiver, by: Operator.name))
+      let results: [APIAlertTestResult] = try response.value()
       let lines = results.map {
         Words.printable("\($0.receiver): \($0.fault.map { "FAILED: \($0)" } ?? "sent")") + "\n"
       }
-      Terminal.write(connection.json ? connection.line(bytes) : lines.joined())
+      Terminal.write(connection.json ? connection.line(response.bytes) : lines.joined())
       if results.contains(where: { $0.fault != nil }) { throw ExitCode(1) }
     }
   }

@@ -1,5 +1,6 @@
 // `afloat certificates` – names, issuer, end and renewal of every certificate in use.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -19,10 +20,10 @@ struct CertificatesCommand: ParsableCommand {
 
   func run() throws {
     guard let name else {
-      return try connection.show("/v1/certificates", [APICertificate].self) { $0.certificates($1, all: all) }
+      return try connection.show(Endpoints.certificates) { $0.certificates($1, all: all) }
     }
     let forms = APICertificate.names(covering: name.lowercased())
-    let found = try connection.client().get("/v1/certificates", [APICertificate].self).filter {
+    let found = try connection.client().get(Endpoints.certificates).filter {
       $0.listener == name || $0.pool == name || $0.names.contains(where: forms.contains)
     }
     guard !found.isEmpty else {

@@ -1,5 +1,6 @@
 // `afloat config` – the configurations that this node has accepted: list, show, compare, go back.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -82,7 +83,7 @@ struct ConfigCommand: ParsableCommand {
         return Terminal.write(options.connection.json ? try JSONLine.text(answer) : ReloadAnswer.text(answer))
       }
       try ReloadAnswer.show(
-        options.connection, "/v1/config/rollback", APIRollbackRequest(number: number, by: Operator.name))
+        options.connection, Endpoints.rollback, APIRollbackRequest(number: number, by: Operator.name))
     }
   }
 }

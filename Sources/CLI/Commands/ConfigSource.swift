@@ -1,5 +1,6 @@
 // Where `afloat config` finds the accepted configurations: with the agent, or on the disk while no agent runs.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -35,11 +36,11 @@ struct ConfigSource {
   }
 
   func list() throws -> [APIAcceptedConfiguration] {
-    try offline { try $0.accepted() } ?? client.get("/v1/config", [APIAcceptedConfiguration].self)
+    try offline { try $0.accepted() } ?? client.get(Endpoints.configurations)
   }
 
   func text(_ number: Int) throws -> APIConfigurationText {
-    try offline { try $0.text(of: number) } ?? client.get("/v1/config/text?number=\(number)", APIConfigurationText.self)
+    try offline { try $0.text(of: number) } ?? client.get(Endpoints.configurationText.query(["number": "\(number)"]))
   }
 
   /// Nil if the agent is asked.

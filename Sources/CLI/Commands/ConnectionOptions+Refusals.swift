@@ -1,13 +1,16 @@
 // Orders whose refusal comes with a list of reasons.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 
 extension ConnectionOptions {
   /// Prints the reasons of a refusal, and ends the command with status 2.
-  func post(_ path: String, _ request: some Encodable, by client: AgentClient) throws -> [UInt8] {
+  func post<Request, Value>(_ endpoint: APIEndpoint<Request, Value>, _ request: Request, by client: AgentClient) throws
+    -> AgentClient.Answer<Value>
+  {
     do {
-      return try client.post(path, request)
+      return try client.ask(endpoint, request)
     } catch let fault as ClientFault {
       guard case .refused(_, let error) = fault else { throw fault }
       if json { error.show() }

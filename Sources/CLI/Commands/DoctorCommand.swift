@@ -1,5 +1,6 @@
 // `afloat doctor` – what on this host and network keeps Afloat from working, in words, with what to do.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Doctor
@@ -58,7 +59,7 @@ struct DoctorCommand: ParsableCommand {
     var agent: APIStatus?
     var fault: String?
     do {
-      agent = try client.get("/v1/status", APIStatus.self)
+      agent = try client.get(Endpoints.status)
     } catch { fault = "\(error)" }
     let doctor = Doctor(
       configurationFile: config, node: node, duration: try span(), stateDirectory: stateDir, agent: agent,

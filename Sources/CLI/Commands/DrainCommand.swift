@@ -1,5 +1,6 @@
 // `afloat drain` – asks for the drain, then watches it: what is still in the way, until the node is empty.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -83,15 +84,15 @@ struct DrainCommand: ParsableCommand {
   func run() throws {
     let request = try self.request()
     let client = connection.client(timeout: .seconds(30))
-    let bytes: [UInt8]
+    let response: AgentClient.Answer<APIDrainAnswer>
     do {
-      bytes = try client.post("/v1/drain", request)
+      response = try client.ask(Endpoints.drain, request)
     } catch let fault as ClientFault {
       throw CommandFailure(fault.description, exitStatus: Self.exitStatus(of: fault))
     }
-    let answer: APIDrainAnswer = try client.decode(bytes, "/v1/drain")
+    let answer: APIDrainAnswer = try response.value()
     if check || detach || !answer.recorded {
-      if connection.json { return Terminal.write(connection.line(bytes)) }
+      if connection.json { return Terminal.write(connection.line(response.bytes)) }
       Terminal.write(
         Words.printable("\(answer.node) \(answer.recorded ? "is being drained" : "would be drained")") + "\n")
       for step in answer.steps { Terminal.write("  " + Words.printable(step) + "\n") }
@@ -120,7 +121,7 @@ struct DrainCommand: ParsableCommand {
     var lastContact = Clock.monotonic
     while true {
       do {
-        let drains = try connection.client(timeout: .seconds(5)).get("/v1/drains", [APIDrain].self)
+        let drains = try connection.client(timeout: .seconds(5)).get(Endpoints.drains)
         lastContact = Clock.monotonic
         let drain = drains.first { $0.node == answer.node }
         let elapsed = (Clock.monotonic - started).nanoseconds / 1_000_000_000

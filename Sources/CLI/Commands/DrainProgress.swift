@@ -1,7 +1,8 @@
 // What is printed while a drain is watched: on a terminal a block that is rewritten in place, elsewhere a line whenever
 // something has changed.
 
-package import Control
+package import APIModel
+internal import Control
 
 package struct DrainProgress {
   package let node: String

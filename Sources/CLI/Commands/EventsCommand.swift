@@ -1,5 +1,6 @@
 // `afloat events` – the durable log of this node: every transition with its cause and times.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -52,21 +53,16 @@ struct EventsCommand: ParsableCommand {
     return Terminal.outputIsTerminal && !connection.json ? Self.newestOnTerminal : nil
   }
 
-  private func path(since: APITime?, limit: Int?) -> String {
-    let parameters = [since.map { "since=\($0)" }, limit.map { "limit=\($0)" }].compactMap { $0 }
-    return "/v1/events" + (parameters.isEmpty ? "" : "?" + parameters.joined(separator: "&"))
-  }
-
   func run() throws {
     var newest = try start()
     let client = connection.client()
     var seen: [APIEvent] = []
     var limit = firstLimit
     while true {
-      let path = path(since: newest, limit: limit)
-      let bytes = try client.get(path)
-      if connection.json, !follow { return Terminal.write(connection.line(bytes)) }
-      let events = try client.decode(bytes, path) as [APIEvent]
+      let response = try client.ask(
+        Endpoints.events.query(["since": newest?.description, "limit": limit?.description]))
+      if connection.json, !follow { return Terminal.write(connection.line(response.bytes)) }
+      let events = try response.value()
       let fresh = events.filter { !seen.contains($0) }
       Terminal.write(connection.json ? try jsonLines(fresh) : connection.views.events(fresh))
       guard follow else {

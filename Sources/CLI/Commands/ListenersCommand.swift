@@ -1,5 +1,6 @@
 // `afloat listeners`.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 
@@ -10,5 +11,5 @@ struct ListenersCommand: ParsableCommand {
 
   @OptionGroup var connection: ConnectionOptions
 
-  func run() throws { try connection.show("/v1/listeners", [APIListener].self) { $0.listeners($1) } }
+  func run() throws { try connection.show(Endpoints.listeners) { $0.listeners($1) } }
 }

@@ -1,5 +1,6 @@
 // `afloat members` – the core and a summary of the zone's servers, or a page of them. A server shows its own membership.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -51,24 +52,28 @@ struct MembersCommand: ParsableCommand {
   }
 
   func run() throws {
-    let filters = [("label", label), ("state", state), ("name", name), ("after", after), ("limit", limit?.description)]
-    let query = filters.compactMap { key, value in value.map { "\(key)=\($0)" } }.joined(separator: "&")
-    guard query.isEmpty else { return try connection.show("/v1/zone?" + query, APIZonePage.self) { $0.zone($1) } }
+    let filtered = Endpoints.zone.query([
+      "label": label, "state": state, "name": name, "after": after, "limit": limit?.description,
+    ])
+    guard filtered.path == Endpoints.zone.path else { return try connection.show(filtered) { $0.zone($1) } }
     let (client, views) = (connection.client(), connection.views)
-    if connection.json { return Terminal.write(connection.line(try client.get(all ? "/v1/zone" : "/v1/members"))) }
-    let members = try client.get("/v1/members", [APIMember].self)
-    if members.isEmpty, let membership = try ifKnown("/v1/membership", APIMembership.self) {
+    if connection.json {
+      return Terminal.write(
+        connection.line(try all ? client.ask(Endpoints.zone).bytes : client.ask(Endpoints.members).bytes))
+    }
+    let members = try client.get(Endpoints.members)
+    if members.isEmpty, let membership = try ifKnown(Endpoints.membership) {
       return Terminal.write(views.membership(membership))
     }
     Terminal.write(views.members(members))
-    guard !members.isEmpty, let page = try ifKnown(all ? "/v1/zone" : "/v1/zone?limit=0", APIZonePage.self) else {
+    guard !members.isEmpty, let page = try ifKnown(Endpoints.zone.query(["limit": all ? nil : "0"])) else {
       return
     }
     if all || page.summary.total > 0 { Terminal.write("\n" + (all ? views.zone(page) : views.zone(page.summary))) }
   }
 
   /// Nil from an agent without zones, and from a node of another kind.
-  private func ifKnown<Value: Decodable>(_ path: String, _ type: Value.Type) throws -> Value? {
-    do { return try connection.client().get(path, type) } catch ClientFault.refused(404, _) { return nil }
+  private func ifKnown<Value>(_ endpoint: APIEndpoint<NoBody, Value>) throws -> Value? {
+    do { return try connection.client().get(endpoint) } catch ClientFault.refused(404, _) { return nil }
   }
 }

@@ -1,5 +1,6 @@
 // `afloat move` – a planned handover, with the gap that was measured.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -27,9 +28,9 @@ struct MoveCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client(timeout: Self.timeout)
-    let bytes = try client.post("/v1/move", APIMoveRequest(vip: name, to: node))
-    if connection.json { return Terminal.write(connection.line(bytes)) }
-    let answer: APIMoveAnswer = try client.decode(bytes, "/v1/move")
+    let response = try client.ask(Endpoints.move, APIMoveRequest(vip: name, to: node))
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let answer: APIMoveAnswer = try response.value()
     let from = answer.from.map { " from \($0)" } ?? ""
     let gap =
       answer.gapMilliseconds.map {

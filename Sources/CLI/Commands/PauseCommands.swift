@@ -1,5 +1,6 @@
 // `afloat pause` and `afloat resume` – leave a service alone while somebody works on it by hand.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -19,7 +20,7 @@ struct PauseCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
-    try connection.order("/v1/pause", APIPauseRequest(service: service, by: Operator.name)) { answer in
+    try connection.order(Endpoints.pause, APIPauseRequest(service: service, by: Operator.name)) { answer in
       answer.changed
         ? "\(answer.service) is paused: nothing is started, stopped or promoted until afloat resume \(answer.service)"
         : "\(answer.service) was paused already"
@@ -57,7 +58,7 @@ struct ResumeCommand: ParsableCommand {
 
   func run() throws {
     let request = APIPauseRequest(service: service, from: from, acceptLoss: acceptLoss ? true : nil, by: Operator.name)
-    try connection.order("/v1/resume", request) { [from] answer in
+    try connection.order(Endpoints.resume, request) { [from] answer in
       if let from {
         return "\(answer.service) starts with the data of \(from); afloat services \(answer.service) shows how"
           + (answer.lost.map { "; \($0)" } ?? "")
@@ -68,11 +69,14 @@ struct ResumeCommand: ParsableCommand {
 }
 
 extension ConnectionOptions {
-  fileprivate func order(_ path: String, _ request: APIPauseRequest, _ words: (APIPauseAnswer) -> String) throws {
+  fileprivate func order(
+    _ endpoint: APIEndpoint<APIPauseRequest, APIPauseAnswer>, _ request: APIPauseRequest,
+    _ words: (APIPauseAnswer) -> String
+  ) throws {
     let client = self.client()
-    let bytes = try client.post(path, request)
-    if json { return Terminal.write(line(bytes)) }
-    let answer: APIPauseAnswer = try client.decode(bytes, path)
+    let response = try client.ask(endpoint, request)
+    if json { return Terminal.write(line(response.bytes)) }
+    let answer: APIPauseAnswer = try response.value()
     Terminal.write(Words.printable(words(answer)) + "\n")
     if answer.leaderless == true { Terminal.write("warning: no node leads, so no client is served during the pause\n") }
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }

@@ -1,5 +1,6 @@
 // `afloat pools`.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -20,9 +21,9 @@ struct PoolsCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
-    let pools = try client.get("/v1/pools", [APIPool].self)
+    let pools = try client.get(Endpoints.pools)
     // The table without them is better than none.
-    let figures = try? client.get("/v1/figures", BalancerFigures.self)
+    let figures = try? client.get(Endpoints.figures)
     guard connection.json else { return Terminal.write(connection.views.pools(pools, figures)) }
     Terminal.write(
       try JSONLine.text(pools.map { pool in CountedPool(pool, figures?.pools.first { $0.name == pool.name }) }))

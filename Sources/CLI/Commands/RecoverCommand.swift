@@ -1,8 +1,9 @@
 // `afloat recover` – after a majority of the voters is lost for good. The state folder's document comes in from outside
 // (`AfloatCommand.run`).
 
+package import APIModel
 internal import ArgumentParser
-package import Control
+internal import Control
 internal import Kernel
 internal import Primitives
 

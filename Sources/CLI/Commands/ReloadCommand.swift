@@ -1,5 +1,6 @@
 // `afloat reload` – the agent reads its configuration file again.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -35,13 +36,13 @@ struct ReloadCommand: ParsableCommand {
   }
 
   private func reloadAll() throws {
-    let (client, path) = (connection.client(timeout: .seconds(60)), "/v1/reload/all")
-    let bytes = try connection.post(
-      path,
+    let client = connection.client(timeout: .seconds(60))
+    let response = try connection.post(
+      Endpoints.reloadAll,
       APIJointReloadRequest(check: check, allowDifferent: allowDifferent, force: force ? true : nil, by: Operator.name),
       by: client)
-    if connection.json { return Terminal.write(connection.line(bytes)) }
-    let answer: APIJointReloadAnswer = try client.decode(bytes, path)
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let answer: APIJointReloadAnswer = try response.value()
     let alike = Dictionary(grouping: answer.members) { ReloadAnswer.text($0.value) }
     Terminal.write(
       alike.map { text, members in "\(members.map(\.key).sorted().joined(separator: ", ")): \(text)" }.sorted().joined()
@@ -52,18 +53,20 @@ struct ReloadCommand: ParsableCommand {
   func run() throws {
     if all { return try reloadAll() }
     try ReloadAnswer.show(
-      connection, "/v1/reload",
+      connection, Endpoints.reload,
       APIReloadRequest(check: check ? true : nil, force: force ? true : nil, by: Operator.name))
   }
 }
 
 /// What reload and rollback print.
 enum ReloadAnswer {
-  static func show(_ connection: ConnectionOptions, _ path: String, _ request: some Encodable) throws {
+  static func show<Request>(
+    _ connection: ConnectionOptions, _ endpoint: APIEndpoint<Request, APIReloadAnswer>, _ request: Request
+  ) throws {
     let client = connection.client(timeout: .seconds(30))
-    let bytes = try connection.post(path, request, by: client)
-    if connection.json { return Terminal.write(connection.line(bytes)) }
-    let answer: APIReloadAnswer = try client.decode(bytes, path)
+    let response = try connection.post(endpoint, request, by: client)
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let answer: APIReloadAnswer = try response.value()
     Terminal.write(text(answer))
   }
 

@@ -1,5 +1,6 @@
 // `afloat rolling` – hands a run to the agent, or steers the one that it has, and then watches it.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import FoundationEssentials
@@ -102,11 +103,11 @@ struct RollingCommand: ParsableCommand {
 
   private func ask() throws -> APIRolling {
     let client = connection.client(timeout: .seconds(30))
-    let path = "/v1/rolling" + (resume ? "/resume" : cancel ? "/cancel" : "")
     do {
-      if starts { return try client.decode(client.post(path, request), path) }
-      guard resume || cancel else { return try client.get(path, APIRolling.self) }
-      return try client.decode(client.post(path, APIRollingOrder(skip: skip, by: Operator.name)), path)
+      if starts { return try client.ask(Endpoints.startRolling, request).value() }
+      guard resume || cancel else { return try client.get(Endpoints.rolling) }
+      let order = APIRollingOrder(skip: skip, by: Operator.name)
+      return try client.ask(resume ? Endpoints.resumeRolling : Endpoints.cancelRolling, order).value()
     } catch ClientFault.refused(let status, let error) {
       if connection.json { error.show() }
       let words =

@@ -1,5 +1,6 @@
 // Follows a rolling run until it rests: its steps, the output of its command, and the cause of every longer wait.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -20,22 +21,23 @@ struct RollingWatch {
     Terminal.onInterrupt(
       say: "\nstopped watching; the run goes on (afloat rolling watches it, afloat rolling --cancel ends it)\n")
     while true {
-      let run = try fetch("/v1/rolling?after=\(cursor)")
+      let run = try fetch(after: cursor)
       show(run)
       if run.state != .running, run.state != .stopping {
-        let whole = try fetch("/v1/rolling")
+        let whole = try fetch(after: nil)
         if whole.state == run.state { return whole }
       }
       Terminal.pause(.milliseconds(200))
     }
   }
 
-  private func fetch(_ path: String) throws -> APIRolling {
+  private func fetch(after cursor: Int64?) throws -> APIRolling {
     let deadline = Clock.monotonic + Self.patience
     var hasSaid = false
     while true {
       do {
-        let run = try connection.client(timeout: .seconds(5)).get(path, APIRolling.self)
+        let run = try connection.client(timeout: .seconds(5)).get(
+          Endpoints.rolling.query(["after": cursor?.description]))
         guard run.id == id else { throw CommandFailure("the run is over, and another has begun (see afloat events)") }
         return run
       } catch ClientFault.unreachable(let words) {

@@ -1,5 +1,6 @@
 // `afloat server` – takes a server out of its pool on every node, and back.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -53,9 +54,9 @@ struct ServerCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
-    let bytes = try client.post("/v1/server", request())
-    if connection.json { return Terminal.write(connection.line(bytes)) }
-    let answer: APIServerAnswer = try client.decode(bytes, "/v1/server")
+    let response = try client.ask(Endpoints.server, request())
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let answer: APIServerAnswer = try response.value()
     let words =
       switch answer.state {
       case nil: (answer.weight ?? -1) < 0 ? "has its configured weight again" : "has weight \(answer.weight ?? 0)"

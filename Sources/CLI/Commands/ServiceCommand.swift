@@ -1,5 +1,6 @@
 // `afloat service` – restarts a service's databases in a safe order, or makes one replica anew.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -110,7 +111,7 @@ struct ServiceCommand: ParsableCommand {
     var refusal = "no replica is synchronous"
     for member in now.members where member.name != leader && member.counts == true && member.promptSuccessor == true {
       do {
-        _ = try client.post("/v1/move", APIMoveRequest(vip: service, to: member.name))
+        _ = try client.ask(Endpoints.move, APIMoveRequest(vip: service, to: member.name))
         say("\(service) moved from \(leader) to \(member.name)")
         return try wait(for: leader, "follow \(member.name)", within: Self.readyTimeout) { isReady($1) }
       } catch {
@@ -123,9 +124,9 @@ struct ServiceCommand: ParsableCommand {
 
   private func command(_ node: String) throws {
     let client = connection.client()
-    let bytes = try client.post(
-      "/v1/service", APIServiceCommand(service: service, command: action, node: node, by: Operator.name))
-    let before: APIServiceMember = try client.decode(bytes, "/v1/service")
+    let response = try client.ask(
+      Endpoints.commandMember, APIServiceCommand(service: service, command: action, node: node, by: Operator.name))
+    let before: APIServiceMember = try response.value()
     say(action == .restart ? "restarting \(node)" : "copying the leader's data to \(node)")
     var (shown, deadline) = (0, Clock.monotonic + Self.beginTimeout)
     try wait(for: node, "finish", within: .seconds(7 * 24 * 3600)) { service, member in
@@ -182,7 +183,7 @@ struct ServiceCommand: ParsableCommand {
 
 extension AgentClient {
   func service(named name: String) throws -> APIService {
-    let services: [APIService] = try get("/v1/services", [APIService].self)
+    let services: [APIService] = try get(Endpoints.services)
     if let found = services.first(where: { $0.name == name }) { return found }
     let known = services.map(\.name).joined(separator: ", ")
     throw CommandFailure(

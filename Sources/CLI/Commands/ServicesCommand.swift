@@ -1,5 +1,6 @@
 // `afloat services` – who leads, and what every other node lacks to do so.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -14,7 +15,7 @@ struct ServicesCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
-    guard let name else { return try connection.show("/v1/services", [APIService].self) { $0.services($1) } }
+    guard let name else { return try connection.show(Endpoints.services) { $0.services($1) } }
     let found = [try connection.client().service(named: name)]
     Terminal.write(
       connection.json

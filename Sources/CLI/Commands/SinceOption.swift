@@ -1,6 +1,7 @@
 // Moments as operators type them: `10m`, `15:20`, `2026-12-18 15:20`. All are UTC, as the events print them.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 internal import Settings
 

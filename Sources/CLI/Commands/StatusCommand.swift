@@ -1,5 +1,6 @@
 // `afloat status` – the verdict, and what it rests on.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -14,9 +15,9 @@ struct StatusCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     do {
-      let bytes = try client.get("/v1/status")
-      let status: APIStatus = try client.decode(bytes, "/v1/status")
-      Terminal.write(connection.json ? connection.line(bytes) : connection.views.status(status))
+      let response = try client.ask(Endpoints.status)
+      let status: APIStatus = try response.value()
+      Terminal.write(connection.json ? connection.line(response.bytes) : connection.views.status(status))
       throw ExitCode(status.verdict.exitStatus)
     } catch let fault as ClientFault {
       throw CommandFailure(fault.description, exitStatus: 2)

@@ -1,6 +1,7 @@
 // The accepted configurations in a state directory, for `afloat config` on a node whose agent is down.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// `main` supplies it, since this module does not know the agent's files.
 package protocol StoredConfigurations: Sendable {

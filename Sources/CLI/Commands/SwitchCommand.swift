@@ -1,5 +1,6 @@
 // `afloat switch` – sends a route's traffic to another pool, and back.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -33,9 +34,9 @@ struct SwitchCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     let request = APISwitchRequest(route: route, pool: pool, back: back ? true : nil, by: Operator.name)
-    let bytes = try client.post("/v1/switch", request)
-    if connection.json { return Terminal.write(connection.line(bytes)) }
-    let answer: APISwitchAnswer = try client.decode(bytes, "/v1/switch")
+    let response = try client.ask(Endpoints.switchRoute, request)
+    if connection.json { return Terminal.write(connection.line(response.bytes)) }
+    let answer: APISwitchAnswer = try response.value()
     let words =
       answer.pool.isEmpty
       ? "there is no route \(answer.route) that goes to a pool; a switch of it is forgotten"

@@ -1,6 +1,7 @@
 // Text for people: aligned columns, colour only where it is wanted, times and numbers in words.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// What the words are for.
 package struct Style: Sendable {

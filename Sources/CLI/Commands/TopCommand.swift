@@ -1,5 +1,6 @@
 // `afloat top` – rates and latencies as they are, every second.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -27,16 +28,16 @@ struct TopCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
-    if let status = try? client.get("/v1/status", APIStatus.self), status.membership != nil, status.listeners.isEmpty {
+    if let status = try? client.get(Endpoints.status), status.membership != nil, status.listeners.isEmpty {
       throw CommandFailure("this server has no listeners, so it counts no traffic (run afloat top on a core member)")
     }
-    var before = try client.get("/v1/figures", BalancerFigures.self)
+    var before = try client.get(Endpoints.figures)
     let isLive = !once && !connection.json && Terminal.outputIsTerminal
     while true {
       // Behind a signal the pause is shorter, and the interval as long as it was.
       Terminal.pause(.nanoseconds(Int64(interval * 1e9)))
-      let now = try client.get("/v1/figures", BalancerFigures.self)
-      let status = try client.get("/v1/status", APIStatus.self)
+      let now = try client.get(Endpoints.figures)
+      let status = try client.get(Endpoints.status)
       let top = TopFigures(status, from: before, to: now, time: .now)
       if connection.json {
         Terminal.write(try JSONLine.text(top))

@@ -1,5 +1,6 @@
 // What `afloat top` shows: the difference between two looks at the balancer's figures, as rates and quantiles.
 
+package import APIModel
 package import Control
 
 /// Of a listener, a pool or a server, over one interval.

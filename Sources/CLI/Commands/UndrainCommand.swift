@@ -1,5 +1,6 @@
 // `afloat undrain` – gives a node work again.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -21,9 +22,9 @@ struct UndrainCommand: ParsableCommand {
   func run() throws {
     let client = connection.client(timeout: .seconds(30))
     let request = APIUndrainRequest(node: node, rebalance: rebalance ? true : nil, by: Operator.name)
-    let bytes = try client.post("/v1/undrain", request)
-    let answer: APIUndrainAnswer = try client.decode(bytes, "/v1/undrain")
-    if connection.json { Terminal.write(connection.line(bytes)) } else { show(answer) }
+    let response = try client.ask(Endpoints.undrain, request)
+    let answer: APIUndrainAnswer = try response.value()
+    if connection.json { Terminal.write(connection.line(response.bytes)) } else { show(answer) }
     if let reasons = answer.unmoved { throw CommandFailure(Words.printable(reasons.joined(separator: "; "))) }
   }
 

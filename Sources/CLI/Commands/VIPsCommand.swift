@@ -1,5 +1,6 @@
 // `afloat vips`.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 
@@ -10,5 +11,5 @@ struct VIPsCommand: ParsableCommand {
 
   @OptionGroup var connection: ConnectionOptions
 
-  func run() throws { try connection.show("/v1/vips", [APIVIP].self) { $0.vips($1) } }
+  func run() throws { try connection.show(Endpoints.vips) { $0.vips($1) } }
 }

@@ -1,6 +1,7 @@
 // The output of `afloat certificates`, and the lines about certificates in `status`.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Views {
   static let usualCertificateCount = 40

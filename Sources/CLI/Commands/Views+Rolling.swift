@@ -1,5 +1,6 @@
 // A rolling run in words: its state, the nodes that need attention, and the commands that help.
 
+internal import APIModel
 internal import Control
 
 extension Views {

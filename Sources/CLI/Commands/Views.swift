@@ -1,6 +1,7 @@
 // What `status`, `members`, `vips`, `pools`, `listeners` and `drain` print, as pure functions of the API's answers.
 
-package import Control
+package import APIModel
+internal import Control
 
 package struct Views {
   package let style: Style

@@ -1,7 +1,8 @@
 // Who hears whom, below the table of members: over which interfaces this node hears the others; a matrix of all, and in words
 // what is wrong with it.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Views {
   /// Larger clusters get only the words.

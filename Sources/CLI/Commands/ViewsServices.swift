@@ -1,6 +1,7 @@
 // What `services` prints, and its table in `status`, as pure functions of the API's answers.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Views {
   /// A line for each, for `status`.

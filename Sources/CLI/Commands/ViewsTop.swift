@@ -1,5 +1,6 @@
 // The tables of `afloat top`, and of `afloat pools`.
 
+package import APIModel
 package import Control
 
 extension Views {

@@ -1,7 +1,8 @@
 // The doctor: looks at a node and its network for what would keep Afloat from working, before the agent is started or beside
 // one that runs, and changes nothing. Each look gathers facts and then judges them; judging is pure.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Kernel
 package import Primitives
 internal import Settings

@@ -1,6 +1,7 @@
 // The kernel: whether it has what Afloat is built on, and clocks that can be trusted.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Gate
 internal import Kernel
 package import Primitives

@@ -1,7 +1,7 @@
 // What the system lets the agent and its children do, tried or read with the powers of whoever runs the doctor.
 
 internal import Control
-internal import Kernel
+package import Kernel
 internal import Primitives
 package import Settings
 
@@ -116,18 +116,18 @@ package enum PowersLook {
   }
 
   /// Tried on a thread of its own, as the elector asks for it. Returns refusals in words.
-  static func tryRealTime() -> [String] {
+  static func tryRealTime() -> [RealTimeRefusal] {
     do { return try Threads.alone("real time") { Privileges.claimRealTime(priority: Stalls.priority) } } catch {
-      return ["\(error)"]
+      return [.memory("\(error)")]
     }
   }
 
   /// - Parameter share: microseconds of each second that real-time threads may have (kernel.sched_rt_runtime_us).
-  package static func judgeRealTime(_ refusals: [String], _ powers: PowerFacts, share: Int?) -> [Finding] {
+  package static func judgeRealTime(_ refusals: [RealTimeRefusal], _ powers: PowerFacts, share: Int?) -> [Finding] {
     // Who has the capability and is refused all the same is in a control group without a share of real time.
     let holdsNice = (powers.effective ?? 0) >> 23 & 1 == 1
     var findings = refusals.map { refusal in
-      let isScheduling = refusal.contains("real-time scheduling")
+      let isScheduling = if case .scheduling = refusal { true } else { false }
       if isScheduling, holdsNice {
         return Finding(
           .realTime, .warning,

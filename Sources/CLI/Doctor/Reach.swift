@@ -1,7 +1,8 @@
 // How this node and the other members hear each other, as far as it can be told from here, and in words what is wrong with it.
 // Nothing is taken for granted: what only the other side could know, and did not say, stays unknown.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 
 /// One other member.

@@ -1,5 +1,6 @@
 // The way between servers and the core: this host's firewall on a core member, and each member's fault on a server.
 
+package import APIModel
 package import Control
 package import Primitives
 

@@ -198,7 +198,7 @@ package enum ElectionLimits {
   package static let longestAddressRetry = TimeSpan.seconds(60)
   /// - Parameter failures: how often the system refused the address before, since it last took it.
   package static func addressRetry(failures: Int) -> TimeSpan {
-    min(addressRetry * (1 << Int64(min(max(failures, 0), 8))), longestAddressRetry)
+    BackOff(from: addressRetry, to: longestAddressRetry).delay(afterFailures: failures)
   }
   /// What a member told of a VIP and did not tell again in this many of its datagrams that were heard, and as many
   /// of its intervals, it does not know any more: every VIP is told in each 16 heartbeats.

@@ -32,7 +32,7 @@ package enum ElectorProgram {
     let control = ControlSocket(owning: FileDescriptor(owning: 3))
     let file = FileDescriptor(owning: 4)
     let packets = PacketSocket.inherited(at: 5)
-    var warnings = Privileges.claimRealTime(priority: heartbeatPriority)
+    var warnings = Privileges.claimRealTime(priority: heartbeatPriority).map(\.description)
     let dropped: String?
     do throws(SystemError) {
       dropped = try Privileges.drop(to: arguments[2], keeping: [.netAdmin, .netRaw])

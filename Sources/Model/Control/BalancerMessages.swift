@@ -186,6 +186,7 @@ package struct ServerStatus: Equatable, Sendable {
   package var requestsPerSecond: Double
   /// The time of its last check, if that passed and its checks call it up, also during a drain. Without checks it is the status's time.
   package var passedAt: Instant?
+  package var exclusion: ServerExclusion?
 
   package init(
     name: String, endpoint: Endpoint, state: ServerState, weight: Int, connections: Int, requests: UInt64,
@@ -201,6 +202,13 @@ package struct ServerStatus: Equatable, Sendable {
     self.failures = failures
     self.lastCheck = lastCheck
   }
+}
+
+/// A cause besides its checks that keeps a server out of its pool.
+package enum ServerExclusion: String, Codable, Sendable {
+  /// Requests have failed there.
+  case ejected
+  case agentUnreachable = "agent_unreachable"
 }
 
 extension ServerStatus {

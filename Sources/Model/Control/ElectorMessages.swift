@@ -202,6 +202,10 @@ package struct VIPStatus: Codable, Equatable, Sendable {
   package var otherAddresses: [NodeName]
   /// This node holds it after a move, a drain, a failback or an orderly stop.
   package var isPlanned = false
+  /// Its last change found no holder.
+  package var wasVacant = false
+  /// This node may not hold it, because a member holds it that does not hear this node.
+  package var isHeldByDeafMember = false
   /// So often this elector has taken it from a holder that had failed.
   package var failovers: UInt64 = 0
 

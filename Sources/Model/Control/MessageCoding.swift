@@ -61,6 +61,12 @@ package enum MessageCoding {
     try Value(from: MessageDecoding(value: try parse(bytes), codingPath: []))
   }
 
+  package static func decode<Value: Decodable>(_ type: Value.Type, from value: MessageValue) throws -> Value {
+    try Value(from: MessageDecoding(value: value, codingPath: []))
+  }
+
+  package static func value(of value: some Encodable) throws -> MessageValue { try MessageEncoding.value(of: value) }
+
   package static func parse(_ bytes: [UInt8]) throws(MessageFault) -> MessageValue {
     var reader = Reader(bytes: bytes)
     let value = try reader.value(depth: 0)

@@ -10,6 +10,7 @@ extension ServerStatus {
       .unsigned(endpoint.address.low), .unsigned(UInt64(endpoint.port)), .text(state.rawValue), .integer(Int64(weight)),
       .integer(Int64(connections)), .unsigned(requests), .unsigned(failures), .text(lastCheck),
       .double(requestsPerSecond), passedAt.map { .integer($0.nanoseconds) } ?? .null,
+      exclusion.map { .text($0.rawValue) } ?? .null,
     ])
   }
 
@@ -38,6 +39,7 @@ extension ServerStatus {
       connections: connections, requests: requests, failures: failures, lastCheck: lastCheck,
       requestsPerSecond: requestsPerSecond)
     if fields.count > 12, case .integer(let passed) = fields[12] { passedAt = Instant(nanoseconds: passed) }
+    if fields.count > 13, case .text(let cause) = fields[13] { exclusion = ServerExclusion(rawValue: cause) }
   }
 }
 

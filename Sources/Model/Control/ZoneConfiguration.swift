@@ -1,6 +1,6 @@
 // The parts of a configuration that concern the servers of a zone, and the order to join one.
 
-package import Primitives
+internal import Primitives
 
 package enum ZoneTerms {
   /// The core listens for servers here, unless `cluster.zone_port` names another port.
@@ -42,22 +42,5 @@ package enum DrainShare: Equatable, Sendable, CustomStringConvertible {
     case .count(let count): "\(count)"
     case .percent(let percent): "\(percent)%"
     }
-  }
-}
-
-/// The arguments of `afloat join`, which needs no running agent.
-package struct JoinOrder: Sendable {
-  package var core: [Endpoint]
-  /// The host names among the members, each as `NAME:PORT`.
-  package var coreNames: [String] = []
-  package var invitation: String
-  package var name: NodeName
-  package var stateDirectory: String
-
-  package init(core: [Endpoint], invitation: String, name: NodeName, stateDirectory: String) {
-    self.core = core
-    self.invitation = invitation
-    self.name = name
-    self.stateDirectory = stateDirectory
   }
 }

@@ -1,5 +1,6 @@
 // The validated configuration: what `parse` returns has no dangling name, no contradiction, and every default filled in.
 
+package import APIModel
 package import Alerts
 package import Control
 package import Primitives

@@ -22,6 +22,7 @@ package struct Problem: Error, Equatable, Sendable {
   package var message: String
   /// What would be right; printed in brackets.
   package var remedy: String?
+  var isUnknownKey = false
 
   package init(_ position: Position, _ message: String, _ remedy: String? = nil) {
     self.position = position

@@ -33,7 +33,7 @@ extension Reader {
     let places = keys.union(values)
     // Other problems at a key concern a missing neighbour, which each entry may supply.
     let own = problemsAlone(defaults, references).filter {
-      places.contains($0.position) && (!keys.contains($0.position) || $0.message.hasPrefix("unknown key"))
+      places.contains($0.position) && (!keys.contains($0.position) || $0.isUnknownKey)
     }
     var reported = Set(own.map(\.position))
     keepProblems { !places.contains($0.position) || reported.insert($0.position).inserted }

@@ -1,5 +1,6 @@
 // `tls:` of listeners, pools and servers. Only the words are checked here; the room Certificates opens the files that they name.
 
+internal import APIModel
 import Control
 import Primitives
 

@@ -2,6 +2,7 @@
 // whose keys have been checked. Every method that finds something wrong adds a problem and returns nil, and the caller
 // goes on with the rest.
 
+internal import APIModel
 import Control
 import Primitives
 
@@ -94,6 +95,7 @@ final class Reader {
   private func unknownKey(_ pair: YAMLPair, in path: String, _ keys: Keys) {
     let place = path.isEmpty ? "at the top level" : "in \(path)"
     let message = "unknown key \"\(pair.key.abbreviated)\" \(place)"
+    defer { problems[problems.count - 1].isUnknownKey = true }
     if pair.key == "<<" {
       add(pair.keyPosition, message, "YAML merge keys are not supported; write the keys out")
     } else if let nearest = Spelling.nearest(to: pair.key, among: keys.known + keys.unsupported) {

@@ -1,6 +1,7 @@
 // The decisions about callers from the network: connections, tokens, origins and routes.
 
 import API
+import APIModel
 import Primitives
 import Settings
 import Testing

@@ -1,6 +1,7 @@
 // A stream of events resumes at the right place, or admits a gap.
 
 import API
+import APIModel
 import Control
 import Testing
 

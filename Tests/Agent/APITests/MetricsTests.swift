@@ -1,5 +1,6 @@
 // GET /metrics: every line is one of the text format, families are whole, histograms add up.
 
+import APIModel
 import Control
 import Primitives
 import Settings

@@ -1,6 +1,7 @@
 // Stateful services in the API and in the verdict, from what the nodes say of their parts.
 
 import API
+import APIModel
 import Control
 import Primitives
 import Settings

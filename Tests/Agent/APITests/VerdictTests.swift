@@ -1,6 +1,7 @@
 // What `status` says, from what the children report.
 
 import API
+import APIModel
 import Control
 import Primitives
 import Settings

@@ -1,6 +1,7 @@
 // Faults of the network in words, and a node's activity on its way over the channel.
 
 import API
+import APIModel
 import Agent
 import Control
 import Primitives

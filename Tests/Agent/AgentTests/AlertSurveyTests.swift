@@ -1,6 +1,7 @@
 // The facts that a node draws from its status.
 
 import API
+import APIModel
 import Agent
 import Alerts
 import Control

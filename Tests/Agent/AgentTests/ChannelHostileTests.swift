@@ -1,5 +1,6 @@
 // What strangers, and members that misbehave, can do to the channel: nothing.
 
+import APIModel
 import Agent
 import Control
 import Intents

@@ -1,5 +1,6 @@
 // Two and three ends of the channel in one process, over real sockets on loopback addresses.
 
+import APIModel
 import Agent
 import Control
 import Intents

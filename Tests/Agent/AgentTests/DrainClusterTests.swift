@@ -2,6 +2,7 @@
 // recorded to drained, over restarts, and what it refuses.
 
 import API
+import APIModel
 import Agent
 import Control
 import Intents

@@ -1,5 +1,6 @@
 // What is drained and what is not, what is refused, and what the balancer is told.
 
+import APIModel
 import Agent
 import Control
 import Intents

@@ -1,5 +1,6 @@
 // The durable log and the lines on standard error.
 
+import APIModel
 import Agent
 import Control
 import Kernel

@@ -6,13 +6,13 @@ import Testing
 
 @Suite struct SupervisionTests {
   @Test func `a child that keeps dying is started ever more rarely, up to five seconds`() {
-    var backOff = BackOff()
+    var backOff = RestartDelay()
     let delays = (0..<9).map { _ in backOff.delay(afterLifetime: .milliseconds(10)).milliseconds }
     #expect(delays == [100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000, 5_000])
   }
 
   @Test func `a child that lived for ten seconds is forgiven`() {
-    var backOff = BackOff()
+    var backOff = RestartDelay()
     for _ in 0..<5 { _ = backOff.delay(afterLifetime: .zero) }
     #expect(backOff.delay(afterLifetime: .milliseconds(9_999)) == .milliseconds(3_200))
     #expect(backOff.delay(afterLifetime: .seconds(10)) == .milliseconds(100))

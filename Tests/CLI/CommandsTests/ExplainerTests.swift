@@ -1,5 +1,6 @@
 // The predictions of `afloat explain`.
 
+import APIModel
 import Commands
 import Control
 import Primitives

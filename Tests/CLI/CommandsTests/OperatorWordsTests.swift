@@ -1,6 +1,7 @@
 // Output for operators while something is other than usual: switched routes, kept addresses, narrow terminals; and the times
 // that they type.
 
+import APIModel
 import Commands
 import Control
 import Testing

@@ -1,5 +1,6 @@
 // `afloat recover`: what it wants to be told, and what it refuses.
 
+import APIModel
 import ArgumentParser
 import Commands
 import Control

@@ -1,5 +1,6 @@
 // What `afloat services` and `afloat status` print of stateful services.
 
+import APIModel
 import Commands
 import Control
 import Testing

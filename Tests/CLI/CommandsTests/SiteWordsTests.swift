@@ -1,5 +1,6 @@
 // Sites and their names on the screen: `afloat dns`, and the lines in `status` and `check`.
 
+import APIModel
 import ArgumentParser
 import Commands
 import Control

@@ -1,5 +1,6 @@
 // `afloat top`: rates and quantiles from two looks, and the tables that show them.
 
+import APIModel
 import Commands
 import Control
 import Testing

@@ -1,5 +1,6 @@
 // Golden texts: what an operator sees on the screen.
 
+import APIModel
 import Commands
 import Control
 import Doctor

@@ -1,5 +1,6 @@
 // A zone on the screen, and the arguments and the outcome of a join.
 
+import APIModel
 import Commands
 import Control
 import Primitives

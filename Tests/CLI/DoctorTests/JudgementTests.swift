@@ -189,14 +189,15 @@ struct HostJudgementTests {
 
   @Test("why real time is refused, and what that costs")
   func realTime() {
-    func judge(_ refusals: [String], without: [Int] = [], share: Int? = 950_000) -> [Finding] {
+    func judge(_ refusals: [RealTimeRefusal], without: [Int] = [], share: Int? = 950_000) -> [Finding] {
       PowersLook.judgeRealTime(refusals, Self.powers(without: without), share: share)
     }
-    let refusal = "cannot get real-time scheduling: operation not permitted (needs CAP_SYS_NICE)"
+    let refusal = RealTimeRefusal.scheduling(
+      "cannot get real-time scheduling: operation not permitted (needs CAP_SYS_NICE)")
     #expect(judge([]).map(\.level) == [.ok])
     #expect(judge([refusal], without: [23])[0].message == "\(refusal): on a busy host heartbeats come late")
     #expect(judge([refusal])[0].message.contains("in spite of CAP_SYS_NICE: this control group"))
-    #expect(judge(["cannot lock memory: x"])[0].remedy?.contains("LimitMEMLOCK") == true)
+    #expect(judge([.memory("cannot lock memory: x")])[0].remedy?.contains("LimitMEMLOCK") == true)
     #expect(judge([], share: 0).map(\.level) == [.warning])
     #expect(judge([], share: nil).map(\.level) == [.ok])
   }

@@ -1,5 +1,6 @@
 // What is said of a member, from what was heard of it and what it said itself.
 
+import APIModel
 import Control
 import Doctor
 import Testing

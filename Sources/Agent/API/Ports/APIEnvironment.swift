@@ -1,6 +1,7 @@
 // The ports through which the routes reach the agent.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Kernel
 package import Primitives
 package import Settings

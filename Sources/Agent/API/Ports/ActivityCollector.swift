@@ -1,5 +1,6 @@
 // Collects the activity of all members. Any number of open dashboards cost the cluster one round of questions a second.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

@@ -1,6 +1,7 @@
 // The port to the adoption of keepalived's addresses.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// Throws `Refusal`.
 package protocol AdoptionRequests: Sendable {

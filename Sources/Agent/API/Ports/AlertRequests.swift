@@ -1,6 +1,7 @@
 // The port to the agent's alerts.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Settings
 
 package protocol AlertRequests: Sendable {

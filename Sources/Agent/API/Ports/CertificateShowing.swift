@@ -1,6 +1,7 @@
 // The port to the certificates that this node uses.
 
-package import Control
+package import APIModel
+internal import Control
 
 package protocol CertificateShowing: Sendable {
   var view: CertificateView { get }

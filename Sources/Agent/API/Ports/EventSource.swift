@@ -1,6 +1,7 @@
 // The port to the newest part of this node's log of events.
 
-package import Control
+package import APIModel
+internal import Control
 
 package protocol EventSource: Sendable {
   /// Oldest first, at most `limit`, not older than `since`.

@@ -1,6 +1,7 @@
 // The port to a reload of all members.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// Throws `Refusal`.
 package protocol JointReloadRequests: Sendable {

@@ -1,5 +1,6 @@
 // The port to this node's supervision: the reports of its children, and orders to them.
 
+package import APIModel
 package import Control
 package import Primitives
 package import Quorum

@@ -1,5 +1,6 @@
 // The port to the cluster: intents, drains, and the reports of other agents.
 
+package import APIModel
 package import Control
 package import Primitives
 

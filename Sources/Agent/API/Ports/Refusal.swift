@@ -1,6 +1,7 @@
 // The error that ports and routes throw to refuse a request.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// An answer that is not 2xx: the status of the HTTP response and its body.
 package struct Refusal: Error, Equatable, Sendable, CustomStringConvertible {

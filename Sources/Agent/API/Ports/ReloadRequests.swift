@@ -1,6 +1,7 @@
 // The port to this node's configuration file and its history.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// What operators ask of the configuration of this node. Throws `Refusal`.
 package protocol ReloadRequests: Sendable {

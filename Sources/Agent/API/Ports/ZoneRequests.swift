@@ -1,6 +1,7 @@
 // The ports to the zone: its register and rolling runs on a core member, and the membership on a server. All throw `Refusal`.
 
-package import Control
+package import APIModel
+internal import Control
 
 package struct ZoneFilter: Sendable {
   package var label: String?

@@ -1,5 +1,6 @@
 // The handler of the events.
 
+internal import APIModel
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird

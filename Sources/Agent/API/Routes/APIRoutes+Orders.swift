@@ -1,5 +1,6 @@
 // The handlers that move VIPs, switch routes and set servers.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Settings

@@ -1,5 +1,6 @@
 // `undrain --rebalance`: the node gets the VIPs back that prefer it to every other eligible member.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

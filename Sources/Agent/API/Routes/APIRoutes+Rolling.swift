@@ -1,5 +1,6 @@
 // The API's handlers for rolling runs. The agent runs their commands as root, so the socket's group may only look and cancel.
 
+internal import APIModel
 internal import Control
 internal import Hummingbird
 

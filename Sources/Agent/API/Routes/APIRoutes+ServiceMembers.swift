@@ -1,5 +1,6 @@
 // POST /v1/service: restarts one member's database, or makes its replica anew.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Settings

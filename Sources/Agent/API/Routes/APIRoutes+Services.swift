@@ -1,5 +1,6 @@
 // The API's handlers for stateful services.
 
+internal import APIModel
 internal import Control
 internal import Hummingbird
 internal import Primitives

@@ -1,5 +1,6 @@
 // Every route of the API. Paths are few and fixed, so a table serves as the router and as the list in a 404.
 
+internal import APIModel
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird

@@ -1,7 +1,9 @@
 // The API's handlers for the zone: some belong to core members, the others to servers.
 
+internal import APIModel
 internal import Control
 internal import Hummingbird
+internal import Primitives
 
 extension APIEnvironment {
   func core() async throws -> any ZoneRequests {

@@ -1,5 +1,6 @@
 // From a request to its answer: finds the route, checks the caller, and turns refusals into JSON.
 
+internal import APIModel
 internal import Control
 internal import FoundationEssentials
 internal import HTTPTypes

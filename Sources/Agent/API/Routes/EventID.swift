@@ -1,7 +1,8 @@
 // The `id` of a server-sent event. It is made of the event itself, so it outlives a restart of the agent, and another node behind
 // the same VIP can still place it by its time.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 
 package enum EventID {

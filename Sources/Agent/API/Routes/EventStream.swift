@@ -1,5 +1,6 @@
 // GET /v1/events?follow as server-sent events. A follower holds only a cursor into the log, so a slow one costs no queue.
 
+internal import APIModel
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird

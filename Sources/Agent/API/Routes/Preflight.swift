@@ -1,6 +1,7 @@
 // The answer to an order with `check: true`: its steps and risks in words, as this node sees them now. Values in, values out.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 internal import Settings
 

@@ -1,5 +1,6 @@
 // The other end of a request. The kernel knows the user behind a Unix socket; on the network there is only an address and the token.
 
+internal import APIModel
 internal import Control
 internal import Hummingbird
 internal import Kernel

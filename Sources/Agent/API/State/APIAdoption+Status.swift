@@ -1,5 +1,6 @@
 // The part of `status` that concerns keepalived. A VIP that keepalived serves has no holder in the election, and that is no fault.
 
+internal import APIModel
 internal import Control
 
 extension APIAdoption {

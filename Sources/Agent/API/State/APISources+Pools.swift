@@ -1,5 +1,6 @@
 // The failures that the pools in use could take before one of them has no server.
 
+internal import APIModel
 internal import Control
 internal import Settings
 

@@ -1,6 +1,7 @@
 // What the API shows: the configuration, merged with what elector, balancer and the operators' side report. Values in,
 // values out.
 
+package import APIModel
 package import Control
 package import Primitives
 package import Settings

@@ -1,7 +1,8 @@
 // The certificates as status and metrics show them, worked out once per change.
 
+package import APIModel
 package import Certificates
-package import Control
+internal import Control
 
 package struct CertificateView: Sendable {
   /// The verdict is one line, so it names only a few.

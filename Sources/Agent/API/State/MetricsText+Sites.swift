@@ -1,5 +1,6 @@
 // The metrics of sites and of the name server.
 
+internal import APIModel
 internal import Control
 
 extension MetricsText {

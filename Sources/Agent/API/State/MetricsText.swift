@@ -1,6 +1,7 @@
 // GET /metrics: everything that has a number, in the text format of Prometheus (version 0.0.4). Names and labels are a contract:
 // they may be added, not changed. Times are in seconds, sizes in bytes; histograms have a bound per doubling.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 

@@ -1,5 +1,6 @@
 // The answer of GET /v1/activity. Only a VIP's holder sees its traffic and the times of its takeover, so every member is asked.
 
+package import APIModel
 package import Control
 
 package struct ClusterActivity: Encodable, Sendable {

@@ -1,6 +1,7 @@
 // Stateful services as operators see them: what the nodes say of their parts, put together with the configuration.
 // Values in, values out.
 
+package import APIModel
 package import Control
 package import Primitives
 internal import Services

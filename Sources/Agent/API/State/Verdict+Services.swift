@@ -1,5 +1,6 @@
 // The verdict on stateful services. OK means that clients reach a leader, and that the configured failover would work.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Settings

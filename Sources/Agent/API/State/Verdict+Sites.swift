@@ -1,6 +1,7 @@
 // The part of sites in the verdict. Alerts use the same words.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Settings
 
 extension Verdict {

@@ -1,6 +1,8 @@
 // The zone's part in the verdict: silent servers on a core member, and the way to the core on a server.
 
+internal import APIModel
 internal import Control
+internal import Primitives
 internal import Settings
 
 extension Verdict {

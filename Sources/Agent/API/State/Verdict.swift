@@ -1,7 +1,8 @@
 // One word for the whole, and what it rests on. CRITICAL: clients are not served. DEGRADED: they are, and something is
 // missing that would be needed at the next failure.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Primitives
 internal import Settings
 

@@ -1,6 +1,7 @@
 // The state of a name's renewal in words, for `afloat certificates` and `afloat status`.
 
 internal import ACME
+internal import APIModel
 internal import Control
 internal import Primitives
 

@@ -1,7 +1,8 @@
 // Members probe each other's listeners, so that a standby behind a closed firewall is found before a failover.
 
-internal import Control
 internal import API
+internal import APIModel
+internal import Control
 internal import Dispatch
 internal import Kernel
 package import Primitives

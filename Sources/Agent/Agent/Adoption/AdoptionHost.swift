@@ -1,6 +1,7 @@
 // This machine's work in each phase of an adoption: keepalived, the addresses, the record on the disk.
 // Each call looks first and does only the missing part, so it may be repeated at any point. It runs on a queue that may block.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

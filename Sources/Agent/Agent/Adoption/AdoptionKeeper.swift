@@ -2,6 +2,7 @@
 // It exists only where the file says `cluster.adopt`. The reasons for its steps are in docs/decisions/0021.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Dispatch
 internal import Kernel

@@ -1,7 +1,8 @@
 // The members' agreement about an adoption. It has no leader: each member reports its order, and the latest one counts.
 // A member takes the next step once all have finished the present one, so a run goes on after any interruption.
 
-package import Control
+package import APIModel
+internal import Control
 package import Primitives
 
 package struct AdoptionOrder: Codable, Equatable, Sendable {

@@ -1,5 +1,6 @@
 // A node's part in an adoption, in the state folder. Only root may write the file, since it names a command that the agent runs.
 
+internal import APIModel
 internal import Control
 internal import FoundationEssentials
 internal import Kernel

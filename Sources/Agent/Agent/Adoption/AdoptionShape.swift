@@ -1,6 +1,7 @@
 // The part of the configuration that a node carries out in one phase of an adoption. The elector knows nothing of keepalived:
 // it gets an ordinary configuration, with fewer VIPs or with VIPs that this node may not hold.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

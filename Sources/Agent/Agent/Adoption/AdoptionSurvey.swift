@@ -1,5 +1,6 @@
 // The members' reports side by side: the picture for operators, and the decision whether a run may begin.
 
+package import APIModel
 package import Control
 package import Primitives
 

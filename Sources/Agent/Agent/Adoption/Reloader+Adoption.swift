@@ -1,6 +1,7 @@
 // A phase of an adoption reaches the children as a reload does, but from the plan in memory: the file is not read.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Settings
 

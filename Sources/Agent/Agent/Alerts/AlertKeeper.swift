@@ -2,6 +2,7 @@
 // so nothing else in the agent waits for any of them. There is no desk while the configuration has no receiver.
 
 internal import API
+internal import APIModel
 internal import AlertDelivery
 internal import Alerts
 internal import Control
@@ -93,7 +94,8 @@ final class AlertKeeper: Service, AlertRequests {
     let attempts = chosen.map { receiver in
       Task { () -> String? in
         await withCheckedContinuation { done in
-          deliver(notice, to: receiver) { fault in
+          deliver(notice, to: receiver) { result in
+            let fault = result.fault
             self.work {
               $0.desk.tested(receiver.id, fault: fault)
               return []
@@ -164,7 +166,7 @@ final class AlertKeeper: Service, AlertRequests {
             preconditionFailure("the desk serves configured receivers only")
           }
           withdrawn.withLock { _ = $0.remove(id) }
-          deliver(notice, to: receiver) { fault in self.finish(id, fault: fault) }
+          deliver(notice, to: receiver) { self.finish(id, $0) }
         }
       }
     }
@@ -200,12 +202,12 @@ final class AlertKeeper: Service, AlertRequests {
   // MARK: Deliveries
 
   /// `then` runs later, on the queue.
-  private func deliver(_ notice: Notice, to receiver: Receiver, then: @escaping @Sendable (_ fault: String?) -> Void) {
+  private func deliver(_ notice: Notice, to receiver: Receiver, then: @escaping @Sendable (Courier.Result) -> Void) {
     let letter = Letter(notice, cluster: environment.configuration.cluster?.name, node: environment.node.text)
-    let end: @Sendable (String?) -> Void = { fault in
+    let end: @Sendable (Courier.Result) -> Void = { result in
       self.queue.async {
-        self.count(notice, receiver, fault: fault)
-        then(fault)
+        self.count(notice, receiver, result)
+        then(result)
         self.keep()
         self.inFlight.subtract(1, ordering: .relaxed)
       }
@@ -214,22 +216,23 @@ final class AlertKeeper: Service, AlertRequests {
     courier.isWithdrawn = { notice.isFromMinority && self.withdrawn.withLock { $0.contains(receiver.id) } }
     inFlight.add(1, ordering: .relaxed)
     do { try Threads.start("alert") { [courier] in end(courier.deliver(letter, to: receiver)) } } catch {
-      end("\(error)")
+      end(.failed("\(error)"))
     }
   }
 
   /// A withdrawn message has not arrived, but its receiver is not shown as faulty.
-  private func finish(_ id: String, fault: String?) {
+  private func finish(_ id: String, _ result: Courier.Result) {
     work { state in
-      let effects = state.desk.finish(id, fault: fault, now: Self.now)
-      if fault == Courier.withdrawal { state.desk.tested(id, fault: nil) }
+      let effects = state.desk.finish(id, fault: result.fault, now: Self.now)
+      if result == .withdrawn { state.desk.tested(id, fault: nil) }
       return effects
     }
   }
 
   /// Only the first failure in a row is an event, or retries would fill the log.
-  private func count(_ notice: Notice, _ receiver: Receiver, fault: String?) {
-    if fault == Courier.withdrawal {
+  private func count(_ notice: Notice, _ receiver: Receiver, _ result: Courier.Result) {
+    let fault = result.fault
+    if result == .withdrawn {
       return events.record("alert_withdrawn", subject: receiver.name, cause: "this node hears a majority again")
     }
     let tally = state.withLock { $0?.tallies[receiver.id] } ?? (sent: 0, failed: 0, fault: nil)

@@ -1,6 +1,7 @@
 // The facts of sites. Each site reports the others, since a dead one reports nothing.
 
 internal import API
+internal import APIModel
 internal import Alerts
 internal import Control
 

@@ -1,6 +1,7 @@
 // This node's status as the facts that alerts are made of. Values in, values out.
 
 package import API
+internal import APIModel
 package import Alerts
 internal import Control
 package import Primitives

@@ -2,6 +2,7 @@
 // while the configuration has no TLS. Files are polled, because that also sees turned symbolic links and network file systems.
 
 internal import API
+internal import APIModel
 internal import Certificates
 internal import Control
 internal import Cryptography

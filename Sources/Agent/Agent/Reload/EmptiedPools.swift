@@ -3,6 +3,7 @@
 
 internal import API
 internal import Control
+internal import Primitives
 internal import Settings
 
 struct EmptiedPools {

@@ -1,5 +1,6 @@
 // SIGHUP does the same as `afloat reload`.
 
+internal import APIModel
 internal import Control
 internal import ServiceLifecycle
 internal import UnixSignals

@@ -2,6 +2,7 @@
 // The asked member leads, and each member takes part in one such reload at a time.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

@@ -1,7 +1,8 @@
 // The steps of `reload --all`, and the judgement of the members' answers to one of them.
 
 package import API
-package import Control
+package import APIModel
+internal import Control
 package import Primitives
 
 /// Each step may be repeated.

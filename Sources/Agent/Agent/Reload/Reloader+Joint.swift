@@ -1,6 +1,7 @@
 // One member's steps in `reload --all`. They work on bytes in memory, so an edit between check and commit changes nothing.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Settings

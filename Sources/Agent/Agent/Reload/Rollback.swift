@@ -1,6 +1,7 @@
 // Writes an accepted configuration back to the file, for a running agent and for `afloat config rollback` without one.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Settings

@@ -1,5 +1,6 @@
 // A rolling run as operators see it. Values in, values out.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Zone

@@ -1,6 +1,7 @@
 // A rolling run's orders to the cluster: drains that it can tell from those of others, and reboots.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Intents
 internal import Primitives

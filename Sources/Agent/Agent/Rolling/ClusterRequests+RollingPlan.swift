@@ -1,6 +1,7 @@
 // Turns a request into a rolling run, and refuses one that cannot work before any node is drained.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Cryptography
 internal import Intents

@@ -1,6 +1,7 @@
 // Gathers the evidence on the targets of a rolling run from the register, the elector and the reports of all core members.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Intents
 internal import Kernel

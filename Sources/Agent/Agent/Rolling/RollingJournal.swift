@@ -1,5 +1,6 @@
 // The latest steps of a rolling run and lines of its command, for watchers. They are kept in memory only.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

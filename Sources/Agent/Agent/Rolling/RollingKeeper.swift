@@ -2,6 +2,7 @@
 // Without an active run it waits on a stream, and has neither timer nor thread.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

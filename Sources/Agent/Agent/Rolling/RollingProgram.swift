@@ -8,8 +8,6 @@ struct RollingProgram: Codable, Equatable, Sendable {
   private final class Interruption: Sendable { let isWanted = Atomic(false) }
 
   static let usualPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-  /// One read empties a pipe of the usual size.
-  private static let pipeByteCount = 64 * 1024
   /// The shell only changes the folder and searches PATH. It does not interpret the operator's words.
   private static let launcher = ["-c", #"cd "$1" && shift && exec "$@""#, "afloat rolling"]
 
@@ -61,37 +59,23 @@ struct RollingProgram: Codable, Equatable, Sendable {
     _ variables: [String: String], _ unit: RollingUnit?, _ timeout: TimeSpan, _ interruption: Interruption,
     _ line: (String) -> Void
   ) throws -> String? {
-    let poller = try Poller(capacity: 2)
     let pairs = environment.merging(variables) { $1 }.map { "\($0)=\($1)" }
     let program =
       if let unit { try unit.start(words, in: folder, environment: pairs, timeout: timeout) } else {
         try Program("/bin/sh", arguments: Self.launcher + [folder] + words, environment: pairs)
       }
-    // Without these the loop still looks ten times a second.
-    try? poller.add(program.processDescriptor, .read, token: 0)
-    try? poller.add(program.outputDescriptor, .read, token: 1)
-    let deadline = Clock.monotonic + timeout
-    var room = [UInt8](repeating: 0, count: Self.pipeByteCount)
+    let run = ChildRun(program)
     var lines = OutputLines()
-    var killCause: String?
-    while true {
-      let ending = program.ending()
-      if let bytes = program.read(&room) {
-        if bytes.isEmpty { poller.remove(program.outputDescriptor) }
-        lines.take(bytes, line)
-      }
-      if let ending {
-        lines.finish(line)
-        return ending == .exited(0) ? nil : killCause ?? "the command ended with \(ending.words)"
-      }
-      let isInterrupted = interruption.isWanted.load(ordering: .relaxed)
-      if killCause == nil, isInterrupted || Clock.monotonic >= deadline {
-        killCause =
-          "the command was killed " + (isInterrupted ? "on request" : "after \(timeout.milliseconds / 1_000) s")
-        unit?.kill()
-        program.killTree()
-      }
-      _ = poller.wait(timeout: .milliseconds(100))
+    defer { lines.finish(line) }
+    let outcome = try run.wait(
+      until: Clock.monotonic + timeout, checkInterval: .milliseconds(100),
+      output: { bytes, _ in lines.take(bytes, line) },
+      while: { !interruption.isWanted.load(ordering: .relaxed) })
+    if case .ended(let ending) = outcome {
+      return ending == .exited(0) ? nil : "the command ended with \(ending.words)"
     }
+    unit?.kill()
+    run.kill(within: .seconds(5))
+    return "the command was killed " + (outcome == .left ? "on request" : "after \(timeout.milliseconds / 1_000) s")
   }
 }

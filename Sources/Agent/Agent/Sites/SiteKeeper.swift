@@ -1,6 +1,7 @@
 // The agent's handle on sites. `SiteLoop` works on a thread of its own, which starts with the first plan.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Logging

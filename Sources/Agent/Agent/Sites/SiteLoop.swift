@@ -1,6 +1,7 @@
 // The shell round `SiteNode`: datagrams in and out, this node's health in, and orders for the balancer out.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Cryptography
 internal import Kernel

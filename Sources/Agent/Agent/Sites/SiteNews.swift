@@ -1,5 +1,6 @@
 // The events of sites, found by comparing each picture with the last. Passing doubts are no events.
 
+internal import APIModel
 internal import Control
 
 struct SiteNews {

@@ -1,6 +1,7 @@
 // Sites and names in words, with the reason of every answer.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Sites

@@ -1,5 +1,6 @@
 // Keeps another name server at this site's answers by RFC 2136. One update runs at a time, on a thread of its own.
 
+internal import APIModel
 internal import Control
 internal import DNSClient
 internal import Kernel
@@ -22,7 +23,6 @@ final class ZoneUpdater: Sendable {
   private static let refreshAfter = TimeSpan.seconds(300)
   /// A silent site may live behind a cut and write a worse answer, so the active one keeps repeating its own.
   private static let defendAfter = TimeSpan.seconds(3)
-  private static let longestPause = TimeSpan.seconds(8)
 
   private struct Job: Sendable {
     let record: Record
@@ -31,7 +31,7 @@ final class ZoneUpdater: Sendable {
     var isRepeat = false
     /// Its first success, and the first after a failure, are events.
     var isTold = false
-    var pause = TimeSpan.seconds(1)
+    var backOff = BackOff(from: .seconds(1), to: .seconds(8))
     var fault: String?
 
     /// Updates go before trials.
@@ -105,7 +105,7 @@ final class ZoneUpdater: Sendable {
     var after = job
     (after.fault, after.isTold) = (fault, fault == nil)
     if fault != nil {
-      (after.due, after.pause) = (Clock.boot + job.pause, min(job.pause * 2, Self.longestPause))
+      after.due = Clock.boot + after.backOff.next()
     } else {
       (after.due, after.isRepeat) = (Clock.boot + (job.isRepeat ? Self.refreshAfter : Self.repeatAfter), true)
     }

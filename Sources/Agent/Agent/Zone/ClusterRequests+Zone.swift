@@ -1,6 +1,7 @@
 // Operators' and servers' requests that change the register, and its exchange between core members.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Cryptography
 internal import Intents

@@ -1,5 +1,6 @@
 // A server's thread: one connection to each core member, a report a second, and the requests of its own operator.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 internal import Primitives

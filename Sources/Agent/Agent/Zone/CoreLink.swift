@@ -1,6 +1,7 @@
 // One membership of this server, shared between its thread (`CoreDialer`) and the rest of the agent. A slow disk delays no report.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Dispatch
 internal import Kernel

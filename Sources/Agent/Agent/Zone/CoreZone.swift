@@ -1,6 +1,7 @@
 // The API's port to the zone on a core member.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Zone
 

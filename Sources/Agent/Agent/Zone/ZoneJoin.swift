@@ -1,6 +1,7 @@
 // The work of `afloat join`: it shows the invitation to one core member after another, and stores the key that it gets.
 
-package import Control
+package import APIModel
+internal import Control
 internal import Cryptography
 internal import Kernel
 internal import Primitives

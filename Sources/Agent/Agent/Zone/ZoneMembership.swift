@@ -1,6 +1,7 @@
 // Operators' requests on a server of a zone. A server speaks for itself only, so each goes to the core without a name.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Intents
 internal import Kernel

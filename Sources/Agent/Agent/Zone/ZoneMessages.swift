@@ -1,6 +1,7 @@
 // The messages between a server and a core member, in the frames of the agents' channel. No message of a server has a field for
 // a name: the handshake has proved the only one that it may speak for.
 
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Zone

@@ -1,6 +1,7 @@
 // The zone as the API shows it: a summary, and rows in pages. Values in, values out.
 
 internal import API
+internal import APIModel
 internal import Control
 internal import Primitives
 internal import Zone

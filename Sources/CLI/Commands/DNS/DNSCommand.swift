@@ -1,5 +1,6 @@
 // `afloat dns` – each name's answer with its reason, and each site's health.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -16,10 +17,9 @@ struct DNSCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-      let (client, path) = (connection.client(), "/v1/dns")
-      let bytes = try client.get(path)
-      let dns: APIDNS = try client.decode(bytes, path)
-      Terminal.write(connection.json ? connection.line(bytes) : connection.views.dns(dns))
+      let response = try connection.client().ask(Endpoints.dns)
+      let dns: APIDNS = try response.value()
+      Terminal.write(connection.json ? connection.line(response.bytes) : connection.views.dns(dns))
       if !Views.troubles(of: dns).isEmpty { throw ExitCode(1) }
     }
   }

@@ -1,5 +1,6 @@
 // `afloat dns setup` – prints the records for the DNS host, and checks them. It reads the file and needs no agent.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import DNSClient

@@ -1,6 +1,7 @@
 // The output of `afloat dns`, and the line about sites in `afloat status`.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Views {
   /// The reasons for exit status 1: names that no fit site serves, sites that are not heard, unfit or differ, and failing updates.

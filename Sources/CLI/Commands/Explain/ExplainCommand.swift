@@ -1,5 +1,6 @@
 // `afloat explain` – the causes of one thing's state, and the events and commands that would change it.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -18,9 +19,9 @@ struct ExplainCommand: ParsableCommand {
 
   func run() throws {
     let client = connection.client()
-    let status = try client.get("/v1/status", APIStatus.self)
+    let status = try client.get(Endpoints.status)
     let explainer = Explainer(
-      status, rules: try rules(client, status), events: try client.get("/v1/events?limit=2000", [APIEvent].self),
+      status, rules: try rules(client, status), events: try client.get(Endpoints.events.query(["limit": "2000"])),
       now: .now)
     let explanation: Explanation
     do {
@@ -35,14 +36,14 @@ struct ExplainCommand: ParsableCommand {
   }
 
   private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
-    do { return try client.get("/v1/rules", APIRules.self) } catch ClientFault.refused(status: 404, _) {
+    do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) {
       throw CommandFailure("the running agent (\(status.version)) is too old to explain (restart it with this version)")
     }
   }
 
   private func zoneServer(_ client: AgentClient, _ status: APIStatus) throws -> APIZoneServer? {
-    if status.membership?.name == name { return try client.get("/v1/membership", APIMembership.self).seen }
+    if status.membership?.name == name { return try client.get(Endpoints.membership).seen }
     guard status.zone != nil, NodeName.isValid(name) else { return nil }
-    return try client.get("/v1/zone?limit=1&name=\(name)", APIZonePage.self).servers.first { $0.name == name }
+    return try client.get(Endpoints.zone.query(["limit": "1", "name": name])).servers.first { $0.name == name }
   }
 }

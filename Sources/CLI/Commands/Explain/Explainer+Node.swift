@@ -1,6 +1,7 @@
 // Explains a member, a server of the zone, or a lone balancer.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Explainer {
   package func node(_ name: String, inZone: APIZoneServer? = nil) throws -> Explanation {

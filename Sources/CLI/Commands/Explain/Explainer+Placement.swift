@@ -1,5 +1,6 @@
 // Explains the holder of a VIP and the leader of a service.
 
+internal import APIModel
 internal import Control
 
 extension Explainer {

@@ -1,5 +1,6 @@
 // Explains the state of a server in its pool.
 
+internal import APIModel
 internal import Control
 
 extension Explainer {

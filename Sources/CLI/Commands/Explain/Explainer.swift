@@ -1,6 +1,7 @@
 // Explanations as pure functions of the API's answers. This file has the result and the sentences that all kinds share.
 
-package import Control
+package import APIModel
+internal import Control
 
 /// `--json` prints this. Fields may be added; the sentences are for people, and may change.
 package struct Explanation: Encodable, Equatable, Sendable {

@@ -1,15 +1,16 @@
 // The common steps of the commands that change a zone.
 
+internal import APIModel
 internal import Kernel
 internal import Primitives
 
 extension ConnectionOptions {
   /// With --json it prints the answer and returns nil.
-  func order<Answer: Decodable>(_ path: String, _ request: some Encodable) throws -> Answer? {
+  func order<Request, Answer>(_ endpoint: APIEndpoint<Request, Answer>, _ request: Request) throws -> Answer? {
     let client = client(timeout: .seconds(30))
-    let bytes = try client.post(path, request)
-    guard json else { return try client.decode(bytes, path) as Answer }
-    Terminal.write(line(bytes))
+    let response = try client.ask(endpoint, request)
+    guard json else { return try response.value() }
+    Terminal.write(line(response.bytes))
     return nil
   }
 

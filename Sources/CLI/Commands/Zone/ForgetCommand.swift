@@ -1,5 +1,6 @@
 // `afloat forget` – takes servers out of the register, from a core member.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -17,7 +18,7 @@ struct ForgetCommand: ParsableCommand {
   func run() throws {
     var order = APIZoneOrder(names: names)
     order.by = Operator.name
-    guard let answer: APIZoneAnswer = try connection.order("/v1/forget", order) else { return }
+    guard let answer: APIZoneAnswer = try connection.order(Endpoints.forget, order) else { return }
     Terminal.write("\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten\n")
     connection.warn(answer.warnings)
   }

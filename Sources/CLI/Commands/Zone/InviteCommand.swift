@@ -1,5 +1,6 @@
 // `afloat invite` – prints the line by which machines join the zone. Standard output holds nothing else, so scripts can run it.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -39,7 +40,7 @@ struct InviteCommand: ParsableCommand {
     request.validMilliseconds = try seconds() * 1_000
     request.revoke = revoke ? true : nil
     request.by = Operator.name
-    guard let answer: APIInviteAnswer = try connection.order("/v1/invite", request) else { return }
+    guard let answer: APIInviteAnswer = try connection.order(Endpoints.invite, request) else { return }
     Terminal.write(Words.printable("afloat join \(CoreAddresses.word(answer.core)) \(answer.invitation)") + "\n")
     if Terminal.outputIsTerminal {
       Terminal.write("Run this as root on each new server before \(answer.ends). Keep it secret.\n", toError: true)

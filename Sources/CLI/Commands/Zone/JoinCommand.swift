@@ -1,5 +1,6 @@
 // `afloat join` – gets this machine's key from the core, has the agent take it up, and watches until the server serves.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -109,7 +110,7 @@ struct JoinCommand: ParsableCommand {
   private func wakeAgent(_ local: LocalNode, _ report: JoinReport) throws -> Bool {
     do {
       guard local.agent != nil else { return try local.startUnit() }
-      _ = try connection.client().post("/v1/join", [String: String]())
+      _ = try connection.client().ask(Endpoints.join)
       return true
     } catch {
       throw CommandFailure(
@@ -121,7 +122,7 @@ struct JoinCommand: ParsableCommand {
     let (client, first) = (connection.client(timeout: .seconds(5)), Clock.monotonic)
     repeat {
       do {
-        let membership = try client.get("/v1/membership", APIMembership.self)
+        let membership = try client.get(Endpoints.membership)
         report.take(membership, elapsed: Clock.monotonic - started)
       } catch { report.missing = ["\(error)"] }
       if report.missing.isEmpty { return }

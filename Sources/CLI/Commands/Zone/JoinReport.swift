@@ -1,6 +1,7 @@
 // The outcome of `afloat join`, for people and as JSON: the core members that hear the server, and its state in the pools.
 
-package import Control
+package import APIModel
+internal import Control
 package import Primitives
 
 package struct JoinReport: Encodable {

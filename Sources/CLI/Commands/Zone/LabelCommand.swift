@@ -1,5 +1,6 @@
 // `afloat label` – changes the labels of servers, and with them their pools.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -30,7 +31,7 @@ struct LabelCommand: ParsableCommand {
     order.add = add
     order.remove = remove
     order.by = Operator.name
-    guard let answer: APIZoneAnswer = try connection.order("/v1/label", order) else { return }
+    guard let answer: APIZoneAnswer = try connection.order(Endpoints.label, order) else { return }
     let changes = add.map { "with label \($0)" } + remove.map { "without label \($0)" }
     Terminal.write("\(Words.few(answer.names)): now \(Words.printable(changes.joined(separator: ", ")))\n")
     connection.warn(answer.warnings)

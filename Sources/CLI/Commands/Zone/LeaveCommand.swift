@@ -1,5 +1,6 @@
 // `afloat leave` – drains this server, takes it out of the core's register and discards its key.
 
+internal import APIModel
 internal import ArgumentParser
 internal import Control
 internal import Kernel
@@ -31,17 +32,17 @@ struct LeaveCommand: ParsableCommand {
     if force, local.agent == nil { return try discardKey(local) }
     if !force, !now { try drain() }
     let request = APILeaveRequest(force: force ? true : nil)
-    if let answer: APIZoneAnswer = try connection.order("/v1/leave", request) { show(answer) }
+    if let answer: APIZoneAnswer = try connection.order(Endpoints.leave, request) { show(answer) }
   }
 
   private func drain() throws {
     let client = connection.client(timeout: .seconds(30))
     // Other nodes refuse this question, so a core member is never drained by mistake.
-    _ = try client.get("/v1/membership")
+    _ = try client.ask(Endpoints.membership)
     let answer: APIDrainAnswer
     do {
       let request = APIDrainRequest(reason: "it leaves the zone", by: Operator.name)
-      answer = try client.decode(client.post("/v1/drain", request), "/v1/drain")
+      answer = try client.ask(Endpoints.drain, request).value()
     } catch let fault as ClientFault {
       let status = DrainCommand.exitStatus(of: fault)
       let remedy = status == DrainCommand.Exit.refused ? "--now leaves without a drain" : "--force needs no core"

@@ -1,5 +1,6 @@
 // This machine's state folder, and its agent if one runs. `join` and `leave --force` work with and without that agent.
 
+internal import APIModel
 internal import Control
 internal import FoundationEssentials
 internal import Kernel
@@ -18,7 +19,7 @@ struct LocalNode {
 
   /// Throws if folder and socket belong to different agents.
   init(_ client: AgentClient, stateDirectory named: String?) throws {
-    let answer = Result { try client.get("/v1/status", APIStatus.self) }
+    let answer = Result { try client.get(Endpoints.status) }
     agent = try? answer.get()
     stateDirectory = agent?.stateDirectory ?? named ?? Self.usualStateDirectory
     isUsual = Self.isSame(stateDirectory, Self.usualStateDirectory) && client.socket == AgentClient.defaultSocket

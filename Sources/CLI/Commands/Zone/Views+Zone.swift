@@ -1,6 +1,7 @@
 // A zone in `members` and `status`. Counts and the first few names stand for a thousand servers; rows come only on request.
 
-package import Control
+package import APIModel
+internal import Control
 
 extension Words {
   /// A summary names this many and counts the rest.

@@ -7,9 +7,24 @@ internal import Primitives
 
 package struct Courier: Sendable {
   private struct Fault: Error, CustomStringConvertible { var description: String }
+  private struct Withdrawal: Error {}
 
-  /// The result of a delivery that `isWithdrawn` has ended.
-  package static let withdrawal = "withdrawn, since this node hears a majority again"
+  package enum Result: Equatable, Sendable {
+    case delivered
+    /// `isWithdrawn` has ended the delivery.
+    case withdrawn
+    /// The cause holds no secret.
+    case failed(String)
+
+    package var fault: String? {
+      switch self {
+      case .delivered: nil
+      case .withdrawn: "withdrawn, since this node hears a majority again"
+      case .failed(let cause): cause
+      }
+    }
+  }
+
   /// A longer file fails the delivery.
   private static let maximumSecretByteCount = 4_096
   private static let maximumAuthoritiesByteCount = 1024 * 1024
@@ -30,10 +45,11 @@ package struct Courier: Sendable {
     self.environment = environment
   }
 
-  /// Returns the cause of a failure, which holds no secret.
-  package func deliver(_ letter: Letter, to receiver: Receiver) -> String? {
-    do { try attempt(letter, receiver) } catch { return Fact.line("\(error)") }
-    return nil
+  package func deliver(_ letter: Letter, to receiver: Receiver) -> Result {
+    do { try attempt(letter, receiver) } catch {
+      return error is Withdrawal ? .withdrawn : .failed(Fact.line("\(error)"))
+    }
+    return .delivered
   }
 
   private func attempt(_ letter: Letter, _ receiver: Receiver) throws {
@@ -96,7 +112,7 @@ package struct Courier: Sendable {
       environment: Self.proxyVariables.compactMap { name in Terminal.environment(name).map { "\(name)=\($0)" } },
       wholeInput: try MessageCoding.encode(job))
     let (ending, words) = try wait(
-      for: child, receiver.timeout + .seconds(Int64(job.pauseSeconds) + 2), mayWithdraw: true)
+      for: ChildRun(child), receiver.timeout + .seconds(Int64(job.pauseSeconds) + 2), mayWithdraw: true)
     guard ending == .exited(0) else { throw Fault(description: words ?? "the transfer ended with \(ending.words)") }
   }
 
@@ -109,7 +125,7 @@ package struct Courier: Sendable {
     }
     let child = try Program(
       path, arguments: arguments, environment: environment + variables, wholeInput: Array(input.utf8))
-    let (ending, words) = try wait(for: child, timeout)
+    let (ending, words) = try wait(for: ChildRun(child), timeout)
     guard ending == .exited(0) else {
       throw Fault(description: "\(path) ended with \(ending.words)\(words.map { ": \(Sandbox.explained($0))" } ?? "")")
     }
@@ -123,26 +139,20 @@ package struct Courier: Sendable {
   }
 
   /// Processes that the child leaves behind live on, since sendmail delivers in the background.
-  private func wait(for child: borrowing Program, _ timeout: TimeSpan, mayWithdraw: Bool = false) throws -> (
+  private func wait(for child: ChildRun, _ timeout: TimeSpan, mayWithdraw: Bool = false) throws -> (
     ProcessEnding, lastLine: String?
   ) {
-    var cause = "no result within \(timeout.milliseconds / 1_000) s"
-    var deadline = Clock.monotonic + timeout
-    var room = [UInt8](repeating: 0, count: 64 * 1024)
     var output: [UInt8] = []
-    while Clock.monotonic < deadline {
-      let ending = child.ending()
-      output = Array((output + (child.read(&room) ?? [])).suffix(Self.keptOutputByteCount))
-      if let ending { return (ending, output.split(separator: 10).last.map { String(decoding: $0, as: UTF8.self) }) }
-      if mayWithdraw, output.isEmpty, isWithdrawn() {
-        (deadline, cause) = (Clock.monotonic, Self.withdrawal)
-        break
-      }
-      Threads.sleep(.milliseconds(10))
+    let outcome = try child.wait(
+      until: Clock.monotonic + timeout, checkInterval: mayWithdraw ? .milliseconds(10) : nil,
+      output: { bytes, _ in output = (output + bytes).suffix(Self.keptOutputByteCount) },
+      while: { !(mayWithdraw && output.isEmpty && isWithdrawn()) })
+    if case .ended(let ending) = outcome {
+      return (ending, output.split(separator: 10).last.map { String(decoding: $0, as: UTF8.self) })
     }
-    child.killTree()
-    // A child that hangs on a dead disk cannot be reaped, and must not keep the other nodes from trying.
-    while child.ending() == nil, Clock.monotonic < deadline + .seconds(5) { Threads.sleep(.milliseconds(10)) }
-    throw Fault(description: cause)
+    // A child that hangs on a dead disk must not keep the other nodes from trying.
+    child.kill(within: .seconds(5))
+    if outcome == .left { throw Withdrawal() }
+    throw Fault(description: "no result within \(timeout.milliseconds / 1_000) s")
   }
 }

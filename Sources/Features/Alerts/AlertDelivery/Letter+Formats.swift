@@ -1,6 +1,7 @@
 // A notice as the requests that chat and paging services accept. Causes quote other programs, so no format lets them become
 // markup or a mention.
 
+internal import APIModel
 package import Alerts
 internal import Control
 internal import FoundationEssentials

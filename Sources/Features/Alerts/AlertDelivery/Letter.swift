@@ -1,5 +1,6 @@
 // A notice in the forms that receivers get: JSON, a mail, and the environment of a program. The field names are a contract.
 
+internal import APIModel
 package import Alerts
 internal import Control
 internal import FoundationEssentials

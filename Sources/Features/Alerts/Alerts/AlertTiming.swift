@@ -30,7 +30,9 @@ package enum AlertTiming {
   static let pace = TimeSpan.seconds(30)
   static let burstCount: Int64 = 20
 
-  static func retry(afterFailures count: Int) -> TimeSpan { .seconds(min(60, 1 << Int64(min(count, 6)))) }
+  static func retry(afterFailures count: Int) -> TimeSpan {
+    BackOff(from: .seconds(1), to: .seconds(60)).delay(afterFailures: count)
+  }
 }
 
 /// Both clocks of a node. The time of day dates records and paces summaries; every other wait is monotonic.

@@ -1,6 +1,7 @@
 // An authority's directory, and the requests that need no account: nonces and renewal windows.
 
 internal import ACME
+internal import APIModel
 internal import Control
 internal import FoundationEssentials
 

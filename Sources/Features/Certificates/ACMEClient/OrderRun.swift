@@ -94,7 +94,7 @@ final class OrderRun {
   }
 
   private func wait(for subject: String, at url: String, toBe wanted: String...) throws(OrderFailure) -> Resource {
-    var pause = TimeSpan.milliseconds(500)
+    var backOff = BackOff(from: .milliseconds(500), to: .seconds(8))
     while true {
       let answer = try read(url)
       let resource: Resource = try answer.value(subject)
@@ -104,10 +104,9 @@ final class OrderRun {
         let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
         throw OrderFailure("the authority finds \(subject) \(status): \(problem?.words ?? "it gives no cause")")
       }
-      guard sleep(pause, retryAfter: answer.retryAfter) else {
+      guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
         throw OrderFailure("the authority has left \(subject) \(status) for too long", retryAfter: answer.retryAfter)
       }
-      pause = min(.seconds(8), pause * 2)
     }
   }
 

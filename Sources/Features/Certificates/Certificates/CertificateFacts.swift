@@ -1,5 +1,6 @@
 // The fields of a certificate or a revocation list that can be read without any cryptography.
 
+internal import APIModel
 internal import COpenSSL
 internal import Control
 

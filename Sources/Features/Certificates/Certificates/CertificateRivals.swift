@@ -1,5 +1,6 @@
 // The certificates of one listener, compared by name: which of them clients would trust most, and which expires last.
 
+internal import APIModel
 internal import Control
 
 struct CertificateRivals {

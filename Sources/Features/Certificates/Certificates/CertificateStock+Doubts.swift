@@ -1,5 +1,6 @@
 // Findings that only `check` and `reload` mention: hosts without a certificate, and an unusable `acme.ca`.
 
+internal import APIModel
 package import Control
 internal import Kernel
 internal import Primitives

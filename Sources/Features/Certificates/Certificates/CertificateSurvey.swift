@@ -1,6 +1,7 @@
 // A stock judged at one moment: the material for the balancer, the rows of `afloat certificates`, and the findings for operators.
 
-package import Control
+package import APIModel
+internal import Control
 
 package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   package enum Kind: Comparable, Sendable {

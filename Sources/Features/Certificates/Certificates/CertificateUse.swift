@@ -1,5 +1,6 @@
 // The paths that a configuration names for TLS, each with its purpose.
 
+internal import APIModel
 package import Control
 
 /// A path together with the way in which it is read.

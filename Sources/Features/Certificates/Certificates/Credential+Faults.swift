@@ -1,5 +1,6 @@
 // Faults between certificates that are each sound: broken chains, and revocation lists that do not fit their authorities.
 
+internal import APIModel
 internal import COpenSSL
 internal import Control
 

@@ -39,7 +39,7 @@ package struct LocalCopy: Hashable, Sendable {
     switch outcome {
     case .done, .needsRebuild: failures = 0
     case .retry:
-      retryAt = now + max(setup.retry, min(setup.retry * (1 << min(failures, 16)), setup.every))
+      retryAt = now + BackOff(from: setup.retry, to: max(setup.retry, setup.every)).delay(afterFailures: failures)
       failures += 1
     case .refused: retryAt = now + setup.patience
     }

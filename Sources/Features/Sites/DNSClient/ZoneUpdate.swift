@@ -24,7 +24,7 @@ package enum ZoneUpdate {
       let child = try Program(
         "/proc/self/exe", arguments: [UpdateProgram.command, user], environment: [],
         wholeInput: try MessageCoding.encode(job))
-      return fault(of: child)
+      return try fault(of: ChildRun(child))
     } catch { return "\(error)" }
   }
 
@@ -45,23 +45,17 @@ package enum ZoneUpdate {
     return library
   }
 
-  private static func fault(of child: borrowing Program) -> String? {
-    let deadline = Clock.monotonic + timeout
-    var room = [UInt8](repeating: 0, count: 64 * 1024)
+  private static func fault(of child: ChildRun) throws(SystemError) -> String? {
     var output: [UInt8] = []
-    while Clock.monotonic < deadline {
-      let ending = child.ending()
-      output = Array((output + (child.read(&room) ?? [])).suffix(keptOutputByteCount))
+    let outcome = try child.wait(
+      until: Clock.monotonic + timeout, output: { bytes, _ in output = (output + bytes).suffix(keptOutputByteCount) })
+    if case .ended(let ending) = outcome {
       if ending == .exited(0) { return nil }
-      if let ending {
-        let line = ending == .exited(1) ? output.split(separator: 10).last : nil
-        return line.map { String(decoding: $0.filter { $0 >= 32 }, as: UTF8.self) }
-          ?? "the update's process ended with \(ending.words)"
-      }
-      Threads.sleep(.milliseconds(5))
+      let line = ending == .exited(1) ? output.split(separator: 10).last : nil
+      return line.map { String(decoding: $0.filter { $0 >= 32 }, as: UTF8.self) }
+        ?? "the update's process ended with \(ending.words)"
     }
-    child.killGroup()
-    while child.ending() == nil, Clock.monotonic < deadline + .milliseconds(500) { Threads.sleep(.milliseconds(5)) }
+    child.kill(within: .milliseconds(500))
     return "the update's process gave no result within \(timeout.milliseconds / 1_000) s (is this machine overloaded?)"
   }
 }

@@ -100,6 +100,11 @@ struct RegisteredServer {
 }
 
 extension RegisteredServer {
+  var exclusion: ServerExclusion? {
+    if isSilent { return .agentUnreachable }
+    return configuration.hasAddress && passive?.ejectedUntil != nil ? .ejected : nil
+  }
+
   /// Of the last check, and of live traffic while that keeps it out; in words.
   func condition(now: Instant, isLastResort: Bool = false) -> String {
     if isSilent { return "its agent is silent" }

@@ -35,6 +35,7 @@ struct StatusAssembly {
             requests: requests, failures: counters.reduce(0) { $0 + $1.servers[index].failures.current },
             lastCheck: known.condition(now: now, isLastResort: lastResorts.contains(index)),
             requestsPerSecond: rates.rate(index, count: requests, now: now)))
+        servers[servers.count - 1].exclusion = known.exclusion
         if known.health.verdict == .up, !known.isSilent {
           servers[servers.count - 1].passedAt = pool.check.kind.isNone ? now : known.passedAt
         }

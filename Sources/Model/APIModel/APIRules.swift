@@ -1,5 +1,6 @@
 // GET /v1/rules: the settings in force that decide about holders, leaders and the health of servers. `afloat explain` reads them.
 
+package import Control
 package import Primitives
 
 package struct APIRules: Codable, Equatable, Sendable {
@@ -74,4 +75,8 @@ package struct APIRules: Codable, Equatable, Sendable {
     }
     for pool in pools { self.pools[pool.name] = Health(pool) }
   }
+}
+
+extension Endpoints {
+  package static let rules = APIEndpoint<NoBody, APIRules>(get: "/v1/rules")
 }

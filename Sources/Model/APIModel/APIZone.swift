@@ -168,3 +168,13 @@ package struct APIZoneAnswer: Codable, Equatable, Sendable {
     self.warnings = warnings
   }
 }
+
+extension Endpoints {
+  package static let zone = APIEndpoint<NoBody, APIZonePage>(get: "/v1/zone")
+  package static let invite = APIEndpoint<APIInviteRequest, APIInviteAnswer>(post: "/v1/invite")
+  package static let label = APIEndpoint<APIZoneOrder, APIZoneAnswer>(post: "/v1/label")
+  package static let forget = APIEndpoint<APIZoneOrder, APIZoneAnswer>(post: "/v1/forget")
+  package static let membership = APIEndpoint<NoBody, APIMembership>(get: "/v1/membership")
+  package static let join = APIEndpoint<NoBody, APIMembership>(post: "/v1/join", .local)
+  package static let leave = APIEndpoint<APILeaveRequest, APIZoneAnswer>(post: "/v1/leave", .local)
+}

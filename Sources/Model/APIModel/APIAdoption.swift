@@ -87,3 +87,8 @@ package struct APIAdoptionRequest: Codable, Equatable, Sendable, OperatorOrder {
     self.by = by
   }
 }
+
+extension Endpoints {
+  package static let adoption = APIEndpoint<NoBody, APIAdoption>(get: "/v1/adoption")
+  package static let adopt = APIEndpoint<APIAdoptionRequest, APIAdoption>(post: "/v1/adoption", .root)
+}

@@ -35,3 +35,7 @@ package struct APIJointReloadAnswer: Codable, Equatable, Sendable {
     self.skipped = skipped
   }
 }
+
+extension Endpoints {
+  package static let reloadAll = APIEndpoint<APIJointReloadRequest, APIJointReloadAnswer>(post: "/v1/reload/all")
+}

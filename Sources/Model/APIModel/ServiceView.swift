@@ -1,5 +1,6 @@
 // One node's report on its own part in a service. Agents exchange these, so that every node can show the whole.
 
+package import Control
 package import Primitives
 
 package struct ServiceView: Codable, Equatable, Sendable {

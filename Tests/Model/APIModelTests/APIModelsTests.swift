@@ -1,5 +1,6 @@
 // The JSON of the local API: its keys are a contract with scripts.
 
+import APIModel
 import Control
 import Foundation
 import Primitives

@@ -1,5 +1,7 @@
 // Stateful services in the local API: what GET /v1/services answers, and what POST /v1/pause and /v1/resume take.
 
+package import Control
+
 /// One member's part in a service.
 package struct APIServiceMember: Codable, Equatable, Sendable {
   package var name: String
@@ -171,4 +173,12 @@ package struct APIPauseAnswer: Codable, Equatable, Sendable {
     self.pending = pending
     self.unwritten = unwritten
   }
+}
+
+extension Endpoints {
+  package static let services = APIEndpoint<NoBody, [APIService]>(get: "/v1/services")
+  package static let leader = APIEndpoint<NoBody, APILeader>(get: "/v1/leader/NAME", .open)
+  package static let pause = APIEndpoint<APIPauseRequest, APIPauseAnswer>(post: "/v1/pause")
+  package static let resume = APIEndpoint<APIPauseRequest, APIPauseAnswer>(post: "/v1/resume")
+  package static let commandMember = APIEndpoint<APIServiceCommand, APIServiceMember>(post: "/v1/service")
 }

@@ -91,3 +91,7 @@ extension APITime {
   /// `2027-03-25 14:05 UTC`.
   package var minute: String { "\(description.prefix(10)) \(description.dropFirst(11).prefix(5)) UTC" }
 }
+
+extension Endpoints {
+  package static let certificates = APIEndpoint<NoBody, [APICertificate]>(get: "/v1/certificates")
+}

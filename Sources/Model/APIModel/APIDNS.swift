@@ -1,5 +1,7 @@
 // Sites and their names in the API. As in APIModels.swift, fields may be added but never renamed or removed.
 
+package import Control
+
 /// GET /v1/dns, and `dns` of the status.
 package struct APIDNS: Codable, Equatable, Sendable {
   package struct Site: Codable, Equatable, Sendable {
@@ -123,4 +125,8 @@ package struct APIDNS: Codable, Equatable, Sendable {
     case zone, site, speaker, sites, names, updates, figures
     case whenSplit = "when_split"
   }
+}
+
+extension Endpoints {
+  package static let dns = APIEndpoint<NoBody, APIDNS>(get: "/v1/dns")
 }

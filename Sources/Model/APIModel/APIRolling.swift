@@ -100,3 +100,10 @@ package struct APIRolling: Codable, Equatable, Sendable {
       + (skipped > 0 ? ", \(skipped) skipped" : "")
   }
 }
+
+extension Endpoints {
+  package static let rolling = APIEndpoint<NoBody, APIRolling>(get: "/v1/rolling")
+  package static let startRolling = APIEndpoint<APIRollingRequest, APIRolling>(post: "/v1/rolling", .root)
+  package static let resumeRolling = APIEndpoint<APIRollingOrder, APIRolling>(post: "/v1/rolling/resume", .root)
+  package static let cancelRolling = APIEndpoint<APIRollingOrder, APIRolling>(post: "/v1/rolling/cancel")
+}

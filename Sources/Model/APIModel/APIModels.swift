@@ -1,6 +1,8 @@
 // What GET /v1/… answers and `--json` prints. The field names are the contract with operators' scripts: fields may be
 // added, never renamed or removed. Numbers of time say their unit in the name.
 
+package import Control
+
 /// How a member and another one hear each other, as both say.
 package struct APILink: Codable, Equatable, Sendable {
   /// The other one.
@@ -177,6 +179,8 @@ package struct APIVIP: Codable, Equatable, Sendable {
   package var keptForClients: Bool?
   /// The service whose leader has it; null where it follows none.
   @OrNull package var follows: String? = nil
+  /// While Afloat only watches keepalived: the members on which keepalived holds it.
+  package var keepalived: [String]?
 
   package init(
     name: String, addresses: [String], interface: String, holder: String?, since: APITime?, cause: String,
@@ -204,7 +208,7 @@ package struct APIVIP: Codable, Equatable, Sendable {
 
   enum CodingKeys: String, CodingKey {
     case name, addresses, interface, holder, since, cause, quorum, term, fence, ineligible, eligible, requires, holders,
-      follows
+      follows, keepalived
     case claimedBy = "claimed_by"
     case holderToldBy = "holder_told_by"
     case keptForClients = "kept_for_clients"
@@ -231,6 +235,8 @@ package struct APIServer: Codable, Equatable, Sendable {
   @OrNull package var member: String?
   /// Smoothed over some seconds; null where the balancer has not said.
   @OrNull package var requestsPerSecond: Double?
+  /// Absent unless something besides its checks keeps it out.
+  package var exclusion: ServerExclusion?
 
   package init(
     name: String, address: String, hostName: String? = nil, state: State, weight: Int, connections: Int,
@@ -251,7 +257,7 @@ package struct APIServer: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case name, address, state, weight, connections, requests, failures, member
+    case name, address, state, weight, connections, requests, failures, member, exclusion
     case hostName = "host_name"
     case lastCheck = "last_check"
     case requestsPerSecond = "requests_per_s"
@@ -304,112 +310,10 @@ package struct APIListener: Codable, Equatable, Sendable {
   }
 }
 
-/// One line of the durable log; GET /v1/events: an array of these, oldest first.
-package struct APIEvent: Codable, Equatable, Sendable {
-  package var time: APITime
-  /// The node that saw it.
-  package var node: String
-  /// For instance vip_gained, vip_lost, member_dead, server_down, drained.
-  package var kind: String
-  /// The VIP, member, server (`POOL/SERVER`) or process.
-  package var subject: String
-  package var cause: String
-  /// Times of the steps, where there were any: detect, decide, activate.
-  package var stepsMilliseconds: [String: Double]
-
-  package init(
-    time: APITime, node: String, kind: String, subject: String, cause: String, stepsMilliseconds: [String: Double] = [:]
-  ) {
-    self.time = time
-    self.node = node
-    self.kind = kind
-    self.subject = subject
-    self.cause = cause
-    self.stepsMilliseconds = stepsMilliseconds
-  }
-
-  enum CodingKeys: String, CodingKey {
-    case time, node, kind, subject, cause
-    case stepsMilliseconds = "steps_ms"
-  }
-}
-
-/// A child of the agent, or the agent itself.
-package struct APIProcess: Codable, Equatable, Sendable {
-  package var name: String
-  @OrNull package var pid: Int32?
-  /// running, starting, stopped, or why it does not run.
-  package var state: String
-  package var restarts: Int
-
-  package init(name: String, pid: Int32?, state: String, restarts: Int) {
-    self.name = name
-    self.pid = pid
-    self.state = state
-    self.restarts = restarts
-  }
-}
-
-/// GET /v1/status.
-package struct APIStatus: Codable, Equatable, Sendable {
-  package var verdict: APIVerdict
-  /// What the verdict rests on, worst first; printed behind it, separated by semicolons.
-  package var reasons: [String]
-  /// Null for a lone balancer.
-  @OrNull package var cluster: String?
-  package var node: String
-  package var version: String
-  /// When the agent started.
-  @OrNull package var started: APITime?
-  package var members: [APIMember]
-  package var vips: [APIVIP]
-  package var services: [APIService]
-  package var pools: [APIPool]
-  package var listeners: [APIListener]
-  package var drains: [APIDrain]
-  package var processes: [APIProcess]
-  /// What does not change the verdict and is worth knowing ("real-time scheduling refused: …").
-  package var warnings: [String]
-  /// Where the agent keeps what must outlive it.
-  package var stateDirectory: String?
-  @OrEmpty package var certificates: [APICertificateSummary] = []
-  /// On a core member whose zone has servers.
-  package var zone: APIZoneSummary?
-  /// On a server of a zone.
-  package var membership: APIMembership?
-  /// This member's rolling run, until it is finished or cancelled.
-  package var rolling: APIRolling?
-  /// Absent without receivers.
-  package var alerts: APIAlerts?
-  /// Absent without sites.
-  package var dns: APIDNS?
-
-  package init(
-    verdict: APIVerdict, reasons: [String], cluster: String?, node: String, version: String, started: APITime? = nil,
-    members: [APIMember] = [], vips: [APIVIP] = [], services: [APIService] = [], pools: [APIPool] = [],
-    listeners: [APIListener] = [], drains: [APIDrain] = [], processes: [APIProcess] = [], warnings: [String] = [],
-    stateDirectory: String? = nil
-  ) {
-    self.verdict = verdict
-    self.reasons = reasons
-    self.cluster = cluster
-    self.node = node
-    self.version = version
-    self.started = started
-    self.members = members
-    self.vips = vips
-    self.services = services
-    self.pools = pools
-    self.listeners = listeners
-    self.drains = drains
-    self.processes = processes
-    self.warnings = warnings
-    self.stateDirectory = stateDirectory
-  }
-
-  enum CodingKeys: String, CodingKey {
-    case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
-      processes, warnings, certificates, zone, membership, rolling, alerts, dns
-    case stateDirectory = "state_directory"
-  }
+extension Endpoints {
+  package static let members = APIEndpoint<NoBody, [APIMember]>(get: "/v1/members")
+  package static let vips = APIEndpoint<NoBody, [APIVIP]>(get: "/v1/vips")
+  package static let pools = APIEndpoint<NoBody, [APIPool]>(get: "/v1/pools")
+  package static let listeners = APIEndpoint<NoBody, [APIListener]>(get: "/v1/listeners")
+  package static let figures = APIEndpoint<NoBody, BalancerFigures>(get: "/v1/figures")
 }

@@ -65,3 +65,8 @@ package struct APIAlertTestResult: Codable, Equatable, Sendable {
     self.fault = fault
   }
 }
+
+extension Endpoints {
+  package static let alerts = APIEndpoint<NoBody, APIAlerts>(get: "/v1/alerts")
+  package static let testAlerts = APIEndpoint<APIAlertTestRequest, [APIAlertTestResult]>(post: "/v1/alerts/test")
+}

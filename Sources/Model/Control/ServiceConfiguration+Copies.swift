@@ -1,7 +1,5 @@
 // The difference between services with data and without.
 
-package import Control
-
 extension ServiceConfiguration {
   /// Nodes hold copies of its data. Otherwise any node may lead, and the service ends with the lease.
   package var hasCopies: Bool {
