@@ -7,6 +7,8 @@ DESTDIR ?=
 RELEASE = .build/release
 PROGRAMS = afloat afloat-elector afloat-balancer
 RUN = $(PYTHON) integration/run_all.py
+# Benchmarks and proofs import `lab` and `support`.
+SCRIPT = PYTHONPATH='$(CURDIR)/cluster:$(CURDIR)/integration' $(PYTHON)
 # Only a value on make's command line counts: AREA and BASE are common names in an environment.
 given = $(if $(filter command line,$(origin $(1))),$(2)='$(subst ','\'',$($(1)))')
 AREAS = $(call given,AREA,--area)
@@ -15,7 +17,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove
+.PHONY: help dependencies build debug check areas test unit integration conformance lint format demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -50,7 +52,7 @@ integration: packages-for-test  ## the integration tests alone, on the release b
 	@$(RUN) integration $(AREAS) -- $(ARGS)
 
 conformance: packages-for-test build  ## HTTP/1.1 against other parsers and suites; LLHTTP=, H1SPEC=, DESYNC= name checked-out vectors of others
-	@LLHTTP=$(LLHTTP) H1SPEC=$(H1SPEC) DESYNC=$(DESYNC) CONFORM_COUNT=$(CONFORM_COUNT) CONFORM_SEED=$(CONFORM_SEED) $(PYTHON) -m pytest integration/conformance -q $(ARGS)
+	@LLHTTP=$(LLHTTP) H1SPEC=$(H1SPEC) DESYNC=$(DESYNC) CONFORM_COUNT=$(CONFORM_COUNT) CONFORM_SEED=$(CONFORM_SEED) $(PYTHON) -m pytest integration/proxy/conformance -q $(ARGS)
 
 sim: packages-for-build packages-for-runner  ## simulate over many seeds: make sim SEEDS=1000 AREA=election
 	@$(RUN) simulation $(AREAS) --seeds $(or $(SEEDS),1000)
@@ -74,42 +76,45 @@ demo-sites: packages-for-demo-sites build  ## two sites and real resolvers: one 
 	@$(PYTHON) cluster/lab/demo_sites.py
 
 test-upgrade: packages-for-demo build  ## a rolling upgrade from an older commit and back, under load: OLD=c00399a
-	@$(PYTHON) integration/upgrade/rolling.py $(or $(OLD),c00399a)
+	@$(SCRIPT) integration/release/upgrade/rolling.py $(or $(OLD),c00399a)
 
 bench: bench-http  ## the balancer: CPU per request, memory, health checks, reloads and kills under load; about 40 minutes
-	@$(PYTHON) integration/benchmarks/bench_http.py --rounds 5 --seconds 1 --threads 2 --scenario plain features 16k
-	@$(PYTHON) integration/benchmarks/bench_memory.py --idle 9000 --slow 9600
-	@$(PYTHON) integration/benchmarks/bench_checks.py
-	@$(PYTHON) integration/benchmarks/bench_resilience.py
+	@$(SCRIPT) integration/benchmarks/bench_http.py --rounds 5 --seconds 1 --threads 2 --scenario plain features 16k
+	@$(SCRIPT) integration/benchmarks/bench_memory.py --idle 9000 --slow 9600
+	@$(SCRIPT) integration/benchmarks/bench_checks.py
+	@$(SCRIPT) integration/benchmarks/bench_resilience.py
 
 bench-http: packages-for-benchmark build  ## CPU per proxied request, Afloat against Debian's HAProxy and nginx, interleaved; table and picture
 	@mkdir -p .build/results
-	@$(PYTHON) integration/benchmarks/bench_http.py --json .build/results/http.json $(ARGS)
-	@$(PYTHON) integration/benchmarks/plot.py http .build/results/http.json .build/results/http.svg
+	@$(SCRIPT) integration/benchmarks/bench_http.py --json .build/results/http.json $(ARGS)
+	@$(SCRIPT) integration/benchmarks/plot.py http .build/results/http.json .build/results/http.svg
 
 bench-tls: packages-for-benchmark build  ## CPU of https requests and handshakes, memory, a storm: against HAProxy, nginx and bare libssl; 5 minutes
 	@mkdir -p .build/results
-	@$(PYTHON) integration/benchmarks/bench_tls.py --json .build/results/tls.json $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_tls.py --json .build/results/tls.json $(ARGS)
 
 bench-http2: packages-for-benchmark build  ## CPU per request over HTTP/2 against HAProxy and nginx, and an upload against HTTP/1.1: ARGS="--only upload"
 	@mkdir -p .build/results
-	@$(PYTHON) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
 
 bench-dns: packages-for-benchmark build  ## DNS answers per second against Debian's gdnsd, and a killed site behind real resolvers: ARGS="--only killed"
 	@mkdir -p .build/results
-	@$(PYTHON) integration/benchmarks/bench_dns.py --json .build/results/dns.json $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_dns.py --json .build/results/dns.json $(ARGS)
 
 bench-failover: packages-for-benchmark build  ## what a client misses at each kind of failover, Afloat against Debian's keepalived: ROUNDS=10
-	@$(PYTHON) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_failover.py --rounds $(or $(ROUNDS),10) $(ARGS)
 
 bench-calm: packages-for-benchmark build  ## whether a calm cluster stays calm: ARGS="--minutes 2 --heartbeat 10ms --busy 8"
-	@$(PYTHON) integration/benchmarks/bench_calm.py $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_calm.py $(ARGS)
 
 bench-postgresql: packages-for-benchmark build  ## PostgreSQL with one leader under faults, Afloat against Debian's Patroni: ARGS="--faults power-cut --rounds 5"
-	@$(PYTHON) integration/benchmarks/bench_postgresql.py $(or $(ARGS),--beside patroni)
+	@$(SCRIPT) integration/benchmarks/bench_postgresql.py $(or $(ARGS),--beside patroni)
 
 bench-zone: packages-for-benchmark build  ## 1,000 simulated servers and 200 real agents, each figure judged by its bar: ARGS="--only cost dead"
-	@$(PYTHON) integration/benchmarks/bench_zone.py $(ARGS)
+	@$(SCRIPT) integration/benchmarks/bench_zone.py $(ARGS)
+
+run: packages-for-test packages-for-benchmark build  ## one script below integration/: ARGS="benchmarks/bench_memory.py --idle 9000"
+	@$(SCRIPT) integration/$(or $(ARGS),$(error name a script: make run ARGS="benchmarks/bench_memory.py --help"))
 
 install: build  ## install under PREFIX (= /usr/local), below DESTDIR if that is set
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/libexec/afloat $(DESTDIR)$(PREFIX)/share/doc/afloat

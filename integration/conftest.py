@@ -3,18 +3,13 @@
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 
 import pytest
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-sys.path.insert(0, os.path.join(ROOT, "cluster"))
-sys.path.insert(0, os.path.join(ROOT, "integration"))
-
-import lone_balancer  # noqa: E402  (the path comes first)
-from lab import Backend, Cluster, Lan, executables, sweep  # noqa: E402
-from lab.agent import available  # noqa: E402
+from lab import Backend, Cluster, Lan, executables, sweep
+from lab.agent import available
+from support.proxy import lone_balancer
 
 
 @pytest.hookimpl(tryfirst=True)

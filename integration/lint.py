@@ -9,9 +9,8 @@ import os
 import subprocess
 import sys
 
-import lint_tools
+from support import ROOT, lint_tools
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 OLDER = "integration/lint-older-files.txt"
 LONGEST_LINE = 140
 

@@ -18,9 +18,7 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster")))
-
-from lab import Cluster, Lan, Probe, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab import Cluster, Lan, Probe, sweep, wait_until
 
 
 class Churn:

@@ -11,14 +11,10 @@ import argparse
 import os
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
-sys.path.insert(0, os.path.join(ROOT, "integration", "balancer"))
-
-from balancer_harness import Balancer, http_check, listener, pool, server  # noqa: E402  (the path comes first)
+from support.proxy.balancer_harness import Balancer, http_check, listener, pool, server
 
 PORT = 18080
 

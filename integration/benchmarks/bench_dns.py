@@ -30,13 +30,11 @@ from typing import Any
 import dns.tsigkeyring
 import dns.update
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster"))
-
 from lab import sweep, wait_until
 from lab.name_servers import KEY_NAME, RESOLVERS, NameServer, ask, exchange, status, values
 from lab.site_watch import recover
 from lab.sites import ZONE, SiteLab
-from proxy_stage import Run, cpu_nanoseconds, interleave
+from support.proxy.proxy_stage import Run, cpu_nanoseconds, interleave
 
 ANSWERS_BAR = 50_000
 UNCACHED_BAR = 2.0

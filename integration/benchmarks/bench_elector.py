@@ -9,13 +9,10 @@ Prints each round's share of a core (the holder of most VIPs, and the mean of al
 import argparse
 import os
 import statistics
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster"))
-
-from lab import Cluster, Lan, wait_until  # noqa: E402  (the path comes first)
-from lab.lan import become_root  # noqa: E402
+from lab import Cluster, Lan, wait_until
+from lab.lan import become_root
 
 TICKS = os.sysconf("SC_CLK_TCK")
 

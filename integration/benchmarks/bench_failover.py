@@ -16,13 +16,10 @@ import re
 import signal
 import statistics
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster")))
-
-from lab import ArpWatch, Cluster, Lan, Probe, executables, sweep, wait_until  # noqa: E402  (the path comes first)
-from lab.agent import VIP  # noqa: E402
+from lab import ArpWatch, Cluster, Lan, Probe, executables, sweep, wait_until
+from lab.agent import VIP
 
 KINDS = {
     "cable": "cable pull",

@@ -33,10 +33,8 @@ import re
 import statistics
 import sys
 
-sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster")))
-
-from lab import Lan, sweep  # noqa: E402  (the path comes first)
-from proxy_stage import (  # noqa: E402
+from lab import Lan, sweep
+from support.proxy.proxy_stage import (
     BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, cost, cpu_nanoseconds, interleave, raise_descriptor_limit, resident_mb, version_of)
 
 # A proxy needs two descriptors for each connection, and some for itself.

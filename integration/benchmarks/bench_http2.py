@@ -18,13 +18,11 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from bench_tls import AFLOAT, HAPROXY, NAME, WARM_UP_SECONDS, Proxy, spread
+from benchmarks.bench_tls import AFLOAT, HAPROXY, NAME, WARM_UP_SECONDS, Proxy, spread
 from lab import Host, Lan, pki, sweep
-from peers import Server, Wire
-from proxy_stage import HAPROXY_PROGRAM, ProxyStage, Run, cost, cpu_nanoseconds, interleave, raise_descriptor_limit, version_of
+from support.proxy.peers import Server, Wire
+from support.proxy.proxy_stage import (
+    HAPROXY_PROGRAM, ProxyStage, Run, cost, cpu_nanoseconds, interleave, raise_descriptor_limit, version_of)
 
 CONNECTIONS, STREAMS = 8, 32
 GIB = 1 << 30

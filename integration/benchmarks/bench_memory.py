@@ -20,9 +20,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster")))
-
-from lab import Agent, Lan, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab import Agent, Lan, sweep, wait_until
 
 BACKEND = """
 daemon off; master_process off; pid {dir}/nginx.pid; error_log {dir}/nginx.err crit;

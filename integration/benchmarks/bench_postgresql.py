@@ -18,7 +18,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import statistics
 import sys
 import traceback
@@ -26,16 +25,12 @@ from collections.abc import Callable
 from dataclasses import asdict
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.abspath(os.path.join(HERE, "..", "..", "cluster")), os.path.abspath(os.path.join(HERE, "..", "postgresql"))]
-
-from database_afloat import Afloat  # noqa: E402  (the path comes first)
-from database_faults import FAULTS  # noqa: E402
-from database_patroni import DEFAULTS, FASTEST, SYNCHRONOUS, Patroni  # noqa: E402
-from database_system import System  # noqa: E402
-from database_trial import Outcome, Trials  # noqa: E402
-
-from lab import Lan, sweep  # noqa: E402
+from lab import Lan, sweep
+from lab.database import System
+from support.postgresql.database_afloat import Afloat
+from support.postgresql.database_faults import FAULTS
+from support.postgresql.database_patroni import DEFAULTS, FASTEST, SYNCHRONOUS, Patroni
+from support.postgresql.database_trial import Outcome, Trials
 
 SYSTEMS: dict[str, Callable[[Any], System]] = {
     "afloat": Afloat,

@@ -15,17 +15,12 @@ import os
 import random
 import signal
 import statistics
-import sys
 import time
 from collections.abc import Callable
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.abspath(os.path.join(HERE, "..", "..", "cluster")), os.path.abspath(os.path.join(HERE, "..", "quorum"))]
-
-from quorum_watch import assert_never_two, others, watch  # noqa: E402  (the path comes first)
-
-from lab import Cluster, Lan, Probe, sweep, wait_until  # noqa: E402
+from lab import Cluster, Lan, Probe, sweep, wait_until
+from support.quorum_watch import assert_never_two, others, watch
 
 PROFILES = {"aggressive": ("10ms", "50ms"), "lan": ("20ms", "120ms"), "vm": ("100ms", "600ms")}
 UNPLANNED = ("dead", "silent", "partition", "frozen")

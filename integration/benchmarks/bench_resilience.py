@@ -35,9 +35,8 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.abspath(os.path.join(HERE, "..", "..", "cluster")))
 
-from lab import Agent, Lan, sweep, wait_until  # noqa: E402  (the path comes first)
+from lab import Agent, Lan, sweep, wait_until
 
 BACKEND = """
 daemon off; master_process off; pid {dir}/nginx-{port}.pid; error_log {dir}/nginx.err crit;

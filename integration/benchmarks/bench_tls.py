@@ -23,10 +23,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster"))
-
 from lab import Host, Lan, pki, sweep
-from proxy_stage import BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, Run, cost, interleave, raise_descriptor_limit, resident_mb, version_of
+from support.proxy.proxy_stage import (
+    BACKEND_PORTS, HAPROXY_PROGRAM, ProxyStage, Run, cost, interleave, raise_descriptor_limit, resident_mb, version_of)
 
 NAME = "www.example.org"
 SYSTEMS = ["afloat", "floor", "haproxy", "nginx"]

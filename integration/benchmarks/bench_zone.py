@@ -11,7 +11,7 @@ With a crowd of simulated servers and one real one:
 With real agents:
   failover  heartbeats and failover, without servers before and after
   rolling   a rolling restart under load, and one with a server that does not come back
-By integration/zone/test_rights.py:
+By integration/features/zone/test_rights.py:
   rights    a server sends every message in others' names
 """
 
@@ -24,16 +24,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "cluster"))
-
-from lab import Agent, Probe, wait_until  # noqa: E402
-from lab.crowd import Crowd  # noqa: E402
-from lab.usage import Usage, measure  # noqa: E402
-from lab.zone import Server, Zone, ask, pool, succeeded  # noqa: E402
+from lab import Agent, Probe, wait_until
+from lab.crowd import Crowd
+from lab.usage import Usage, measure
+from lab.zone import Server, Zone, ask, pool, succeeded
+from support import ROOT
 
 CROWD_PARTS = ["cost", "members", "dead", "join", "pause", "return"]
 AGENT_PARTS = ["failover", "rolling"]
@@ -84,7 +81,7 @@ class Bench:
         self.judge(f"server's RSS, {title}", total.rss, 25, " MiB", f"PSS {total.pss:.1f}, anonymous {total.anonymous:.1f}")
 
     def rights(self) -> None:
-        command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "integration/zone/test_rights.py"]
+        command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "integration/features/zone/test_rights.py"]
         self.judge("exit status of the tests of a server's rights", abs(subprocess.run(command, cwd=ROOT).returncode), 0)
 
 

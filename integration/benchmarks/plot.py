@@ -18,7 +18,7 @@ LABEL, PLOT, ROW, GAP = 380, 480, 20, 14
 
 def failover_groups(data):
     """(title, [(name, values in ms)]) of each kind of fault."""
-    from bench_failover import KINDS
+    from benchmarks.bench_failover import KINDS
     kinds = [kind for kind in KINDS if any(runs.get(kind) for runs in data.values())]
     groups = []
     for kind in kinds:
@@ -34,7 +34,7 @@ def failover_groups(data):
 
 def http_groups(data):
     """(title, [(name, CPU as a share of HAProxy's, round by round)]) of each scenario."""
-    from bench_http import SCENARIOS, cost
+    from benchmarks.bench_http import SCENARIOS, cost
     groups = []
     for key, runs in data["runs"].items():
         scenario, connections = key.split("/")

@@ -1,15 +1,15 @@
-"""The examples and links of every page. Tests/CommandsTests/DocumentedCommandsTests.swift parses the `afloat` command lines."""
+"""The examples and links of every page. DocumentedCommandsTests.swift parses the `afloat` command lines."""
 
 import json
 import re
 import subprocess
 import textwrap
-from pathlib import Path
 
 import pytest
 import yaml
 
-ROOT = Path(__file__).resolve().parents[2]
+from support import ROOT
+
 PAGES = {str(path.relative_to(ROOT)): path.read_text() for path in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])}
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
 CLUSTER = {"name": "a", "interface": "eth0", "key": "file:cluster.key", "members": "{n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}"}

@@ -14,9 +14,9 @@ import yaml
 
 from lab import wait_until
 from lab.agent import Agent
+from support import ROOT
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 BASE, VARIANTS = yaml.safe_load_all((HERE / "skeleton.yaml").read_text())
 WRONG = "zzzzzzzz"
 # The parser knows this key only to say where it belongs.
@@ -96,7 +96,7 @@ def test_every_map_has_the_documented_keys(complaints):
 
 
 def test_no_table_of_the_parser_is_out_of_the_skeletons_reach():
-    source = "".join(path.read_text() for path in (ROOT / "Sources/Settings").rglob("*.swift"))
+    source = "".join(path.read_text() for path in (ROOT / "Sources/Model/Settings").rglob("*.swift"))
     keys = set(re.findall(r'"(\w+)"', "".join(re.findall(r"\bKeys\(\s*\[(.*?)\]", source, re.DOTALL))))
     assert len(keys) > 100
     assert keys <= {path.rpartition(".")[2] for path in PATHS}

@@ -11,14 +11,10 @@ import argparse
 import sys
 import time
 import traceback
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster"))
-
-from database_soak import Soak, SoakError
-from database_steps import STEPS
 
 from lab import Lan
+from support.postgresql.database_soak import Soak, SoakError
+from support.postgresql.database_steps import STEPS
 
 
 def main() -> int:

@@ -2,20 +2,20 @@
 
 import re
 import time
-from pathlib import Path
 from typing import Any
 
 import pytest
-from database_system import at_once
-from database_trial import Trials
-from database_upgradable import CONFIGURATION, Upgradable
-from database_versions import NO_MICROMAMBA, has_micromamba
 
 from lab import Machine
+from lab.database import at_once
+from support import ROOT
+from support.postgresql.database_trial import Trials
+from support.postgresql.database_upgradable import CONFIGURATION, Upgradable
+from support.postgresql.database_versions import NO_MICROMAMBA, has_micromamba
 
 pytestmark = pytest.mark.skipif(not has_micromamba(), reason=NO_MICROMAMBA)
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/POSTGRESQL_UPGRADES.md"
+PAGE = ROOT / "docs/POSTGRESQL_UPGRADES.md"
 # The machines have the programs already. Debian's package would also create and start this cluster.
 APT = 'apt() { [ "$*" = "install postgresql-17" ] && pg_createcluster --start 17 main -- --no-sync; }\n'
 DATA = """

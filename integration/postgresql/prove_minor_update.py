@@ -3,15 +3,14 @@
 import time
 from typing import Any
 
-from database_faults import kill_database
-from database_judge import RANGE, judge, longest_gap
-from database_pgbench import Pgbench, start_pgbouncer
-from database_system import VIP, at_once
-from database_untouched import UntouchedTable
-from database_upgradable import Upgradable
-from database_versions import minor_update_files, minor_versions, pinned
-
 from lab import Machine, wait_until
+from lab.database import VIP, at_once
+from support.postgresql.database_faults import kill_database
+from support.postgresql.database_judge import RANGE, judge, longest_gap
+from support.postgresql.database_pgbench import Pgbench, start_pgbouncer
+from support.postgresql.database_untouched import UntouchedTable
+from support.postgresql.database_upgradable import Upgradable
+from support.postgresql.database_versions import minor_update_files, minor_versions, pinned
 
 # Seconds. A gap is a few seconds at most, or lasts as long as dpkg if all nodes are updated at once.
 LONGEST_GAP = 40

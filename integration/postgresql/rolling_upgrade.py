@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import subprocess
 import sys
 import tempfile
 import time
@@ -20,31 +19,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "cluster"), str(ROOT / "integration")]
-
-from database_judge import RANGE, judge, longest_gap  # noqa: E402  (the path comes first)
-from database_trial import ClientHost  # noqa: E402
-from database_untouched import UntouchedTable  # noqa: E402
-from database_upgradable import Upgradable  # noqa: E402
-from upgrade.rolling import built  # noqa: E402
-
-from lab import Lan, Machine, sweep, wait_until  # noqa: E402
-from lab.package import build_package, dependencies  # noqa: E402
-
-OLDER_COMMIT = "4031d2b"
-
-
-def older_package(commit: str, programs: Path, directory: Path) -> Path:
-    """Packs the programs with the commit's own unit and scripts. Its version sorts before the current one."""
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
-    version = subprocess.run([programs / "afloat", "version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
-    environment = {**os.environ, "AFLOAT_BIN": str(programs), "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
-    environment.pop("AFLOAT_PACKAGE_OUTPUT", None)
-    subprocess.run([directory / "packaging/build", f"{version}~older"], env=environment, check=True)
-    (package,) = directory.glob(".build/package/afloat_*.deb")
-    return package
+from lab import Lan, Machine, sweep, wait_until
+from lab.package import build_package, dependencies
+from support.older_builds import OLDER_COMMIT, built, older_package
+from support.postgresql.database_judge import RANGE, judge, longest_gap
+from support.postgresql.database_trial import ClientHost
+from support.postgresql.database_untouched import UntouchedTable
+from support.postgresql.database_upgradable import Upgradable
 
 
 class Rollout:
@@ -77,11 +58,8 @@ class Rollout:
 
     def _install(self, machine: Machine, version: str) -> None:
         with self._step(f"{machine.name} gets the {version} package"):
-            machine.run("dpkg", "--install", *self._system.upload(machine, [self._packages[version]]), timeout=300)
+            self._system.replace_package(machine, self._packages[version])
             self._versions[machine] = version
-        (agent,) = self._system.agent(machine)
-        program = machine.run("readlink", f"/proc/{agent}/exe").stdout.strip()
-        assert program == "/usr/bin/afloat", f"{machine.name} still runs {program}"
 
     def _move(self, target: Machine) -> None:
         with self._step("move"):

@@ -2,11 +2,10 @@
 
 import time
 
-from database_operator import DATA, ETC, UNIT, Operated
-from database_system import at_once
-from database_untouched import UntouchedTable
-
 from lab import wait_until
+from lab.database import at_once
+from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
+from support.postgresql.database_untouched import UntouchedTable
 
 BATCH = """do $$ begin
   for i in 1..100 loop begin insert into batch values (i); exception when others then null; end; end loop;

@@ -3,13 +3,13 @@
 import re
 from pathlib import Path
 
-from database_afloat import Afloat
-from database_archive import REPOSITORY, Archive, pgbackrest
-from database_system import DATA, at_once
-
 from lab import Machine, wait_until
+from lab.database import DATA, at_once
+from support import ROOT
+from support.postgresql.database_afloat import Afloat
+from support.postgresql.database_archive import REPOSITORY, Archive, pgbackrest
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/POSTGRESQL_BACKUPS.md"
+PAGE = ROOT / "docs/POSTGRESQL_BACKUPS.md"
 
 
 class WithPgBackRest(Afloat):

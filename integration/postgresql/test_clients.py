@@ -1,9 +1,8 @@
 """Clients with libpq's defaults learn quickly that a node does not lead, directly and through pools that follow the roles."""
 
-from database_operator import Operated
-from database_system import VIP
-
 from lab import wait_until
+from lab.database import VIP
+from support.postgresql.database_operator import Operated
 
 POOLS = """
 listeners:

@@ -1,8 +1,7 @@
 """Copies of PostgreSQL that cannot simply follow heal by themselves, and one that may lack writes leads only on an operator's word."""
 
-from database_afloat import Afloat
-
 from lab import wait_until
+from support.postgresql.database_afloat import Afloat
 
 DATA = "/var/lib/postgresql/15/main"
 ALONE = "set synchronous_commit = local; "

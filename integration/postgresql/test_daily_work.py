@@ -2,10 +2,9 @@
 
 import json
 
-from database_operator import DATA, ETC, UNIT, Operated
-from database_system import NETWORK, TABLE, at_once
-
 from lab import wait_until
+from lab.database import NETWORK, TABLE, at_once
+from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
 
 def shown(system, name):

@@ -1,8 +1,7 @@
 """The first start on machines that each have a database of their own: none is destroyed, and an operator says whose counts."""
 
-from database_afloat import Afloat
-
 from lab import wait_until
+from support.postgresql.database_afloat import Afloat
 
 
 def tables(system, machine):

@@ -1,7 +1,8 @@
 """The judge of databases sees each kind of failure that is planted in a history."""
 
 import pytest
-from database_judge import RANGE, Read, Write, judge, longest_gap
+
+from support.postgresql.database_judge import RANGE, Read, Write, judge, longest_gap
 
 
 def write(number, at, node="n1", timeline=1, result="acknowledged"):

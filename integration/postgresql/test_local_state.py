@@ -1,6 +1,6 @@
 """A node's own queries, settings, certificates and logs do not spoil a failover, and are not lost by one."""
 
-from database_operator import DATA, Operated
+from support.postgresql.database_operator import DATA, Operated
 
 SETTINGS = "max_standby_streaming_delay = -1\nlogging_collector = on\nssl_cert_file = 'server.crt'\nssl = off"
 REPORT = "begin isolation level repeatable read; select count(*) from old; select pg_sleep(600)"

@@ -1,9 +1,8 @@
 """Whatever an operator sets or leaves, a status of OK means that a failover works."""
 
-from database_operator import ETC, UNIT, Operated
-from database_system import JUDGE_MAY_CONNECT, VIP, at_once
-
 from lab import wait_until
+from lab.database import JUDGE_MAY_CONNECT, VIP, at_once
+from support.postgresql.database_operator import ETC, UNIT, Operated
 
 SETTINGS = """
 default_transaction_isolation = serializable

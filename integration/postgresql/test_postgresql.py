@@ -1,8 +1,8 @@
 """A lived-in PostgreSQL under Afloat, as clients see it: a power cut, a partition and a planned move lose nothing and are soon over."""
 
-from database_lived_in import LivedIn
-from database_trial import Trials
-from database_upkeep import Upkeep
+from support.postgresql.database_lived_in import LivedIn
+from support.postgresql.database_trial import Trials
+from support.postgresql.database_upkeep import Upkeep
 
 
 def test_a_power_cut_a_partition_and_a_planned_move(stage):

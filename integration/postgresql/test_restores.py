@@ -1,8 +1,7 @@
 """Snapshots and dumps never make older data replace newer data, unless an operator accepts the loss."""
 
-from database_operator import DATA, ETC, UNIT, Operated
-
 from lab import wait_until
+from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
 SAVE = f"tar -C / -cf /root/snapshot.tar var/lib/afloat {DATA[1:]} || [ $? = 1 ]"
 

@@ -1,8 +1,9 @@
 """A short run of prove_lived_in.py, and the parts of its judge that need no lab."""
 
 import pytest
-from database_archive import Archive, segments_along
-from database_soak import Soak
+
+from support.postgresql.database_archive import Archive, segments_along
+from support.postgresql.database_soak import Soak
 
 HISTORY = "1\t0/280000\tno recovery target specified\n\n3\t0/400000\tbefore 2026-03-14 09:26:00+00\n"
 FIRST, LAST = "000000010000000000000001", "000000040000000000000004"

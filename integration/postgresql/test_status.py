@@ -1,7 +1,7 @@
 """The status names each state in which a restart or a failover would go wrong, before either happens."""
 
-from database_operator import DATA, ETC, Operated
-from database_system import VIP
+from lab.database import VIP
+from support.postgresql.database_operator import DATA, ETC, Operated
 
 KEY = "/etc/ssl/private/ssl-cert-snakeoil.key"
 LOG = "/var/log/postgresql/postgresql-15-main.log"

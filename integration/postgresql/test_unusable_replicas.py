@@ -1,6 +1,6 @@
 """No client is led to a server that it could not use."""
 
-from database_operator import DATA, Operated
+from support.postgresql.database_operator import DATA, Operated
 
 CLOSE = "add table inet own; add chain inet own in { type filter hook input priority 0; }; add rule inet own in tcp dport 5432 drop"
 

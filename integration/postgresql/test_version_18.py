@@ -4,13 +4,13 @@ import re
 import time
 
 import pytest
-from database_judge import RANGE, judge, longest_gap
-from database_trial import ClientHost
-from database_untouched import UntouchedTable
-from database_upgradable import Upgradable
-from database_versions import NO_MICROMAMBA, has_micromamba
 
 from lab import wait_until
+from support.postgresql.database_judge import RANGE, judge, longest_gap
+from support.postgresql.database_trial import ClientHost
+from support.postgresql.database_untouched import UntouchedTable
+from support.postgresql.database_upgradable import Upgradable
+from support.postgresql.database_versions import NO_MICROMAMBA, has_micromamba
 
 pytestmark = pytest.mark.skipif(not has_micromamba(), reason=NO_MICROMAMBA)
 

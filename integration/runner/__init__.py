@@ -1,6 +1,7 @@
 """The runner behind `make check`, `make test` and `make prove`: areas become jobs, which share the machine."""
 
-from pathlib import Path
+from support import ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
+__all__ = ["RESULTS", "ROOT"]
+
 RESULTS = ROOT / ".build" / "results"

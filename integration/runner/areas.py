@@ -4,6 +4,7 @@ import tomllib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from functools import cache
 
 from . import ROOT
 
@@ -30,7 +31,7 @@ class Area:
     machines: bool = False
 
     def unit_targets(self) -> list[str]:
-        own = [f"{module}Tests" for module in self.modules if (ROOT / "Tests" / f"{module}Tests").is_dir()]
+        own = [f"{module}Tests" for module in self.modules if f"{module}Tests" in targets("Tests")]
         return [*own, *self.unit]
 
     def test_files(self) -> list[str]:
@@ -40,17 +41,28 @@ class Area:
 
     def claims(self, path: str) -> bool:
         """Whether the area names this path itself. A helper file of tests belongs to every area with tests in its directory."""
-        directory, _, name = path.removeprefix("integration/").partition("/")
-        if path.startswith("integration/") and name:
-            is_test = fnmatchcase(name, "test_*.py")
-            for entry in self.tests:
-                own_directory, _, own_name = entry.partition("/")
-                if own_directory == directory and (not is_test or fnmatchcase(name, own_name or "*")):
-                    return True
+        is_test = fnmatchcase(path, "*/test_*.py")
+        for entry in self.tests:
+            directory = entry.rpartition("/")[0] if entry.endswith(".py") and not is_test else entry
+            if f"{path}/".startswith(f"integration/{directory}/"):
+                return True
         return any(fnmatchcase(path, pattern) for pattern in self.paths)
 
     def has_module_of(self, path: str) -> bool:
-        return any(path.startswith((f"Sources/{module}/", f"Tests/{module}Tests/")) for module in self.modules)
+        return any(target_of(path) in (module, f"{module}Tests") for module in self.modules)
+
+
+def target_of(path: str) -> str | None:
+    """The Swift target of a file, as in Sources/LAYER/TARGET/… or Tests/Features/FEATURE/TARGET/…."""
+    top, *directories = path.split("/")[:-1] or [""]
+    depth = 2 if directories[:1] == ["Features"] else 1
+    return directories[depth] if top in ("Sources", "Tests") and len(directories) > depth else None
+
+
+@cache
+def targets(top: str) -> set[str]:
+    """The Swift targets in the layers of Sources or Tests."""
+    return {target for path in (ROOT / top).rglob("*") if (target := target_of(str(path.relative_to(ROOT))))}
 
 
 def load() -> list[Area]:
@@ -74,7 +86,7 @@ def named(areas: Sequence[Area], words: str) -> list[Area]:
 
 def unit_tests_of(paths: Iterable[str]) -> Area:
     """The unit tests of the modules that hold these files, whichever areas the files belong to."""
-    modules = sorted({path.split("/")[1] for path in paths if path.startswith("Sources/")})
+    modules = sorted({module for path in paths if path.startswith("Sources/") and (module := target_of(path))})
     return Area("modules", "the unit tests of changed modules", modules=modules)
 
 

@@ -13,12 +13,15 @@ PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cach
 SIMULATOR = ".build/release/afloat-sim"
 UNIT_TESTS = ".build/debug/afloatPackageTests.xctest"
 MINUTE = 60
+# Scripts find `lab` and `support` by this. pytest has the same directories in pytest.ini.
+SCRIPT_ENVIRONMENT = {"PYTHONPATH": f"{ROOT}/cluster:{ROOT}/integration"}
 # These unit tests live in real time. They run one at a time, or they would hold up each other's threads for seconds.
-TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests")
+TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests", "ServicesFeatureTests")
 # Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
 LOADS = {
-    Load.BUSY: ("adopt/*", "certificates/*", "machines/*", "package/*", "postgresql/*", "zone/test_thousand.py"),
-    Load.ALONE: ("elector/*",),
+    Load.BUSY: ("features/adoption/*", "features/certificates/*", "features/zone/test_thousand.py", "postgresql/*",
+                "release/machines/*", "release/package/*"),
+    Load.ALONE: ("election/elector/*",),
 }
 
 
@@ -110,10 +113,11 @@ def proof_jobs(areas: Sequence[Area]) -> list[Job]:
     for area in areas:
         for name, command in area.proofs.items():
             words = shlex.split(command)
-            is_search = words[0] == "fuzz/run" or words[0].startswith("integration/models/")
+            is_search = words[0] == "fuzz/run" or words[0].startswith("integration/election/models/")
             load = Load.BACKGROUND if words[0] == "afloat-sim" else Load.BUSY if is_search else Load.ALONE
             program = [SIMULATOR] if words[0] == "afloat-sim" else [PYTEST[0], words[0]] if words[0].endswith(".py") else words[:1]
-            jobs.append(Job(f"proof {area.name} {name}", "proof", [*program, *words[1:]], load, 180 * MINUTE, [RELEASE.job_name]))
+            jobs.append(Job(f"proof {area.name} {name}", "proof", [*program, *words[1:]], load, 180 * MINUTE, [RELEASE.job_name],
+                            SCRIPT_ENVIRONMENT))
     return jobs
 
 

@@ -1,5 +1,6 @@
 """The table of areas leaves nothing out, and changed files lead to the right areas."""
 
+import fnmatch
 import subprocess
 
 import pytest
@@ -8,6 +9,7 @@ from runner import ROOT, areas, changes, plan
 from runner.areas import UsageError
 
 AREAS = areas.load()
+SOURCES = [str(path.relative_to(ROOT)) for path in (ROOT / "Sources").rglob("*")]
 
 
 def names(found):
@@ -27,26 +29,27 @@ def test_every_file_belongs_to_an_area():
 def test_the_areas_hold_every_test_and_fuzzer():
     files = {str(path.relative_to(ROOT)) for path in (ROOT / "integration").rglob("test_*.py")}
     assert {file for area in AREAS for file in area.test_files()} == files
-    assert {"TidyTests", *(target for area in AREAS for target in area.unit_targets())} == {one.name for one in ROOT.glob("Tests/*/")}
+    assert {"TidyTests", *(target for area in AREAS for target in area.unit_targets())} == areas.targets("Tests")
     assert {target for area in AREAS for target in area.fuzzers} == set(output("fuzz/run", "--list").split())
 
 
 def test_the_table_names_nothing_that_is_gone():
     for area in AREAS:
-        assert [module for module in area.modules if not (ROOT / "Sources" / module).is_dir()] == []
+        assert [module for module in area.modules if module not in areas.targets("Sources")] == []
+        assert [pattern for pattern in area.paths if pattern.startswith("Sources/") and not fnmatch.filter(SOURCES, pattern)] == []
         assert [entry for entry in area.tests if not (ROOT / "integration" / entry).exists()] == []
     programs = [job.command[1] for job in plan.proof_jobs(AREAS) if job.command[1].endswith(".py")]
     assert programs and all((ROOT / program).exists() for program in programs)
 
 
 @pytest.mark.parametrize("path,expected", [
-    ("Sources/TLS/Tickets.swift", ["tls"]),
-    ("Tests/TLSTests/New.swift", ["tls"]),
-    ("Sources/Agent/Supervisor.swift", ["agent"]),
-    ("Sources/Agent/Sites/SiteLoop.swift", ["sites"]),
-    ("integration/hostile/test_datagrams.py", ["heartbeats"]),
-    ("integration/balancer/test_balancer_tcp.py", ["balancer"]),
-    ("integration/balancer/balancer_harness.py", ["balancer", "pools"]),
+    ("Sources/Base/TLS/Tickets.swift", ["tls"]),
+    ("Tests/Base/TLSTests/New.swift", ["tls"]),
+    ("Sources/Agent/Agent/Supervisor/Supervisor.swift", ["agent"]),
+    ("Sources/Features/Sites/SitesFeature/SiteLoop.swift", ["sites"]),
+    ("integration/election/heartbeats/test_datagrams.py", ["heartbeats"]),
+    ("integration/proxy/balancer/test_balancer_tcp.py", ["balancer"]),
+    ("integration/support/proxy/balancer_harness.py", ["balancer", "pools"]),
     ("docs/TLS.md", ["docs"]),
     ("notes.txt", []),
 ])
@@ -55,7 +58,7 @@ def test_a_file_leads_to_its_areas(path, expected):
 
 
 def test_a_changed_module_has_its_unit_tests_whatever_the_area():
-    changed = ["Sources/Balancer/Streams/New.swift", "Sources/CCurl/CCurl.c", "README.md"]
+    changed = ["Sources/Proxy/Balancer/Streams/New.swift", "Sources/C/CCurl/CCurl.c", "README.md"]
     assert areas.unit_tests_of(changed).unit_targets() == ["BalancerTests"]
 
 

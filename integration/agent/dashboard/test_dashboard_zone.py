@@ -1,0 +1,47 @@
+"""The dashboard of a zone with 1,000 servers, which needs the token even to look."""
+
+import pytest
+
+from lab import dashboard
+from lab.crowd import Crowd
+from lab.zone import Zone, pool
+from support.browser import ENTER, PHONE
+
+
+@pytest.fixture(scope="module")
+def site():
+    with Zone(nodes=1, ipv6=True, pools={"app": pool(check="none")}, extra=[dashboard.section(view="token")]) as zone:
+        zone.token = dashboard.write_token(zone.agents)
+        yield zone.start()
+
+
+def test_nothing_is_shown_without_the_token(site, page):
+    page.wait_for("h1", "Sign in")
+    assert "n1" not in page.text("body")
+    page.inspect("sign-in-phone", PHONE)
+    page.press(site.token + ENTER)
+    page.wait_for("h1", "CRITICAL")
+    page.tab_to("Sign out")
+    page.press(ENTER)
+    page.wait_for("h1", "Sign in")
+
+
+def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, page):
+    crowd = Crowd(site, 1000)
+    page.wait_for("h1", "Sign in")
+    page.press(site.token + ENTER)
+    page.wait_for("#pools", "1,000 up")
+    crowd.vanish(3)
+    with site.traffic(80):
+        page.wait_for("#zone", "3 silent")
+        page.wait_for("#pools", "997 up")
+        page.wait_for(".pool dl", " ms")
+    assert page.value("document.querySelectorAll('*').length") < 1000
+    assert "down" in page.text("#pools tbody tr")
+    page.inspect("thousand")
+    page.tab_to("Find a server")
+    page.press(crowd.names[876])
+    assert page.text("#pools tbody").count("web-") == 1 and crowd.names[876] in page.text("#pools tbody")
+    page.click('[aria-label="Drain a server"]')
+    page.press(crowd.names[876])
+    page.wait_for("dialog", f"app/{crowd.names[876]} takes no new clients")

@@ -1,0 +1,98 @@
+"""`certificates: acme` on three nodes: one orders, the VIP's holder answers, all serve the result."""
+
+import shutil
+from pathlib import Path
+
+from lab import pki, wait_until
+from lab.agent import keygen
+from support.acme_authority import PEBBLE
+
+NAME = "www.example.org"
+
+
+def configure(cluster, tls):
+    cluster.parts["listener"] = f'{{bind: ["*:80", "*:443"], pool: app, tls: {tls}}}'
+    for agent in cluster.agents:
+        agent.write(cluster.configuration())
+
+
+def served_by_all(authority, agents, name=NAME, other_than=None):
+    def agreed():
+        found = {authority.served(agent.host.address, name) for agent in agents}
+        return found.pop() if len(found) == 1 and other_than not in found else None
+
+    return wait_until(agreed, 60, f"one certificate for {name} on {agents}", every=0.2)
+
+
+def issued(agent):
+    return Path(agent.log).read_text().count("certificate issued")
+
+
+def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, authority_on):
+    cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
+    authority = authority_on(cluster.lan)
+    authority.resolver.names[NAME] = [cluster.vip]
+    configure(cluster, authority.tls(NAME))
+    *early, late = cluster.agents
+    for agent in early:
+        agent.start()
+    certificate = served_by_all(authority, early)
+    late.start()
+    assert served_by_all(authority, cluster.agents) == certificate == authority.served(cluster.vip, NAME)
+    file = Path(late.directory, f"state/acme/certificates/{NAME}.pem")
+    assert file.stat().st_mode & 0o777 == 0o600
+    wait_until(lambda: "renewal at" in late.afloat("certificates").stdout, 20, "the time of the renewal")
+
+    # The node loses its disk, and a folder in the place of the temporary file keeps it from storing the certificate.
+    late.stop()
+    shutil.rmtree(Path(late.directory, "state"))
+    obstacle = Path(f"{file}.new")
+    obstacle.mkdir(parents=True)
+    late.start()
+    wait_until(lambda: str(obstacle) in late.afloat("certificates").stdout and late.server_states(), 20, "the disk's fault")
+    wait_until(lambda: f"lacks the certificate of {NAME}" in late.afloat("vips").stdout, 20, "the cause")
+    assert late.name not in early[0].query("vips")[0]["eligible"]
+    obstacle.rmdir()
+    assert served_by_all(authority, cluster.agents) == certificate
+    wait_until(lambda: late.name in early[0].query("vips")[0]["eligible"], 20, "the node's fitness")
+    assert authority.ordered() == [NAME]
+
+
+def test_another_node_renews_when_the_orderer_is_dead(stage, authority_on):
+    cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
+    authority = authority_on(cluster.lan, lifetime=22)
+    authority.resolver.names[NAME] = [cluster.vip]
+    configure(cluster, authority.tls(NAME, port=PEBBLE))
+    cluster.start()
+    first = served_by_all(authority, cluster.agents)
+    (orderer,) = filter(issued, cluster.agents)
+    orderer.kill()
+    others = [agent for agent in cluster.agents if agent is not orderer]
+    second = served_by_all(authority, others, other_than=first)
+    assert second.not_valid_after > first.not_valid_after
+    assert second.public_key().public_numbers() != first.public_key().public_numbers()
+    assert len(list(filter(issued, others))) == 1
+
+
+def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_keys(stage, authority_on):
+    cluster = stage.cluster(backends=1, start=False, heartbeat="100ms", keys="[file:cluster.key, file:second.key]",
+                            member=lambda node: f"{{address: {node.address}, role: {'witness' if node.name == 'n3' else 'voter'}}}")
+    *voters, witness = cluster.agents
+    old, new = cluster.key, keygen()
+    for agent, keys in zip(cluster.agents, [(old, new), (new, old), (old, new)], strict=True):
+        for file, key in zip(["cluster.key", "second.key"], keys, strict=True):
+            pki.replace(Path(agent.directory, file), key.encode(), 0o600)
+    authority = authority_on(cluster.lan)
+    cluster.start()
+    cluster.wait_for_service()
+    names = [f"site{number}.example.org" for number in range(6)]
+    authority.resolver.names.update({name: [cluster.vip] for name in names})
+    configure(cluster, authority.tls(*names))
+    for agent in cluster.agents:
+        assert agent.afloat("reload").returncode == 0
+    for name in names:
+        served_by_all(authority, voters, name)
+    assert authority.ordered() == names
+    assert all(map(issued, voters))
+    assert not list(Path(witness.directory, "state").rglob("*.pem"))
+    wait_until(lambda: "example.org" not in witness.afloat("status").stdout, 20, "a status that misses no certificate")

@@ -1,0 +1,27 @@
+"""Debian's HAProxy runs configurations on n1, and Afloat runs their import on n2."""
+
+import contextlib
+import json
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from subprocess import CompletedProcess
+from typing import Any
+
+from lab import Agent, Lan
+
+
+@contextlib.contextmanager
+def both_balancers(afloat: Callable[..., CompletedProcess[str]], lan: Lan, names: list[str], folder: Path) -> Iterator[tuple[Agent, Any]]:
+    """Yields Afloat's agent and the import's report. The files find their servers in $SERVERS and `folder` in $FILES."""
+    files = [str(Path(__file__).parent / "configurations" / name) for name in names]
+    environment = {**os.environ, "SERVERS": lan.backends[0].address, "FILES": str(folder)}
+    lan.nodes[0].run("haproxy", "-c", "--", *files, env=environment)
+    lan.nodes[0].start("haproxy", "-db", "-n", "200", "--", *files, env=environment, log="haproxy.log")
+    report = json.loads(afloat("import", "--json", *files, env=environment).stdout)
+    assert report["errors"] == []
+    agent = Agent(lan.nodes[1], report["configuration"] + "balancer: {threads: 1}\n").start()
+    try:
+        yield agent, report
+    finally:
+        agent.stop()

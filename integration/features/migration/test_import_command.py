@@ -1,0 +1,97 @@
+"""`afloat import` as an operator meets it: files, scripts, exit statuses, and the steps of docs/MIGRATING.md."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from lab import Agent, pki, wait_until
+from lab.agent import keygen
+from support import ROOT
+
+HAPROXY, KEEPALIVED = (str(ROOT / "cluster/import" / name) for name in ("haproxy.cfg", "keepalived.conf"))
+MEMBERS = ["--member", "n1=192.0.2.11", "--member", "n2=192.0.2.12"]
+
+
+def test_the_page_shows_the_real_result(afloat):
+    done = afloat("import", HAPROXY, KEEPALIVED, *MEMBERS)
+    shown = (ROOT / "docs/MIGRATING.md").read_text().split("```yaml\n")[1].split("```")[0]
+    assert done.returncode == 0 and shown in done.stdout
+    assert "haproxy.cfg:16: compression algo gzip" in done.stderr
+
+
+def test_a_file_is_checked_and_never_replaced_unasked(afloat, tmp_path):
+    command = ["import", HAPROXY, KEEPALIVED, "--output", "afloat.yaml"]
+    first = afloat(*command, cwd=tmp_path)
+    assert first.returncode == 3 and "--member" in first.stderr
+    assert afloat(*command, *MEMBERS, cwd=tmp_path).returncode == 2
+    assert afloat(*command, *MEMBERS, "--force", cwd=tmp_path).returncode == 0
+    assert afloat("check", "afloat.yaml", cwd=tmp_path).returncode == 0
+
+
+def test_a_certificate_that_only_haproxy_serves_needs_a_decision(afloat, tmp_path):
+    (folder := tmp_path / "certificates").mkdir()
+    pki.self_signed("a.example.org").write(folder / "a.pem")
+    (tmp_path / "x.cfg").write_text(f"listen web\n mode http\n bind :443 ssl crt {folder}\n server a 192.0.2.21:80\n")
+    assert afloat("import", "x.cfg", cwd=tmp_path).returncode == 0
+    pki.self_signed("www.example.org").write(folder / "www.example.org")
+    done = afloat("import", "x.cfg", cwd=tmp_path)
+    assert done.returncode == 3 and f"{folder}/www.example.org" in done.stderr
+
+
+@pytest.mark.parametrize("encoding, newline", [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("latin-1", "\n")])
+def test_files_may_be_saved_in_other_ways(afloat, tmp_path, encoding, newline):
+    (tmp_path / "haproxy.cfg").write_text(Path(HAPROXY).read_text() + "# é", encoding=encoding, newline=newline)
+    assert afloat("import", "haproxy.cfg", cwd=tmp_path).stdout == afloat("import", "haproxy.cfg", cwd=Path(HAPROXY).parent).stdout
+
+
+@pytest.mark.parametrize("text, words", [("", "no frontend"), ("server {\n", "x.cfg:1: "), (None, "cannot read")])
+def test_unusable_input_writes_nothing(afloat, tmp_path, text, words):
+    if text is not None:
+        (tmp_path / "x.cfg").write_text(text)
+    done = afloat("import", "x.cfg", "-o", "out.yaml", cwd=tmp_path)
+    assert done.returncode == 2 and words in done.stderr and not (tmp_path / "out.yaml").exists()
+
+
+def test_scripts_get_the_arguments_and_users_of_keepalived(afloat, tmp_path):
+    text = Path(KEEPALIVED).read_text().replace('"/usr/bin/pgrep -x haproxy"', '"/usr/bin/id -un"\n user nobody')
+    (tmp_path / "k.conf").write_text(text.replace("state MASTER", 'notify /bin/echo\n notify_backup "/bin/echo \'a  b\'"'))
+    check, hook = sorted(json.loads(afloat("import", "k.conf", *MEMBERS, "-o", "a.yaml", "--json", cwd=tmp_path).stdout)["scripts"])
+    assert subprocess.check_output([check], text=True) == "nobody\n"
+    assert subprocess.check_output([hook], text=True, env={**os.environ, "AFLOAT_EVENT": "lost"}) == "a  b\nINSTANCE web BACKUP 110\n"
+
+
+def test_a_running_pair_moves_to_afloat(afloat, stage):
+    lan = stage.lan(nodes=2, backends=2)
+    stage.backends(lan)
+
+    def head(path="/"):
+        return lan.client.run("curl", "-sIm5", "--noproxy", "*", f"http://192.0.2.100{path}", check=False).stdout
+
+    proxies = [node.start("haproxy", "-db", "-n", "100", "-f", HAPROXY, log="haproxy.log") for node in lan.nodes]
+    files = [Path(node.directory, "keepalived.conf") for node in lan.nodes]
+    text = Path(KEEPALIVED).read_text()
+    for node, file, own in zip(lan.nodes, files, [text, text.replace("MASTER", "BACKUP").replace("110", "100")], strict=True):
+        file.write_text(own)
+        node.start("keepalived", "-Pnl", "-f", str(file), "-p", f"{file}.pid", "-r", f"{file}.vrrp", log="keepalived.log")
+    done = afloat("import", HAPROXY, *files, *MEMBERS)
+    assert done.returncode == 0, done.stderr
+    key = keygen()
+    agents = [Agent(node, done.stdout.replace("cluster:\n", "cluster:\n  heartbeat: 200ms\n"), key=key).start() for node in lan.nodes]
+    try:
+        wait_until(lambda: lan.nodes[0].has("192.0.2.100") and " 200" in head(), 30, "the old pair", every=0.3)
+        wait_until(lambda: agents[0].afloat("adopt", "keepalived", "--check").returncode == 0, 30, "no obstacle", every=0.3)
+        assert agents[0].afloat("adopt", "keepalived").returncode == 0
+        for agent, proxy in zip(agents, proxies, strict=True):
+            wait_until(lambda: agent.afloat("drain", agent.name).returncode == 0, 30, "the drain", every=0.5)
+            proxy.terminate()
+            wait_until(lambda: agent.server_states() == {"b1": "up", "b2": "up"}, 30, "the servers", every=0.3)
+            assert " 200" in head()
+            assert agent.afloat("undrain", agent.name).returncode == 0
+        wait_until(lambda: agents[1].holder() == "n1", 30, "the preferred node", every=0.3)
+        assert " 200" in head() and " 403" in head("/admin/")
+    finally:
+        for agent in agents:
+            agent.stop()

@@ -1,0 +1,1 @@
+"""PostgreSQL on lab machines: the systems under test, faults, clients and their judge."""

@@ -1,0 +1,85 @@
+"""Clients that write without a break, and the account of all rows that they were promised."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, replace
+from typing import Any
+
+from lab import wait_until
+from support.postgresql.database_judge import RANGE, Read, Write, judge
+from support.postgresql.database_trial import ClientHost
+
+# Writes that are judged again with the next reads, which go back 200 numbers.
+OVERLAP = 500
+
+
+class Ledger:
+    """A row that was acknowledged or read must stay, unless `give_up` names its time."""
+
+    def __init__(self, host: Any) -> None:
+        self._client = ClientHost(host, RANGE)
+        self._hosts = 1
+        self._writes: list[Write] = []
+        self._reads: list[Read] = []
+        self._given_up: tuple[float, float] | None = None
+        self.promised: set[int] = set()
+
+    @contextmanager
+    def second_client(self, host: Any) -> Iterator[None]:
+        """Another host writes and reads meanwhile."""
+        self._hosts += 1
+        client = ClientHost(host, self._hosts * RANGE)
+        try:
+            wait_until(lambda: client.served_within(0.5), 20, "a write of the second client", every=0.1)
+            yield
+        finally:
+            client.stop()
+            self._take(client)
+
+    def wait_for_write(self, timeout: float = 60, not_by: str = "") -> None:
+        """Until a write that begins from now on is acknowledged, by another node than `not_by`."""
+        since = time.time()
+
+        def written() -> bool:
+            self._client.listen()
+            return any(one.result == "acknowledged" and one.began > since and one.node != not_by for one in self._client.writes[-100:])
+
+        wait_until(written, timeout, f"a write on another leader than {not_by}" if not_by else "an acknowledged write", every=0.1)
+
+    def give_up(self, since: float, until: float) -> None:
+        """An operator has accepted the loss of the writes between these times."""
+        self._given_up = (since, until)
+
+    def close_period(self) -> None:
+        """Takes in what the clients have seen. The rows for `check` must be read afterwards."""
+        self._client.listen()
+        self._take(self._client)
+
+    def _take(self, client: ClientHost) -> None:
+        self._writes += client.writes
+        self._reads += client.reads
+        client.writes.clear()
+        client.reads.clear()
+
+    def check(self, rows: list[int]) -> None:
+        there = set(rows)
+        if self._given_up:
+            self._forget(there, *self._given_up)
+            self._given_up = None
+        verdict = judge(self._writes, self._reads, rows)
+        verdict.lost = sorted({*verdict.lost, *(self.promised - there)})
+        found = {name: f"{len(value)}: {value[:10]}" if isinstance(value, list) else value for name, value in asdict(verdict).items()}
+        assert verdict.sound, f"the clients were wronged: {found}"
+        self.promised.update(write.number for write in self._writes if write.result == "acknowledged")
+        self.promised.update(*(read.numbers for read in self._reads))
+        self._writes, self._reads = self._writes[-OVERLAP:], []
+
+    def _forget(self, there: set[int], since: float, until: float) -> None:
+        back = [write.number for write in self._writes if since < write.began < until and write.number in there]
+        assert not back, f"the restore was undone: {len(back)} rows from after its target are there"
+        kept = there | self.promised | {write.number for write in self._writes if write.ended < since or write.began > until}
+        self._writes = [write for write in self._writes if write.number in kept]
+        self._reads = [replace(read, numbers=frozenset(read.numbers & kept)) for read in self._reads]

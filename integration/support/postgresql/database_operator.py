@@ -1,0 +1,90 @@
+"""A running cluster of three, with the commands that its operator and an application would type."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+from lab import Machine, wait_until
+from lab.database import VIP, at_once
+from support.postgresql.database_afloat import Afloat
+
+DATA = "/var/lib/postgresql/15/main"
+ETC = "/etc/postgresql/15/main"
+UNIT = "postgresql@15-main"
+
+
+class Operated(Afloat):
+    """`settings` are lines of the operator's own postgresql.conf."""
+
+    def __init__(self, stage: Any, settings: str = "") -> None:
+        super().__init__(stage.lan(nodes=3, clients=1), profile="vm")
+        self.settings = settings
+
+    def install(self) -> None:
+        super().install()
+        for machine in self.machines:
+            file = machine.path(f"{ETC}/postgresql.conf")
+            file.write_text(file.read_text().replace("include_dir = 'conf.d'", f"{self.settings}\ninclude_dir = 'conf.d'"))
+
+    def ready_for_work(self) -> Machine:
+        self.start()
+        return self.wait_until_ok()
+
+    @staticmethod
+    def shell(machine: Machine, script: str) -> str:
+        return machine.run("sh", "-ec", script, timeout=180).stdout
+
+    @staticmethod
+    def status(machine: Machine) -> str:
+        return " ".join(machine.run("afloat", "status", check=False).stdout.split())
+
+    def wait(self, condition: Callable[[], Any], what: str) -> None:
+        try:
+            wait_until(condition, 60, what, every=0.5)
+        except AssertionError as error:
+            running = [one for one in self.machines if one.running()]
+            events = "".join(f"--- {one.name}\n{one.run('afloat', 'events', check=False).stdout[-3000:]}" for one in running)
+            raise AssertionError(f"{error}\n{self.explain(running[0])}{events}") from None
+
+    def wait_until_ok(self) -> Machine:
+        """Returns the leader."""
+        self.wait(lambda: all(self.status(one).startswith("OK") for one in self.machines), "status OK")
+        leader: Machine = wait_until(self.holder, 10, "a holder")
+        return leader
+
+    def wait_for_status(self, machine: Machine, pattern: str) -> None:
+        self.wait(lambda: re.search(pattern, self.status(machine)), f"a status with {pattern}")
+
+    def configure(self, options: str, more: str = "") -> None:
+        """Reloads all members with these keys below `postgresql`, and with further sections."""
+        for machine in self.machines:
+            file = machine.path("/etc/afloat/afloat.yaml")
+            service = f"services:\n  db: {{kind: postgresql, vip: db, postgresql: {{{options}}}}}\n"
+            file.write_text(file.read_text().split("services:")[0] + service + more)
+        at_once(lambda machine: machine.run("afloat", "reload"), self.machines)
+
+    def ask(self, text: str, place: str = f"host={VIP}") -> subprocess.CompletedProcess[str]:
+        """A client outside, with libpq's defaults."""
+        done: subprocess.CompletedProcess[str] = self.lan.client.run(
+            "timeout", "10", "psql", "-qtAX", f"{place} user=judge dbname=postgres", "-c", text, check=False)
+        return done
+
+    def write(self, count: int) -> None:
+        done = self.ask(f"insert into judged (number) select generate_series(1, {count})")
+        assert done.returncode == 0, done.stderr
+
+    def rows(self, machine: Machine) -> int:
+        """-1 if the server does not respond."""
+        return int(self.sql(machine, "select count(*) from judged", check=False) or -1)
+
+    def wait_for_rows(self, count: int) -> None:
+        self.wait(lambda: all(self.rows(one) == count for one in self.machines), f"{count} rows on every node")
+
+    def fail_over(self, leader: Machine) -> Machine:
+        """Cuts its power, and returns its successor."""
+        leader.cut_power()
+        successor: Machine = wait_until(self.holder, 30, "another leader", every=0.2)
+        return successor

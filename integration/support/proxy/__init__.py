@@ -1,0 +1,1 @@
+"""Clients, servers and stages around the balancer."""
