@@ -67,11 +67,11 @@ package enum PostgreSQLHooks {
       session.upkeepAt = Clock.monotonic
       var report: CopyReport?
       do throws(HookEnd) { report = try change(cluster, words) } catch {
-        guard error.isPassing, cluster.postmaster == nil, let cause = cluster.replayError else { throw error }
+        guard error.isPassing, cluster.postmaster == nil, let cause = cluster.process.replayError else { throw error }
         throw .tryAgain(cause)
       }
       // The agent would ask for a look next.
-      if ["promote", "follow", "sync"].contains(words[0]) { report = try? cluster.report() }
+      if ["promote", "follow", "sync"].contains(words[0]) { report = try? cluster.checkHook.report() }
       return HookAnswer(status: 0, output: report.map(json) ?? "")
     } catch {
       return HookAnswer(status: error.status, reason: error.reason)
@@ -89,12 +89,12 @@ package enum PostgreSQLHooks {
     guard let lock else { throw .tryAgain("another hook is at work") }
     defer { withExtendedLifetime(lock) {} }
     switch (words.first, words.count) {
-    case ("promote", 1): try cluster.promote()
-    case ("demote", 1): return try cluster.demote()
-    case ("restart", 1): try cluster.restart()
-    case ("follow", 2): try cluster.follow(words[1])
-    case ("rebuild", 2): try cluster.rebuild(words[1])
-    case ("sync", 2...): try cluster.acknowledge(Array(words.dropFirst()))
+    case ("promote", 1): try cluster.roles.promote()
+    case ("demote", 1): return try cluster.roles.demote()
+    case ("restart", 1): try cluster.roles.restart()
+    case ("follow", 2): try cluster.roles.follow(words[1])
+    case ("rebuild", 2): try cluster.dataCopy.rebuild(words[1])
+    case ("sync", 2...): try cluster.roles.acknowledge(Array(words.dropFirst()))
     default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
     }
     return nil
@@ -102,7 +102,7 @@ package enum PostgreSQLHooks {
 
   private static func look(_ cluster: DebianCluster) -> HookAnswer {
     do throws(HookEnd) {
-      let report = try cluster.check()
+      let report = try cluster.checkHook.check()
       let findings = DatabaseFindings(database: cluster.session.details, notices: cluster.session.takeNotices())
       return HookAnswer(status: report.isFit ? 0 : 1, output: json(CheckOutput(report: report, findings: findings)))
     } catch {

@@ -82,5 +82,5 @@ import Testing
 
 @Test(arguments: [(140_018, false), (150_012, false), (150_013, true), (170_004, false), (180_000, true)])
 func `A server leads only from the version on that waits for its copies`(version: Int, mayLead: Bool) {
-  #expect((DebianCluster.fault(version: version, logLevel: "logical") == nil) == mayLead)
+  #expect((CheckHook.fault(version: version, logLevel: "logical") == nil) == mayLead)
 }

@@ -5,62 +5,71 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+struct CheckHook {
+  let cluster: DebianCluster
+
   private static let upkeepInterval = TimeSpan.milliseconds(1500)
 
   /// The report, and from time to time the reconciliation and the details.
   func check() throws(HookEnd) -> CopyReport {
-    let isDue = Clock.monotonic >= session.upkeepAt && !session.isInHurry && !terms.isPlanned
+    let isDue = Clock.monotonic >= cluster.session.upkeepAt && !cluster.session.isInHurry && !cluster.terms.isPlanned
     var problems: [String] = []
     if isDue {
-      session.upkeepAt = Clock.monotonic + Self.upkeepInterval
-      session.details = nil
-      endWaitingProbes()
+      cluster.session.upkeepAt = Clock.monotonic + Self.upkeepInterval
+      cluster.session.details = nil
+      cluster.roles.endWaitingProbes()
       // A replaced pg_hba.conf may keep Afloat itself out, so the files come first. Data of no term yet is not Afloat's to change.
-      if !terms.isPaused, postmaster != nil, Files.exists(passwordFile) {
-        do throws(HookEnd) { try prepare() } catch { problems.append(error.reason) }
+      if !cluster.terms.isPaused, cluster.postmaster != nil, Files.exists(cluster.passwordFile) {
+        do throws(HookEnd) { try cluster.settingsFiles.prepare() } catch { problems.append(error.reason) }
       }
     }
-    if !terms.isPaused { hastenShutdownOfReplica() }
+    if !cluster.terms.isPaused { cluster.process.hastenShutdownOfReplica() }
     var report = try report()
-    if report.role == .stopped || (report.role == .follower && !report.isFit), let error = replayError {
+    if report.role == .stopped || (report.role == .follower && !report.isFit), let error = cluster.process.replayError {
       report.reason = error
     }
-    if report.role == .follower, report.start != "", !session.isInHurry { watchPeers(&report) }
+    if report.role == .follower, report.start != "", !cluster.session.isInHurry { watchPeers(&report) }
     if isDue, report.role == .leader { probePeers(comparing: nil) }
-    if isDue, !terms.isPaused, isClosedStandby { try? advanceSavedMarks() }
-    if isDue, report.start != "", let connection = try? connect() {
-      if !terms.isPaused { problems += reconcile(report, connection) }
+    if isDue, !cluster.terms.isPaused, cluster.roles.isClosedStandby { try? cluster.advanceSavedMarks() }
+    if isDue, report.start != "", let connection = try? cluster.connect() {
+      if !cluster.terms.isPaused { problems += reconcile(report, connection) }
       // The files may have changed meanwhile.
-      session.details = try? DebianCluster(terms, session).details(report, connection, problems: problems)
+      cluster.session.details = try? DebianCluster(cluster.terms, cluster.session).checkHook.details(
+        report, connection, problems: problems)
     }
     return report
   }
 
   /// `pg_upgrade` and `pg_upgradecluster` start the server for themselves, and a further session would keep them from stopping it.
   private var isPrivateServer: Bool {
-    lines(of: "\(data)/postmaster.opts").contains { $0.contains("\"-b\"") || $0.contains("hba_file=/tmp/") }
+    cluster.lines(of: "\(cluster.data)/postmaster.opts").contains {
+      $0.contains("\"-b\"") || $0.contains("hba_file=/tmp/")
+    }
   }
 
   func report() throws(HookEnd) -> CopyReport {
-    if isTorn { return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy") }
-    guard postmaster != nil, !isPrivateServer else {
-      let isThere = hasData
+    if cluster.dataCopy.isTorn {
+      return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy")
+    }
+    guard cluster.postmaster != nil, !isPrivateServer else {
+      let isThere = cluster.hasData
       return CopyReport(
         role: isThere ? .stopped : .none, holdsUserData: holdsUserData, isFit: false,
-        reason: isThere ? "PostgreSQL is not running" : "there is no data in \(data)")
+        reason: isThere ? "PostgreSQL is not running" : "there is no data in \(cluster.data)")
     }
     do throws(HookEnd) {
-      let report = try look(connect())
-      session.lockedPostmaster = nil
-      session.leaderReport = report.role == .leader ? report : nil
+      let report = try look(cluster.connect())
+      cluster.session.lockedPostmaster = nil
+      cluster.session.leaderReport = report.role == .leader ? report : nil
       return report
     } catch {
-      if error.isLockTimeout, let last = session.leaderReport, last.process == postmaster { return try renew(last) }
+      if error.isLockTimeout, let last = cluster.session.leaderReport, last.process == cluster.postmaster {
+        return try renew(last)
+      }
       // One that replays after a crash does not answer for a while. It is no leader, and must not be stopped.
-      guard runsAsFollower else { throw error }
-      if error.isLockTimeout { session.lockedPostmaster = postmaster }
-      return closedReport(reason: error.reason)
+      guard cluster.runsAsFollower else { throw error }
+      if error.isLockTimeout { cluster.session.lockedPostmaster = cluster.postmaster }
+      return cluster.roles.closedReport(reason: error.reason)
     }
   }
 
@@ -71,14 +80,14 @@ extension DebianCluster {
     )
     var report = state.isLeader ? try lead(connection, state) : try follow(connection, state)
     (report.start, report.holdsUserData) = (facts[0], holdsUserData)
-    if state.isLeader, !session.isInHurry, let reason = try settingAgainstCopies(connection) {
+    if state.isLeader, !cluster.session.isInHurry, let reason = try cluster.roles.settingAgainstCopies(connection) {
       (report.commitsAlone, report.reason) = (true, reason)
     }
-    judgeDisk(&report)
-    if let running = outdatedPort {
+    cluster.process.judgeDisk(&report)
+    if let running = cluster.process.outdatedPort {
       (report.isFit, report.reason) = (false, "it runs on port \(running), which no client uses")
     }
-    if !state.isLeader { try judgeUnreplayedWAL(&report, connection) }
+    if !state.isLeader { try cluster.process.judgeUnreplayedWAL(&report, connection) }
     if let fault = Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {
       (report.isFit, report.reason) = (false, fault)
     }
@@ -96,20 +105,20 @@ extension DebianCluster {
 
   private func lead(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {
     // Data that is on the disk now need not be written while clients wait.
-    if terms.isPlanned {
+    if cluster.terms.isPlanned {
       try connection.ask("set statement_timeout = '5s'")
       _ = try? connection.ask("checkpoint")
       try connection.ask("set statement_timeout = 0")
     }
-    var report = CopyReport(role: .leader, process: postmaster)
-    if !session.isInHurry, terms.isLeading {
+    var report = CopyReport(role: .leader, process: cluster.postmaster)
+    if !cluster.session.isInHurry, cluster.terms.isLeading {
       report.committed = UInt64(
         try connection.row("select pg_wal_lsn_diff(pg_logical_emit_message(true, 'afloat', ''), '0/0')")[0])
     }
     report.flushed = try flushedPositions(connection)
     let end = max(state.end, report.committed ?? 0)
-    report.history = state.marks.history(state.identity, switches: wal.history.switches, end: end, applied: end)
-    report.needsTransfer = !logicalSlotFiles.isEmpty
+    report.history = state.marks.history(state.identity, switches: cluster.wal.history.switches, end: end, applied: end)
+    report.needsTransfer = !cluster.slots.logicalSlotFiles.isEmpty
     report.unreachable = unreachableReplicas(among: report.flushed.keys)
     return report
   }
@@ -119,12 +128,12 @@ extension DebianCluster {
 
   private func unreachableReplicas(among streaming: some Collection<NodeName>) -> Set<NodeName> {
     let now = Clock.monotonic
-    var failing = streaming.filter { session.probes.lastingError(of: $0) != nil }
+    var failing = streaming.filter { cluster.session.probes.lastingError(of: $0) != nil }
     // The cause is then more likely here.
     if failing.count > 1, failing.count == streaming.count { failing = [] }
-    session.unreachableSince = Dictionary(
-      uniqueKeysWithValues: failing.map { ($0, session.unreachableSince[$0] ?? now) })
-    return Set(session.unreachableSince.filter { now >= $0.value + Self.unreachableTime }.keys)
+    cluster.session.unreachableSince = Dictionary(
+      uniqueKeysWithValues: failing.map { ($0, cluster.session.unreachableSince[$0] ?? now) })
+    return Set(cluster.session.unreachableSince.filter { now >= $0.value + Self.unreachableTime }.keys)
   }
 
   /// Reads no catalog, so that no lock holds it up.
@@ -143,7 +152,7 @@ extension DebianCluster {
 
   /// The server responds, and somebody holds a lock on a catalog. The marks cannot have changed, so only the positions are read.
   private func renew(_ last: CopyReport) throws(HookEnd) -> CopyReport {
-    let connection = try connect()
+    let connection = try cluster.connect()
     let end = UInt64(try connection.row("select pg_wal_lsn_diff(pg_current_wal_flush_lsn(), '0/0')")[0]) ?? 0
     var report = last
     report.history = last.history.map { History(identity: $0.identity, stretches: $0.stretches, end: end) }
@@ -164,15 +173,15 @@ extension DebianCluster {
       let replay = try ReplayState(connection)
       var report = CopyReport(role: .follower, isStreaming: replay.sender != nil)
       (report.isDetached, report.isDelayed) = (replay.isDetached, replay.delay != nil || fileThatForbidsWrites != nil)
-      report.isAhead = !report.isStreaming && leaderPeer.map { isAhead(of: $0) } ?? false
+      report.isAhead = !report.isStreaming && leaderPeer.map { cluster.isAhead(of: $0) } ?? false
       let waited = Clock.monotonic - began
       let isCaughtUp = replay.waitsForWAL || (report.isStreaming && replay.applied >= state.end)
       if isCaughtUp || (replay.hasReceived && (replay.isHeld || waited >= Self.replayGracePeriod)) {
         // The marks are read again behind what they speak of.
-        let (now, switches) = (try ServerState(connection), wal.history.switches)
+        let (now, switches) = (try ServerState(connection), cluster.wal.history.switches)
         let end = max(isCaughtUp && !replay.isDetached ? state.end : now.end, replay.applied)
         let marks =
-          isCaughtUp ? now.marks : now.marks.continued(by: session.streamedMarks, switches: switches, end: end)
+          isCaughtUp ? now.marks : now.marks.continued(by: cluster.session.streamedMarks, switches: switches, end: end)
         report.history = marks?.history(state.identity, switches: switches, end: end, applied: replay.applied)
       }
       if let history = report.history {
@@ -194,10 +203,10 @@ extension DebianCluster {
   var holdsUserData: Bool {
     func isOwn(_ name: String) -> Bool { (UInt32(name.prefix { $0.isNumber }) ?? 0) >= 16384 }
     do {
-      if try Files.names(in: "\(data)/pg_tblspc").contains(where: isOwn) { return true }
-      let databases = try Files.names(in: "\(data)/base").filter { UInt32($0) != nil }
+      if try Files.names(in: "\(cluster.data)/pg_tblspc").contains(where: isOwn) { return true }
+      let databases = try Files.names(in: "\(cluster.data)/base").filter { UInt32($0) != nil }
       return try databases.contains(where: isOwn)
-        || databases.contains { try Files.names(in: "\(data)/base/\($0)").contains(where: isOwn) }
+        || databases.contains { try Files.names(in: "\(cluster.data)/base/\($0)").contains(where: isOwn) }
     } catch {
       // A folder that cannot be read may hold user data, so it is not overwritten.
       return true

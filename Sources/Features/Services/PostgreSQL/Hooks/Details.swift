@@ -7,17 +7,17 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+extension CheckHook {
   func details(_ report: CopyReport, _ connection: Connection, problems: [String]) -> DatabaseDetails {
     var details = DatabaseDetails()
-    details.problems = problems + [fullDisk].compactMap(\.self)
-    details.timeline = wal.history.timeline
-    details.oldestPosition = wal.segments.first?.start(size: wal.segmentSize)
+    details.problems = problems + [cluster.process.fullDisk].compactMap(\.self)
+    details.timeline = cluster.wal.history.timeline
+    details.oldestPosition = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize)
     describeOverrides(&details)
-    describeArchive(&details)
-    for member in terms.members.keys where member != terms.node {
-      details.signInErrors[member.text] = session.probes.lastingError(of: member)
-      if session.probes.isPortClosed(at: member) {
+    cluster.archive.describeArchive(&details)
+    for member in cluster.terms.members.keys where member != cluster.terms.node {
+      details.signInErrors[member.text] = cluster.session.probes.lastingError(of: member)
+      if cluster.session.probes.isPortClosed(at: member) {
         details.closedPorts = ((details.closedPorts ?? []) + [member.text]).sorted()
       }
     }
@@ -25,7 +25,7 @@ extension DebianCluster {
       try describeSettings(connection, isLeader: report.role == .leader, &details)
       details.slots = try slots(connection)
       try describeRisks(connection, &details)
-      if let missing = try missingWAL(report, connection) { details.problems.append(missing) }
+      if let missing = try cluster.process.missingWAL(report, connection) { details.problems.append(missing) }
       if report.role == .leader {
         try describeLeader(connection, &details)
       } else {
@@ -36,9 +36,11 @@ extension DebianCluster {
   }
 
   private func describeOverrides(_ details: inout DatabaseDetails) {
-    for (name, required) in Self.required {
-      guard let own = settings.operatorsEntry(name), !Self.satisfies(name, own.value, required) else { continue }
-      if settings.entry(name) != own {
+    for (name, required) in SettingsFiles.required {
+      guard let own = cluster.settings.operatorsEntry(name), !SettingsFiles.satisfies(name, own.value, required) else {
+        continue
+      }
+      if cluster.settings.entry(name) != own {
         details.notes.append("Afloat overrides \(name) = '\(own.value)' of \(own.file) with '\(required)'")
       } else if name == "listen_addresses" {
         details.notes.append(
@@ -47,56 +49,60 @@ extension DebianCluster {
         details.problems.append("\(own.file) sets \(name) = '\(own.value)', and Afloat needs '\(required)'")
       }
     }
-    for (name, value) in configuredSettings where !isTemporary(name) {
-      guard let winner = settings.entry(name.lowercased()), !winner.isAfloats, winner.value != value else { continue }
+    for (name, value) in cluster.settingsFiles.configuredSettings where !cluster.settingsFiles.isTemporary(name) {
+      guard let winner = cluster.settings.entry(name.lowercased()), !winner.isAfloats, winner.value != value else {
+        continue
+      }
       details.notes.append("\(winner.file) overrides the configured \(name) with '\(winner.value)'")
     }
-    if let refused = session.refusedSettings {
+    if let refused = cluster.session.refusedSettings {
       details.problems.append("PostgreSQL refuses postgresql.settings, so the previous ones stay: \(refused.error)")
     }
-    if AccessRules((try? Files.read(accessFile)) ?? []).block.contains(AccessRules.localRule) {
+    if AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []).block.contains(AccessRules.localRule) {
       details.notes.append(
-        "Afloat overrides \(accessFile) with '\(AccessRules.localRule)', which its own sessions need")
+        "Afloat overrides \(cluster.settingsFiles.accessFile) with '\(AccessRules.localRule)', which its own sessions need"
+      )
     }
-    if !terms.ports.isEmpty, !terms.ports.contains(port) {
-      details.problems.append("PostgreSQL has port \(port), which is not among the service's ports")
+    if !cluster.terms.ports.isEmpty, !cluster.terms.ports.contains(cluster.port) {
+      details.problems.append("PostgreSQL has port \(cluster.port), which is not among the service's ports")
     }
   }
 
   private func describeSettings(_ connection: Connection, isLeader: Bool, _ details: inout DatabaseDetails)
     throws(HookEnd)
   {
-    let errors = try configurationErrors(connection)
+    let errors = try cluster.process.configurationErrors(connection)
     details.startError = errors.first
     details.problems += errors.map { "PostgreSQL would not start again: \($0)" }
     details.hasTLS = try connection.holds("current_setting('ssl') = 'on'")
     describeLocalSettings(&details)
-    details.walLevel = settings["wal_level"]?.lowercased() == "logical" ? "logical" : "replica"
+    details.walLevel = cluster.settings["wal_level"]?.lowercased() == "logical" ? "logical" : "replica"
     for row in try connection.ask(
       "select name, setting from pg_settings where pending_restart and name !~ '^recovery_target' order by 1")
     {
       guard let name = row[0] else { continue }
       details.pendingRestart.append(name)
-      guard isLeader, let limit = Self.limits.first(where: { $0.name == name }),
+      guard isLeader, let limit = SettingsFiles.limits.first(where: { $0.name == name }),
         let running = row[1].flatMap({ Int($0) })
       else { continue }
-      if settings[name].flatMap({ Int($0) }) ?? limit.usual < running { details.restartsFirst = true }
+      if cluster.settings[name].flatMap({ Int($0) }) ?? limit.usual < running { details.restartsFirst = true }
     }
-    if let pid = postmaster, Files.linkTarget(of: "/proc/\(pid)/exe")?.hasSuffix(" (deleted)") ?? false {
+    if let pid = cluster.postmaster, Files.linkTarget(of: "/proc/\(pid)/exe")?.hasSuffix(" (deleted)") ?? false {
       details.pendingRestart.append("program")
     }
   }
 
   /// Settings do not replicate, so the verdict compares these.
   private func describeLocalSettings(_ details: inout DatabaseDetails) {
-    details.hasArchiveCommand = ["archive_command", "archive_library"].contains { settings[$0] ?? "" != "" }
-    let libraries = (settings["shared_preload_libraries"] ?? "").split(separator: ",").compactMap { word in
+    details.hasArchiveCommand = ["archive_command", "archive_library"].contains { cluster.settings[$0] ?? "" != "" }
+    let libraries = (cluster.settings["shared_preload_libraries"] ?? "").split(separator: ",").compactMap { word in
       word.filter { !$0.isWhitespace && $0 != "\"" }.split(separator: "/").last.map { $0.replacing(".so", with: "") }
     }
     details.preloadedLibraries = libraries.prefix(DatabaseDetails.maximumNameCount).map { String($0) }
     // Afloat, a restore or an earlier life as a standby sets the others.
-    let altered = settings.entries.filter { $0.file == automaticFile }.map(\.name).filter { name in
-      !isTemporary(name) && !["synchronous_standby_names", "restore_command"].contains(name)
+    let altered = cluster.settings.entries.filter { $0.file == cluster.settingsFiles.automaticFile }.map(\.name).filter
+    { name in
+      !cluster.settingsFiles.isTemporary(name) && !["synchronous_standby_names", "restore_command"].contains(name)
         && !name.hasPrefix("recovery_") && !name.hasPrefix("primary_")
     }
     details.alteredSettings = Array(Set(altered).sorted().prefix(DatabaseDetails.maximumNameCount))
@@ -117,23 +123,24 @@ extension DebianCluster {
     let copies = try connection.ask(
       """
       select host(client_addr), least(99, coalesce(100 * backup_streamed / nullif(backup_total, 0), 0))
-      from pg_stat_progress_basebackup join pg_stat_activity using (pid) where usename = '\(Self.role)'
+      from pg_stat_progress_basebackup join pg_stat_activity using (pid) where usename = '\(DebianCluster.role)'
       """)
     for row in copies {
-      guard let member = terms.members.first(where: { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } }) else {
+      guard let member = cluster.terms.members.first(where: { IPAddress($0.value) == row[0].flatMap { IPAddress($0) } })
+      else {
         continue
       }
       details.copyProgress[member.key.text] = row[1].flatMap { Int($0) }
     }
-    let missing = lostSlots.filter { name in !details.slots.contains { $0.name == name } }
-    details.notes += missing.map { Self.loss(of: $0) }
+    let missing = cluster.slots.lostSlots.filter { name in !details.slots.contains { $0.name == name } }
+    details.notes += missing.map { ReplicationSlots.loss(of: $0) }
     for slot in details.slots where slot.isLogical && slot.restartPosition == nil {
       details.notes.append("PostgreSQL has invalidated the logical slot \(slot.name): see max_slot_wal_keep_size")
     }
     for slot in try PhysicalSlot.all(on: connection) where !slot.isActive && slot.holdsRows {
       details.notes.append("the slot \(slot.name) is not in use, and keeps vacuum from removing rows")
     }
-    if commitsWait {
+    if cluster.roles.commitsWait {
       // That is the default, and the publisher then forgets changes that no replica has.
       let hasty = try connection.values(
         "select quote_ident(subname) from pg_subscription where subenabled and subsynccommit in ('off', 'local') order by 1 limit 3"
@@ -145,8 +152,10 @@ extension DebianCluster {
     let waiting = try connection.values(
       "select backend_xid from pg_stat_activity where wait_event = 'SyncRep' order by xact_start limit 1"
     ).first
-    if waiting != session.waitingCommit?.transaction { session.waitingCommit = waiting.map { ($0, Clock.monotonic) } }
-    if let since = session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
+    if waiting != cluster.session.waitingCommit?.transaction {
+      cluster.session.waitingCommit = waiting.map { ($0, Clock.monotonic) }
+    }
+    if let since = cluster.session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
       details.problems.append(
         "commits wait for the replicas; with synchronous_commit = remote_apply they wait for the replay too")
     }
@@ -165,17 +174,22 @@ extension DebianCluster {
       select distinct split_part(entry, '=', 2) from pg_db_role_setting, unnest(setconfig) entry
       where entry like 'session\\_preload\\_libraries=%' limit 16
       """)
-    details.problems += (preloaded + [settings["session_preload_libraries"]]).flatMap { missingLibraries(in: $0) }
-      .prefix(1)
-      .map { "sessions that preload it would be refused: \($0)" }
-    details.problems += try missingLocales(connection).map {
+    details.problems += (preloaded + [cluster.settings["session_preload_libraries"]]).flatMap {
+      cluster.process.missingLibraries(in: $0)
+    }
+    .prefix(1)
+    .map { "sessions that preload it would be refused: \($0)" }
+    details.problems += try cluster.process.missingLocales(connection).map {
       "a database needs the locale \($0), which this machine lacks"
     }
     if let name = unreadableEntry {
       details.notes.append(
-        "the user postgres cannot read \(data)/\(name), so no replica can be rewound or copied from this server")
+        "the user postgres cannot read \(cluster.data)/\(name), so no replica can be rewound or copied from this server"
+      )
     }
-    if settings["archive_library"] ?? "" != "", ServerSettings.isSame(settings["archive_mode"] ?? "off", "on") {
+    if cluster.settings["archive_library"] ?? "" != "",
+      ServerSettings.isSame(cluster.settings["archive_mode"] ?? "off", "on")
+    {
       details.notes.append(
         "a change of leader can leave a gap in the archive of archive_library: set archive_mode = always")
     }
@@ -185,22 +199,26 @@ extension DebianCluster {
       select left(encode(sha256(textsend(coalesce(string_agg(concat_ws(' ', type, database, user_name, address, netmask,
         auth_method), ',' order by line_number), ''))), 'hex'), 12)
       from pg_hba_file_rules where type <> 'local' and address !~ '^(127\\.|::1$|localhost$)'
-        and user_name <> '{\(Self.role)}' and database <> '{replication}'
+        and user_name <> '{\(DebianCluster.role)}' and database <> '{replication}'
       """)[0]
-    if try isFull(connection) {
+    if try cluster.process.isFull(connection) {
       details.notes.append("all ordinary connections are in use, so new clients are refused")
     }
   }
 
   var fileThatForbidsWrites: String? {
-    settings.entry("default_transaction_read_only").flatMap { ServerSettings.isSame($0.value, "on") ? $0.file : nil }
+    cluster.settings.entry("default_transaction_read_only").flatMap {
+      ServerSettings.isSame($0.value, "on") ? $0.file : nil
+    }
   }
 
   /// Root often leaves a backup of a file there.
   private var unreadableEntry: String? {
-    Files.entries(of: data).sorted().first { name in
-      guard let status = Files.status(of: "\(data)/\(name)"), status.st_uid != account.id else { return false }
-      return status.st_mode & (status.st_gid == account.group ? 0o040 : 0o004) == 0
+    Files.entries(of: cluster.data).sorted().first { name in
+      guard let status = Files.status(of: "\(cluster.data)/\(name)"), status.st_uid != cluster.account.id else {
+        return false
+      }
+      return status.st_mode & (status.st_gid == cluster.account.group ? 0o040 : 0o004) == 0
     }
   }
 
@@ -208,11 +226,13 @@ extension DebianCluster {
 
   private func hasStalled(_ replay: ReplayState, _ report: CopyReport) -> Bool {
     guard !replay.isHeld, report.isStreaming, report.history.map({ $0.end > replay.applied }) ?? false else {
-      session.stalledReplay = nil
+      cluster.session.stalledReplay = nil
       return false
     }
-    if session.stalledReplay?.position != replay.applied { session.stalledReplay = (replay.applied, Clock.monotonic) }
-    return session.stalledReplay.map { Clock.monotonic >= $0.since + Self.stallTime } ?? false
+    if cluster.session.stalledReplay?.position != replay.applied {
+      cluster.session.stalledReplay = (replay.applied, Clock.monotonic)
+    }
+    return cluster.session.stalledReplay.map { Clock.monotonic >= $0.since + Self.stallTime } ?? false
   }
 
   private func describeReplica(_ report: CopyReport, _ connection: Connection, _ details: inout DatabaseDetails)
@@ -228,7 +248,7 @@ extension DebianCluster {
       details.notes.append("\(delay), so its promotion may take long")
     }
     if let leader = leaderPeer, let relation = leaderFacts?.relation, !report.isStreaming, relation != .canFollow {
-      details.problems.append(Self.message(for: relation, leader.name))
+      details.problems.append(RoleHooks.message(for: relation, leader.name))
     }
   }
 }

@@ -5,23 +5,23 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+extension RoleHooks {
   /// Replicates with `leader` only, once it has returned; what it then holds, the earlier leader cannot add to any more.
   func follow(_ leader: String) throws(HookEnd) {
-    let peer = try peer(leader)
-    try prepare()
-    if isTorn {
-      try stop(inOrder: false)
+    let peer = try cluster.peer(leader)
+    try cluster.settingsFiles.prepare()
+    if cluster.dataCopy.isTorn {
+      try cluster.process.stop(inOrder: false)
       throw .rebuild("a rewind of the data here was cut short")
     }
-    if postmaster == nil {
-      try finishSwap()
-      guard hasData else { throw .rebuild("there is no data in \(data)") }
-      try setSource(nil)
-      try startFollowing()
+    if cluster.postmaster == nil {
+      try cluster.dataCopy.finishSwap()
+      guard cluster.hasData else { throw .rebuild("there is no data in \(cluster.data)") }
+      try cluster.settingsFiles.setSource(nil)
+      try cluster.process.startFollowing()
     }
     if isClosedStandby { return try followWhileClosed(peer) }
-    let connection = try connect()
+    let connection = try cluster.connect()
     let own = try ServerState(connection)
     guard !own.isLeader else { throw .tryAgain("PostgreSQL leads here: demote comes first") }
     do {
@@ -38,19 +38,20 @@ extension DebianCluster {
 
   /// Throws unless everything here is there as well.
   private func compare(_ own: ServerState, with peer: Peer) throws(HookEnd) {
-    let report = try report()
-    let replica = localReplica(report)
-    let remote = try connect(to: peer)
+    let report = try cluster.checkHook.report()
+    let replica = cluster.localReplica(report)
+    let remote = try cluster.connect(to: peer)
     let other = try ServerState(remote)
     guard own.identity == other.identity else {
-      throw holdsUserData ? Self.foreignData(peer.name) : .rebuild(Self.message(for: .foreign, peer.name))
+      throw cluster.checkHook.holdsUserData
+        ? Self.foreignData(peer.name) : .rebuild(Self.message(for: .foreign, peer.name))
     }
     guard let replica else {
-      try endConflictingQueries(connect())
+      try endConflictingQueries(cluster.connect())
       try endHungArchiveReplay()
       throw .tryAgain(report.reason)
     }
-    let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
+    let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
     if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
     guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
   }
@@ -61,10 +62,10 @@ extension DebianCluster {
     let ended = try connection.ask(
       """
       select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
-        and state is distinct from 'idle' and usename is distinct from '\(Self.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
+        and state is distinct from 'idle' and usename is distinct from '\(DebianCluster.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
           and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
       """)
-    if !ended.isEmpty { session.notify("ended sessions that held up the replay: \(ended.count)") }
+    if !ended.isEmpty { cluster.session.notify("ended sessions that held up the replay: \(ended.count)") }
   }
 
   /// A replica whose replay from the archive stands still for this long gets a new copy.
@@ -77,23 +78,23 @@ extension DebianCluster {
   }
 
   private func catchesUpFromArchive(at position: UInt64) throws(HookEnd) -> Bool {
-    guard restoreCommand != nil, position != session.archiveHungAt else { return false }
-    if hidesRestoreCommand || session.archiveReplay?.position != position {
-      session.archiveReplay = (position, Clock.monotonic)
+    guard cluster.settingsFiles.restoreCommand != nil, position != cluster.session.archiveHungAt else { return false }
+    if cluster.settingsFiles.hidesRestoreCommand || cluster.session.archiveReplay?.position != position {
+      cluster.session.archiveReplay = (position, Clock.monotonic)
     }
-    try keepWALForRewind(false)
-    if hidesRestoreCommand { try cleanAutomaticSettings() }
-    return session.archiveReplay.map { Clock.monotonic < $0.since + Self.archiveStallTime } ?? false
+    try cluster.dataCopy.keepWALForRewind(false)
+    if cluster.settingsFiles.hidesRestoreCommand { try cluster.settingsFiles.cleanAutomaticSettings() }
+    return cluster.session.archiveReplay.map { Clock.monotonic < $0.since + Self.archiveStallTime } ?? false
   }
 
   /// Only a restart ends a `restore_command` that hangs, and the replica has no position until then.
   private func endHungArchiveReplay() throws(HookEnd) {
-    guard session.archiveReplay != nil, !hidesRestoreCommand else { return }
-    let replay = try ReplayState(connect())
+    guard cluster.session.archiveReplay != nil, !cluster.settingsFiles.hidesRestoreCommand else { return }
+    let replay = try ReplayState(cluster.connect())
     guard !replay.isHeld, try !catchesUpFromArchive(at: replay.applied) else { return }
-    session.archiveHungAt = replay.applied
-    session.notify("restore_command does not return, so the replica restarts without it")
-    try stop(inOrder: false)
+    cluster.session.archiveHungAt = replay.applied
+    cluster.session.notify("restore_command does not return, so the replica restarts without it")
+    try cluster.process.stop(inOrder: false)
     throw .tryAgain("restore_command does not return")
   }
 
@@ -113,8 +114,8 @@ extension DebianCluster {
 
   /// Returns when no receiver is connected to another node than `peer`.
   func change(to peer: Peer?, _ connection: Connection) throws(HookEnd) {
-    try setSource(peer)
-    try apply("primary_conninfo", source(peer), connection)
+    try cluster.settingsFiles.setSource(peer)
+    try cluster.settingsFiles.apply("primary_conninfo", cluster.settingsFiles.source(peer), connection)
     // A receiver that is still connecting does not say to whom, so its age has to tell.
     let now = try connection.row("select extract(epoch from clock_timestamp())")[0]
     let earlier = """

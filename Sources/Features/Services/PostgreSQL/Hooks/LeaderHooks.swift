@@ -4,44 +4,54 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+/// The hooks that give a copy its role.
+struct RoleHooks {
+  let cluster: DebianCluster
+
   /// Leads as the leader of `term`. Done again, it changes nothing.
   func promote() throws(HookEnd) {
-    guard let term = terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
-    try prepare()
-    if postmaster == nil { throw .tryAgain("PostgreSQL is not running: demote starts it") }
-    if runsAsFollower, wal.unfinishedSegment != nil {
-      try stop(inOrder: false)
-      try setSource(nil)
-      try startFollowing()
+    guard let term = cluster.terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
+    try cluster.settingsFiles.prepare()
+    if cluster.postmaster == nil { throw .tryAgain("PostgreSQL is not running: demote starts it") }
+    if cluster.runsAsFollower, cluster.wal.unfinishedSegment != nil {
+      try cluster.process.stop(inOrder: false)
+      try cluster.settingsFiles.setSource(nil)
+      try cluster.process.startFollowing()
     }
-    if runsAsFollower { try? expectOwnSlots() }
+    if cluster.runsAsFollower { try? cluster.slots.expectOwnSlots() }
     let wasClosed = isClosedStandby
     if wasClosed { try promoteWhileClosed() }
-    let state = try ServerState(connect())
+    let state = try ServerState(cluster.connect())
     if state.isLeader {
-      if wasClosed, state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
-      if state.marks.areInherited, !terms.isPaused, try needsRestart(connect()) { try restart() }
+      if wasClosed, state.marks.stretches.last?.term?.node != cluster.terms.node {
+        try cluster.slots.dropLeadersSlots(cluster.connect())
+      }
+      if state.marks.areInherited, !cluster.terms.isPaused, try needsRestart(cluster.connect()) { try restart() }
     } else {
-      if state.marks.stretches.last?.term?.node != terms.node { try dropLeadersSlots(connect()) }
-      try adoptTransferredSlots()
-      let hadTemporary = hasTemporarySettings
+      if state.marks.stretches.last?.term?.node != cluster.terms.node {
+        try cluster.slots.dropLeadersSlots(cluster.connect())
+      }
+      try cluster.slots.adoptTransferredSlots()
+      let hadTemporary = cluster.settingsFiles.hasTemporarySettings
       if hadTemporary {
-        let needsArchive = archiveHasNextTimeline
-        try cleanAutomaticSettings(keepsArchiveHidden: !needsArchive)
+        let needsArchive = cluster.settingsFiles.archiveHasNextTimeline
+        try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: !needsArchive)
         if needsArchive {
-          _ = try connect().wait(until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
+          _ = try cluster.connect().wait(
+            until: "current_setting('restore_command') !~ '^false #'", within: .milliseconds(200))
         }
       }
-      try endRecovery(connect())
+      try endRecovery(cluster.connect())
       // At the first start no client and no replica is there yet, so a lowered limit can come into force.
-      if hadTemporary, state.marks.stretches.isEmpty, try needsRestart(connect()) { try restart() }
+      if hadTemporary, state.marks.stretches.isEmpty, try needsRestart(cluster.connect()) { try restart() }
     }
-    if try !connect().holds("current_database() = 'postgres'") { try restoreDatabase(connect()) }
-    let connection = try connect()
-    if terms.lossAccepted == term { try dropUnsoundSlots(connection) }
-    forgetBeingAhead()
-    try forgetLeadersSlots()
+    if try !cluster.connect().holds("current_database() = 'postgres'") {
+      try cluster.checkHook.restoreDatabase(cluster.connect())
+    }
+    let connection = try cluster.connect()
+    if cluster.terms.lossAccepted == term { try cluster.slots.dropUnsoundSlots(connection) }
+    cluster.forgetBeingAhead()
+    try cluster.slots.forgetLeadersSlots()
     try mark(connection, term)
   }
 
@@ -66,10 +76,11 @@ extension DebianCluster {
   private func mark(_ connection: Connection, _ term: Term) throws(HookEnd) {
     let state = try ServerState(connection)
     var marks = state.marks
-    guard marks.add(term, switches: wal.history.switches, end: state.end) else { return }
+    guard marks.add(term, switches: cluster.wal.history.switches, end: state.end) else { return }
     // To hash a password takes longer than all the rest.
-    let isProven = session.provenSecret == terms.secret && state.marks.areStored && !state.marks.stretches.isEmpty
-    let role = isProven ? [] : try roleStatements(connection)
+    let isProven =
+      cluster.session.provenSecret == cluster.terms.secret && state.marks.areStored && !state.marks.stretches.isEmpty
+    let role = isProven ? [] : try cluster.checkHook.roleStatements(connection)
     do throws(HookEnd) {
       // Statements that are sent together are one transaction.
       try connection.ask((role + [marks.ownStatement, marks.releasedStatement]).joined(separator: "; "))
@@ -84,48 +95,50 @@ extension DebianCluster {
   @discardableResult
   func demote() throws(HookEnd) -> CopyReport? {
     // An operator's broken file must not keep a deposed leader running.
-    try? prepare()
-    if isTorn {
-      try stop(inOrder: false)
+    try? cluster.settingsFiles.prepare()
+    if cluster.dataCopy.isTorn {
+      try cluster.process.stop(inOrder: false)
       return nil
     }
-    if postmaster != nil, let connection = try? connect(), let state = try? ServerState(connection), !state.isLeader {
+    if cluster.postmaster != nil, let connection = try? cluster.connect(), let state = try? ServerState(connection),
+      !state.isLeader
+    {
       try change(to: nil, connection)
       return nil
     }
-    if runsAsFollower {
+    if cluster.runsAsFollower {
       // Stopped now, it would begin its replay anew, and might never get to its end.
-      if try setSource(nil) { reload() }
+      if try cluster.settingsFiles.setSource(nil) { cluster.settingsFiles.reload() }
       return nil
     }
-    if terms.isPlanned, shutDown(within: .seconds(10)) {
+    if cluster.terms.isPlanned, cluster.process.shutDown(within: .seconds(10)) {
       var report = CopyReport(role: .stopped, isFit: false, reason: "PostgreSQL has shut down for a handover")
-      report.transfer = slotTransfer
+      report.transfer = cluster.slots.slotTransfer
       return report
     }
-    try stop(inOrder: false)
-    try setSource(nil)
-    try startFollowing()
+    try cluster.process.stop(inOrder: false)
+    try cluster.settingsFiles.setSource(nil)
+    try cluster.process.startFollowing()
     return nil
   }
 
   /// A leader starts as a leader again: as a standby it could not lower `max_connections` and the like.
   func restart() throws(HookEnd) {
-    try prepare()
-    try waitForPackage()
-    let connection = try? connect()
+    try cluster.settingsFiles.prepare()
+    try cluster.process.waitForPackage()
+    let connection = try? cluster.connect()
     let isLeader = connection.flatMap { try? ServerState($0) }?.isLeader ?? false
-    if let error = try connection.map(configurationErrors)?.first {
+    if let error = try connection.map(cluster.process.configurationErrors)?.first {
       throw .notHere("PostgreSQL would not start again: \(error)")
     }
-    try stop(inOrder: true, within: .seconds(60))
+    try cluster.process.stop(inOrder: true, within: .seconds(60))
     guard isLeader else {
-      try setSource(nil)
-      return try startFollowing()
+      try cluster.settingsFiles.setSource(nil)
+      return try cluster.process.startFollowing()
     }
-    try cleanAutomaticSettings()
-    try keepArchiveBacklog()
-    try start()
+    try cluster.settingsFiles.cleanAutomaticSettings()
+    try cluster.archive.keepArchiveBacklog()
+    try cluster.process.start()
   }
 
   /// Has `count` of the copies acknowledge each write; returns when the server goes by it.
@@ -136,9 +149,9 @@ extension DebianCluster {
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
     let copies = count == 0 ? [] : Array(words.dropFirst())
     let names = count == 0 ? "" : "ANY \(count) (\(copies.map { "\"\($0)\"" }.joined(separator: ", ")))"
-    let connection = try connect()
+    let connection = try cluster.connect()
     try setAcknowledging(names, replicas: copies, isKnown: commitsWait)
-    try apply("synchronous_standby_names", names, connection)
+    try cluster.settingsFiles.apply("synchronous_standby_names", names, connection)
     // The processes that send to the copies follow a moment later.
     let listed = "application_name = any('{\(copies.map { "\"\($0)\"" }.joined(separator: ","))}')"
     let differing = "select from pg_stat_replication where state <> 'startup' and (sync_priority > 0) <> (\(listed))"
@@ -148,7 +161,7 @@ extension DebianCluster {
     }
     guard count > 0, !commitsWait else { return }
     // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.
-    try connectAnew().ask("checkpoint")
+    try cluster.connectAnew().ask("checkpoint")
     try setAcknowledging(names, replicas: copies, isKnown: true)
   }
 }

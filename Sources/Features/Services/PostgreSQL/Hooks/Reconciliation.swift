@@ -6,76 +6,80 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+extension CheckHook {
   /// Returns the errors. One failed step does not hold up the others.
   func reconcile(_ report: CopyReport, _ connection: Connection) -> [String] {
     // A database that no term has written is not ours yet, and nothing would limit the log that its slots keep.
     guard report.history?.stretches.contains(where: { $0.term != nil }) ?? (report.role == .follower),
-      Files.exists(passwordFile)
+      Files.exists(cluster.passwordFile)
     else { return [] }
     var errors: [String] = []
     func attempt(_ step: () throws -> Void) {
       do { try step() } catch { errors.append((error as? HookEnd)?.reason ?? "\(error)") }
     }
-    attempt { try stopIfNobodyGetsIn(connection) }
-    if report.isStreaming { attempt { try renewReceiverIfWALIsGone(report, connection) } }
+    attempt { try cluster.process.stopIfNobodyGetsIn(connection) }
+    if report.isStreaming { attempt { try cluster.process.renewReceiverIfWALIsGone(report, connection) } }
     attempt { try removeLeftovers(connection) }
-    if report.role == .leader || report.isStreaming { attempt { try keepHistoryFile() } }
-    if hasTemporarySettings, report.isStreaming || report.role == .leader {
-      attempt { try cleanAutomaticSettings(keepsArchiveHidden: report.role == .follower) }
+    if report.role == .leader || report.isStreaming { attempt { try cluster.process.keepHistoryFile() } }
+    if cluster.settingsFiles.hasTemporarySettings, report.isStreaming || report.role == .leader {
+      attempt { try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: report.role == .follower) }
     }
-    attempt { try rememberWALDisk() }
-    if let history = report.history, settings["recovery_min_apply_delay"] ?? "0" == "0" {
-      attempt { try saveMarks(history, connection) }
+    attempt { try cluster.dataCopy.rememberWALDisk() }
+    if let history = report.history, cluster.settings["recovery_min_apply_delay"] ?? "0" == "0" {
+      attempt { try cluster.saveMarks(history, connection) }
     }
     attempt {
-      try keepWALForRewind(report.role == .leader ? !terms.isLeading : !report.isStreaming && keepsWALForRewind)
+      try cluster.dataCopy.keepWALForRewind(
+        report.role == .leader ? !cluster.terms.isLeading : !report.isStreaming && cluster.dataCopy.keepsWALForRewind)
     }
-    attempt { try makeSlots(connection, reserve: report.role == .leader) }
+    attempt { try cluster.slots.makeSlots(connection, reserve: report.role == .leader) }
     if report.role == .leader {
       // A database that an operator has started by hand may not be the leader's.
-      guard terms.isLeading, report.history?.stretches.last?.term?.node == terms.node else { return errors }
-      attempt { try checkpointIfWALIsGone(report, connection) }
+      guard cluster.terms.isLeading, report.history?.stretches.last?.term?.node == cluster.terms.node else {
+        return errors
+      }
+      attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
-      attempt { try inherit(connection) }
-      attempt { try rememberOwnSlots() }
-      attempt { try remember(physicalSlots: PhysicalSlot.all(on: connection)) }
-      attempt { try archiveAsLeader(connection) }
+      attempt { try cluster.slots.inherit(connection) }
+      attempt { try cluster.slots.rememberOwnSlots() }
+      attempt { try cluster.slots.remember(physicalSlots: PhysicalSlot.all(on: connection)) }
+      attempt { try cluster.archive.archiveAsLeader(connection) }
     } else {
-      session.storedPassword = nil
+      cluster.session.storedPassword = nil
       attempt { try restartIfUnusable(connection) }
-      if report.isStreaming { attempt { try hideRestoreCommand() } }
+      if report.isStreaming { attempt { try cluster.settingsFiles.hideRestoreCommand() } }
       if !report.isStreaming, leaderFacts != nil { attempt { try releaseHeldReplay(connection) } }
-      attempt { try restartIfReplayIsStuck(report, connection) }
+      attempt { try cluster.process.restartIfReplayIsStuck(report, connection) }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
-      removeAbandonedCopy()
+      cluster.dataCopy.removeAbandonedCopy()
       attempt { try replaceOwnSource(connection) }
-      attempt { try dropFormerSlot(connection) }
-      attempt { try dropLeadersSlots(connection) }
+      attempt { try cluster.slots.dropFormerSlot(connection) }
+      attempt { try cluster.slots.dropLeadersSlots(connection) }
       attempt {
         // Only the synchronisation itself can drop a slot that the leader no longer has.
         let hasSynced =
-          try terms.version >= 17 && connection.holds("exists(select from pg_replication_slots where synced)")
-        try setSlotSynchronisation(leader.hasFailoverSlots || hasSynced)
+          try cluster.terms.version >= 17 && connection.holds("exists(select from pg_replication_slots where synced)")
+        try cluster.settingsFiles.setSlotSynchronisation(leader.hasFailoverSlots || hasSynced)
       }
-      attempt { try remember(leader) }
-      attempt { try mirror(physicalSlots: leader.physicalSlots, connection) }
-      archiveAsReplica(leader)
+      attempt { try cluster.slots.remember(leader) }
+      attempt { try cluster.slots.mirror(physicalSlots: leader.physicalSlots, connection) }
+      cluster.archive.archiveAsReplica(leader)
     }
     return errors
   }
 
   private func removeLeftovers(_ connection: Connection) throws(HookEnd) {
-    let names = settings.entries.filter { entry in
-      let required = Self.required.first { $0.0 == entry.name }
+    let names = cluster.settings.entries.filter { entry in
+      let required = SettingsFiles.required.first { $0.0 == entry.name }
       let isUnwanted =
-        required.map { !Self.satisfies($0.0, entry.value, $0.1) } ?? entry.name.hasPrefix("recovery_target")
-      return entry.file == automaticFile && isUnwanted && entry.name.allSatisfy { $0.isLetter || $0 == "_" }
+        required.map { !SettingsFiles.satisfies($0.0, entry.value, $0.1) } ?? entry.name.hasPrefix("recovery_target")
+      return entry.file == cluster.settingsFiles.automaticFile && isUnwanted
+        && entry.name.allSatisfy { $0.isLetter || $0 == "_" }
     }.map(\.name)
     guard !names.isEmpty else { return }
     for name in names { try connection.ask("alter system reset \(name)") }
-    session.notify("removed \(names.joined(separator: ", ")) from \(automaticFile)")
-    reload()
+    cluster.session.notify("removed \(names.joined(separator: ", ")) from \(cluster.settingsFiles.automaticFile)")
+    cluster.settingsFiles.reload()
   }
 
   // MARK: The role
@@ -88,10 +92,10 @@ extension DebianCluster {
 
   /// They make the role, or give it back its password and rights.
   func roleStatements(_ connection: Connection) throws(HookEnd) -> [String] {
-    let role = Self.role
+    let role = DebianCluster.role
     let exists = try connection.holds("exists(select from pg_roles where rolname = '\(role)')")
-    let password = try connection.encrypted(terms.secret, of: role)
-    session.storedPassword = password
+    let password = try connection.encrypted(cluster.terms.secret, of: role)
+    cluster.session.storedPassword = password
     return [
       "\(exists ? "alter" : "create") role \(role) login replication inherit connection limit -1 valid until 'infinity' "
         + "password '\(password)'",
@@ -106,29 +110,29 @@ extension DebianCluster {
     guard exists != "t" else { return }
     try connection.ask(
       exists == nil ? "create database postgres template template0" : "alter database postgres allow_connections true")
-    session.notify("restored the database postgres, which Afloat needs")
+    cluster.session.notify("restored the database postgres, which Afloat needs")
   }
 
   private func reconcileRole(_ connection: Connection) throws(HookEnd) {
     // Only the kept session could undo this, and every server would be lost to Afloat with its next start.
     if try connection.holds("exists(select from pg_roles where rolname = 'postgres' and not rolcanlogin)") {
       try connection.ask("alter role postgres login")
-      session.notify(
+      cluster.session.notify(
         "restored the login of the role postgres, which Afloat needs; pg_hba.conf can limit it to the local socket")
     }
     guard try connection.holds("current_database() = 'postgres'") else { return try restoreDatabase(connection) }
     let rights = Self.functions.map { "and has_function_privilege(oid, '\($0)', 'execute')" }.joined(separator: " ")
     let password = try connection.values(
       """
-      select rolpassword from pg_authid where rolname = '\(Self.role)' and rolcanlogin and rolreplication and rolconnlimit = -1
+      select rolpassword from pg_authid where rolname = '\(DebianCluster.role)' and rolcanlogin and rolreplication and rolconnlimit = -1
         and coalesce(rolvaliduntil, 'infinity') = 'infinity' and has_database_privilege(oid, 'postgres', 'connect')
         and pg_has_role(oid, 'pg_checkpoint', 'usage') and pg_has_role(oid, 'pg_read_all_stats', 'usage') \(rights)
       """
     ).first
-    if password == nil || password != session.storedPassword {
-      let wasKnown = session.storedPassword != nil
+    if password == nil || password != cluster.session.storedPassword {
+      let wasKnown = cluster.session.storedPassword != nil
       try connection.ask(roleStatements(connection).joined(separator: "; "))
-      if wasKnown { session.notify("restored the password and the rights of the role \(Self.role)") }
+      if wasKnown { cluster.session.notify("restored the password and the rights of the role \(DebianCluster.role)") }
     }
     let marks = try ServerState(connection).marks
     if !marks.areStored { try connection.ask("\(marks.ownStatement); \(marks.releasedStatement)") }
@@ -138,78 +142,81 @@ extension DebianCluster {
 
   /// Stops a replica that could not serve as a leader until a restart. The agent starts it again.
   private func restartIfUnusable(_ connection: Connection) throws(HookEnd) {
-    let names = Self.required.map { "'\($0.0)'" }.joined(separator: ", ")
+    let names = SettingsFiles.required.map { "'\($0.0)'" }.joined(separator: ", ")
     var causes = try connection.values("select name from pg_settings where pending_restart and name in (\(names))")
-    if outdatedPort != nil { causes.append("port") }
+    if cluster.process.outdatedPort != nil { causes.append("port") }
     // A standby pauses its replay for good when the leader raises a limit above its own.
     if try ReplayState(connection).isPaused {
-      for (name, value) in leadersLimits where try connection.holds("current_setting('\(name)')::int < \(value)") {
+      for (name, value) in cluster.settingsFiles.leadersLimits
+      where try connection.holds("current_setting('\(name)')::int < \(value)") {
         causes.append(name)
       }
     }
-    guard !causes.isEmpty, let pid = postmaster else { return }
-    session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
+    guard !causes.isEmpty, let pid = cluster.postmaster else { return }
+    cluster.session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
     kill(pid, SIGINT)
   }
 
   /// A conflict that passes by itself within one check costs no session.
   private func releaseHeldReplay(_ connection: Connection) throws(HookEnd) {
     let replay = try ReplayState(connection)
-    if replay.isHeld, session.replayHeldAt == replay.applied { try endConflictingQueries(connection) }
-    session.replayHeldAt = replay.isHeld ? replay.applied : nil
+    if replay.isHeld, cluster.session.replayHeldAt == replay.applied {
+      try cluster.roles.endConflictingQueries(connection)
+    }
+    cluster.session.replayHeldAt = replay.isHeld ? replay.applied : nil
   }
 
   /// A standby from before the first start streams with its own settings until the role exists.
   private func replaceOwnSource(_ connection: Connection) throws(HookEnd) {
     guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address,
-      try !connection.holds("current_setting('primary_conninfo') = '\(source(leader))'")
+      try !connection.holds("current_setting('primary_conninfo') = '\(cluster.settingsFiles.source(leader))'")
     else { return }
-    try change(to: leader, connection)
+    try cluster.roles.change(to: leader, connection)
   }
 
   /// The member that this node has promised to follow.
-  var leaderPeer: Peer? { terms.term.flatMap { try? peer($0.node.text) } }
+  var leaderPeer: Peer? { cluster.terms.term.flatMap { try? cluster.peer($0.node.text) } }
 
   var leaderFacts: LeaderFacts? {
-    leaderPeer.flatMap { session.probes.result(of: $0.name, since: session.comparedSince)?.leader }
+    leaderPeer.flatMap { cluster.session.probes.result(of: $0.name, since: cluster.session.comparedSince)?.leader }
   }
 
   /// Starts the probes that are due, and acts on the leader's last one.
   func watchPeers(_ report: inout CopyReport) {
-    guard let leader = leaderPeer, let replay = try? ReplayState(connect()) else { return }
-    let replica = report.isStreaming ? nil : localReplica(report)
+    guard let leader = leaderPeer, let replay = try? ReplayState(cluster.connect()) else { return }
+    let replica = report.isStreaming ? nil : cluster.localReplica(report)
     probePeers(comparing: replica)
     let facts = leaderFacts
     if replay.sender == leader.address, let facts {
-      session.streamedMarks = facts.marks
-      forgetBeingAhead()
+      cluster.session.streamedMarks = facts.marks
+      cluster.forgetBeingAhead()
     }
-    if terms.isPaused, replay.sender == leader.address { delayReconnection(to: leader) }
+    if cluster.terms.isPaused, replay.sender == leader.address { delayReconnection(to: leader) }
     guard !report.isStreaming else { return }
     if let relation = facts?.relation, let replica {
-      report.isAhead = remember(relation, of: replica, to: leader) == .ahead
+      report.isAhead = cluster.remember(relation, of: replica, to: leader) == .ahead
     }
     // A paused leader may come back with older data. A receiver that reconnected by itself would overwrite newer WAL with it.
-    guard terms.isPaused, runsAsFollower else { return }
+    guard cluster.terms.isPaused, cluster.runsAsFollower else { return }
     let mayFollow = replay.isDetached && facts?.relation == .canFollow
-    if (try? setSource(mayFollow ? leader : nil)) == true {
-      reload()
-      session.comparedSince = Clock.monotonic
+    if (try? cluster.settingsFiles.setSource(mayFollow ? leader : nil)) == true {
+      cluster.settingsFiles.reload()
+      cluster.session.comparedSince = Clock.monotonic
     }
     if mayFollow { report.isDetached = false }
   }
 
   /// A snapshot can be back within a moment. The check that detaches a paused replica must come before its next attempt to connect.
   private func delayReconnection(to leader: Peer) {
-    guard settings["primary_conninfo"] == source(leader) else { return }
-    if (try? setSource(leader, reconnectsLate: true)) == true { reload() }
+    guard cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(leader) else { return }
+    if (try? cluster.settingsFiles.setSource(leader, reconnectsLate: true)) == true { cluster.settingsFiles.reload() }
   }
 
   /// A leader probes too: nobody else would try the port of its only replica.
   func probePeers(comparing replica: LocalReplica?) {
     let leader = leaderPeer
-    for peer in terms.members.keys.compactMap({ try? peer($0.text) }) {
-      session.probes.refresh(peer, comparing: peer == leader ? replica : nil)
+    for peer in cluster.terms.members.keys.compactMap({ try? cluster.peer($0.text) }) {
+      cluster.session.probes.refresh(peer, comparing: peer == leader ? replica : nil)
     }
   }
 }

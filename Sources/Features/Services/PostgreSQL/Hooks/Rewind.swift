@@ -5,9 +5,9 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+extension DataCopy {
   /// Outside the data folder, from which `pg_rewind` removes every file that the leader lacks.
-  var tornMark: String { "\(configuration)/afloat.rewinding" }
+  var tornMark: String { "\(cluster.configuration)/afloat.rewinding" }
   /// A rewind has begun and not ended. The data is a mix of two states, and only a new copy mends it.
   var isTorn: Bool { Files.exists(tornMark) }
 
@@ -29,103 +29,115 @@ extension DebianCluster {
     do throws(HookEnd) {
       // The leader's control file names its new timeline only after a checkpoint.
       try leader.ask("checkpoint")
-      guard try RemoteWAL(leader, from: fork).hasSegments else { throw .rebuild(Self.message(for: .tooOld, peer.name)) }
+      guard try RemoteWAL(leader, from: fork).hasSegments else {
+        throw .rebuild(RoleHooks.message(for: .tooOld, peer.name))
+      }
       // A restored primary has left the history before the switch of timelines, and `pg_rewind` would not notice.
-      guard try WALSample(before: fork, in: wal)?.matches(leader) != false else {
+      guard try WALSample(before: fork, in: cluster.wal)?.matches(leader) != false else {
         throw .rebuild("the WAL differs before the switch of timelines")
       }
       try waitForOrdinaryConnection(to: peer)
-      try stop(inOrder: true, within: Self.shutdownTimeout)
+      try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
       let arguments = [
-        "--target-pgdata=\(data)", "--no-ensure-shutdown",
-        "--source-server=\(access(to: peer, as: "afloat-copy")) dbname=postgres options=-cidle_session_timeout=0",
+        "--target-pgdata=\(cluster.data)", "--no-ensure-shutdown",
+        "--source-server=\(cluster.access(to: peer, as: "afloat-copy")) dbname=postgres options=-cidle_session_timeout=0",
       ]
       try checkpointOnLastTimeline()
-      try runTool("pg_rewind", arguments + ["--dry-run"])
+      try cluster.runTool("pg_rewind", arguments + ["--dry-run"])
       // The leader's file would replace this node's own settings.
-      let own = read(automaticFile)
+      let own = cluster.read(cluster.settingsFiles.automaticFile)
       let files = ownTLSFiles
       var earlier = openSegments(before: fork)
       setLogsAside()
-      try write(tornMark, "", mode: 0o644)
-      do throws(HookEnd) { try runTool("pg_rewind", arguments) } catch {
-        try? restore(files, in: data)
+      try cluster.write(tornMark, "", mode: 0o644)
+      do throws(HookEnd) { try cluster.runTool("pg_rewind", arguments) } catch {
+        try? restore(files, in: cluster.data)
         throw error
       }
-      try restore(files, in: data)
+      try restore(files, in: cluster.data)
       try restore(&earlier)
-      if let own { try write(automaticFile, own, mode: 0o600, isTheirs: true) }
-      forgetArchiveBacklog()
-      try setSource(peer)
+      if let own { try cluster.write(cluster.settingsFiles.automaticFile, own, mode: 0o600, isTheirs: true) }
+      cluster.archive.forgetArchiveBacklog()
+      try cluster.settingsFiles.setSource(peer)
       try replay(from: leader)
-      try remove([tornMark])
+      try cluster.remove([tornMark])
       // `pg_rewind` also ends well where it sees nothing to do.
-      guard try ServerState(connect()).marks.stretches.last != here.stretches.last else {
+      guard try ServerState(cluster.connect()).marks.stretches.last != here.stretches.last else {
         throw .rebuild("pg_rewind found nothing to do")
       }
       return true
     } catch {
-      session.notify("the rewind failed, so the replica may need a new copy: \(error.reason)")
+      cluster.session.notify("the rewind failed, so the replica may need a new copy: \(error.reason)")
       return false
     }
   }
 
   /// In PostgreSQL 15, `pg_rewind` takes the timeline from the last checkpoint, which may be older than the promotion.
   private func checkpointOnLastTimeline() throws(HookEnd) {
-    guard terms.version < 16, let known = controlData["Latest checkpoint's TimeLineID"].flatMap({ UInt32($0) }),
-      known < wal.history.timeline
+    guard cluster.terms.version < 16,
+      let known = cluster.settingsFiles.controlData["Latest checkpoint's TimeLineID"].flatMap({ UInt32($0) }),
+      known < cluster.wal.history.timeline
     else { return }
     // The server writes WAL of its own, so the data must never start again as it is.
-    try write(tornMark, "", mode: 0o644)
-    try remove(["\(data)/standby.signal"])
-    let options = ["-c", "config_file=\(configuration)/postgresql.conf", "-c", "wal_keep_size=\(Self.keepAll)"]
-    try runTool("postgres", ["--single", "-D", data] + options + ["template1"])
+    try cluster.write(tornMark, "", mode: 0o644)
+    try cluster.remove(["\(cluster.data)/standby.signal"])
+    let options = [
+      "-c", "config_file=\(cluster.configuration)/postgresql.conf", "-c", "wal_keep_size=\(WALArchive.keepAll)",
+    ]
+    try cluster.runTool("postgres", ["--single", "-D", cluster.data] + options + ["template1"])
   }
 
   // MARK: The WAL before the fork
 
-  private var keepMark: String { "\(configuration)/afloat.deposed" }
+  private var keepMark: String { "\(cluster.configuration)/afloat.deposed" }
   /// `pg_rewind` reads back to the last checkpoint before the fork, and a later checkpoint of a deposed leader would remove that WAL.
   var keepsWALForRewind: Bool { Files.exists(keepMark) }
 
   /// The next `prepare` applies it.
   func keepWALForRewind(_ isOn: Bool) throws(HookEnd) {
-    if isOn { try write(keepMark, "", mode: 0o644) } else if keepsWALForRewind { try remove([keepMark]) }
+    if isOn {
+      try cluster.write(keepMark, "", mode: 0o644)
+    } else if keepsWALForRewind {
+      try cluster.remove([keepMark])
+    }
   }
 
   /// `pg_rewind` removes the segments that the leader lacks, although the replay may begin in them. An open file outlasts that.
   private func openSegments(before fork: UInt64) -> [OpenSegment] {
-    let size = wal.segmentSize
-    let history = wal.history
-    return wal.segments.filter { $0.start(size: size) + size <= fork && history.needs($0, size: size) }.compactMap {
-      OpenSegment($0, in: wal, as: account)
-    }
+    let size = cluster.wal.segmentSize
+    let history = cluster.wal.history
+    return cluster.wal.segments.filter { $0.start(size: size) + size <= fork && history.needs($0, size: size) }
+      .compactMap {
+        OpenSegment($0, in: cluster.wal, as: cluster.account)
+      }
   }
 
   /// An open file keeps its room on the disk, so each is closed as soon as possible.
   private func restore(_ earlier: inout [OpenSegment]) throws(HookEnd) {
     defer { earlier = [] }
-    let label = lines(of: "\(data)/backup_label").first { $0.hasPrefix("START WAL LOCATION: ") }
+    let label = cluster.lines(of: "\(cluster.data)/backup_label").first { $0.hasPrefix("START WAL LOCATION: ") }
     guard let start = label?.split(separator: " ").dropFirst(3).first.flatMap({ UInt64(lsn: $0) }) else { return }
-    let size = wal.segmentSize
+    let size = cluster.wal.segmentSize
     earlier.removeAll { $0.segment.start(size: size) + size <= start }
     while let open = earlier.popLast() {
-      let path = "\(wal.path)/\(open.segment.name)"
+      let path = "\(cluster.wal.path)/\(open.segment.name)"
       guard !Files.exists(path) else { continue }
-      try write("\(wal.path)/archive_status/\(open.segment.name).done", "", mode: 0o600, isTheirs: true)
-      try write(path, open.content(size: size), mode: 0o600, isTheirs: true)
+      try cluster.write("\(cluster.wal.path)/archive_status/\(open.segment.name).done", "", mode: 0o600, isTheirs: true)
+      try cluster.write(path, open.content(size: size), mode: 0o600, isTheirs: true)
     }
-    guard wal.segments.contains(where: { $0.name.hasSuffix(Segment.number(of: start, size: size)) }) else {
+    guard cluster.wal.segments.contains(where: { $0.name.hasSuffix(Segment.number(of: start, size: size)) }) else {
       throw .rebuild("no node has the WAL of the last common checkpoint")
     }
   }
 
   /// The server answers once it has replayed up to the end of the rewind. It may take long, as long as it is on its way there.
   private func replay(from leader: Connection) throws(HookEnd) {
-    do throws(HookEnd) { return try startFollowing() } catch { if postmaster == nil { throw error } }
+    do throws(HookEnd) { return try cluster.process.startFollowing() } catch {
+      if cluster.postmaster == nil { throw error }
+    }
     let deadline = Clock.monotonic + .seconds(3600)
-    while postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
-      if (try? waitForAnswer()) != nil { return }
+    while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
+      if (try? cluster.process.waitForAnswer()) != nil { return }
     }
     throw .tryAgain("the rewound copy does not start")
   }

@@ -68,6 +68,16 @@ struct DebianCluster {
 
   var hasData: Bool { Files.exists("\(data)/global/pg_control") }
 
+  // MARK: Parts
+
+  var process: ServerProcess { ServerProcess(cluster: self) }
+  var settingsFiles: SettingsFiles { SettingsFiles(cluster: self) }
+  var slots: ReplicationSlots { ReplicationSlots(cluster: self) }
+  var archive: WALArchive { WALArchive(cluster: self) }
+  var dataCopy: DataCopy { DataCopy(cluster: self) }
+  var checkHook: CheckHook { CheckHook(cluster: self) }
+  var roles: RoleHooks { RoleHooks(cluster: self) }
+
   // MARK: Connections
 
   func connect() throws(HookEnd) -> Connection {
@@ -80,12 +90,12 @@ struct DebianCluster {
     }
     do throws(HookEnd) {
       return try session.connection(to: postmaster) { () throws(HookEnd) in
-        if keepsSessionsWaiting { throw .tryAgain("a replayed lock on a catalog keeps every session out") }
+        if roles.keepsSessionsWaiting { throw .tryAgain("a replayed lock on a catalog keeps every session out") }
         return try connectAnew()
       }
     } catch {
       // Somebody may have dropped the database postgres. This session is not kept, since it would block CREATE DATABASE.
-      guard Clock.monotonic < began + Session.promptRefusal, !keepsSessionsWaiting,
+      guard Clock.monotonic < began + Session.promptRefusal, !roles.keepsSessionsWaiting,
         let other = try? connectAnew(to: "template1")
       else {
         throw error

@@ -4,10 +4,10 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+extension ServerProcess {
   /// Errors in the files, with which the server would not start again.
   func configurationErrors(_ connection: Connection) throws(HookEnd) -> [String] {
-    try obstacles(among: { settings[$0] }) + missingLibraries(in: settings["shared_preload_libraries"])
+    try obstacles(among: { cluster.settings[$0] }) + missingLibraries(in: cluster.settings["shared_preload_libraries"])
       + directoryErrors + modeErrors + unitErrors + logErrors + logDirectoryErrors + tlsErrors + memoryErrors
       + slotErrors
       + connection.values(
@@ -24,7 +24,7 @@ extension DebianCluster {
   /// Values that PostgreSQL accepts, and with which the members could not replicate.
   func obstacles(among value: (String) -> String?) -> [String] {
     // Each peer needs a sender for its stream, and one for its probes.
-    let peers = terms.members.count - 1
+    let peers = cluster.terms.members.count - 1
     let least = [("max_wal_senders", peers + 1), ("max_replication_slots", peers)]
     let tooLow = least.filter { name, least in value(name).flatMap { Int($0) } ?? least < least }
     return tooLow.map { "\($0) must be at least \($1)" }
@@ -33,8 +33,10 @@ extension DebianCluster {
 
   /// A reload accepts any name, and only the next start looks for the file.
   func missingLibraries(in list: String?, inPlugins: Bool = false) -> [String] {
-    let directory = "\(Files.parent(of: programs))/lib"
-    guard let list, settings["dynamic_library_path"] == nil, Files.exists("\(directory)/plpgsql.so") else { return [] }
+    let directory = "\(Files.parent(of: cluster.programs))/lib"
+    guard let list, cluster.settings["dynamic_library_path"] == nil, Files.exists("\(directory)/plpgsql.so") else {
+      return []
+    }
     return list.split(separator: ",").compactMap { word in
       let name = String(word.filter { !$0.isWhitespace && $0 != "\"" })
       let path =
@@ -46,30 +48,37 @@ extension DebianCluster {
   }
 
   var directoryErrors: [String] {
-    guard data != configuredData else { return [] }
-    return ["data_directory is \(configuredData), and the server runs in \(data): pause the service to move the data"]
+    guard cluster.data != cluster.configuredData else { return [] }
+    return [
+      "data_directory is \(cluster.configuredData), and the server runs in \(cluster.data): pause the service to move the data"
+    ]
   }
 
   private var modeErrors: [String] {
-    Files.status(of: data).map { $0.st_mode & 0o027 != 0 } ?? false ? ["\(data) needs mode 0700 or 0750"] : []
+    Files.status(of: cluster.data).map { $0.st_mode & 0o027 != 0 } ?? false
+      ? ["\(cluster.data) needs mode 0700 or 0750"] : []
   }
 
   private var unitErrors: [String] {
-    let links = ["/etc", "/run"].flatMap { root in [unit, "postgresql@.service"].map { "\(root)/systemd/system/\($0)" }
+    let links = ["/etc", "/run"].flatMap { root in
+      [cluster.unit, "postgresql@.service"].map { "\(root)/systemd/system/\($0)" }
     }
-    return links.contains { Files.linkTarget(of: $0) == "/dev/null" } ? ["\(unit) is masked: run systemctl unmask"] : []
+    return links.contains { Files.linkTarget(of: $0) == "/dev/null" }
+      ? ["\(cluster.unit) is masked: run systemctl unmask"] : []
   }
 
   /// The server makes a missing directory only where its user may.
   private var logDirectoryErrors: [String] {
-    guard ServerSettings.isSame(settings["logging_collector"] ?? "off", "on"), let path = settings["log_directory"],
+    guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
+      let path = cluster.settings["log_directory"],
       path.hasPrefix("/"), !Files.exists(path), Files.status(of: Files.parent(of: path)).map(isWritable) != true
     else { return [] }
     return ["log_directory \(path) is missing"]
   }
 
   private func isWritable(_ status: stat) -> Bool {
-    status.st_mode & (status.st_uid == account.id ? 0o200 : status.st_gid == account.group ? 0o020 : 0o002) != 0
+    status.st_mode
+      & (status.st_uid == cluster.account.id ? 0o200 : status.st_gid == cluster.account.group ? 0o020 : 0o002) != 0
   }
 
   /// A database whose locale this machine lacks admits no session.
@@ -77,19 +86,19 @@ extension DebianCluster {
     let names = try connection.values(
       "select distinct unnest(array[datcollate, datctype]) from pg_database where datallowconn order by 1 limit 16")
     return names.filter { name in
-      if session.knownLocales.contains(name) { return false }
+      if cluster.session.knownLocales.contains(name) { return false }
       // It prints only the character set if it finds the locale.
-      let output = try? Self.run("/usr/bin/env", ["LC_ALL=\(name)", "locale", "charmap"], within: .seconds(2))
+      let output = try? DebianCluster.run("/usr/bin/env", ["LC_ALL=\(name)", "locale", "charmap"], within: .seconds(2))
       if output?.count(where: \.isNewline) ?? 0 > 1 { return true }
-      session.knownLocales.insert(name)
+      cluster.session.knownLocales.insert(name)
       return false
     }
   }
 
   /// A server keeps the port of its start, also after the file has been corrected.
   var outdatedPort: String? {
-    let running = lines(of: "\(data)/postmaster.pid").dropFirst(3).first ?? port
-    return terms.ports.contains(port) && !terms.ports.contains(running) ? running : nil
+    let running = cluster.lines(of: "\(cluster.data)/postmaster.pid").dropFirst(3).first ?? cluster.port
+    return cluster.terms.ports.contains(cluster.port) && !cluster.terms.ports.contains(running) ? running : nil
   }
 
   /// Debian's start opens the log as PostgreSQL's user.
@@ -99,23 +108,25 @@ extension DebianCluster {
   }
 
   private var slotErrors: [String] {
-    guard settings["wal_level"]?.lowercased() != "logical", let slot = logicalSlotFiles.first?.name else { return [] }
+    guard cluster.settings["wal_level"]?.lowercased() != "logical",
+      let slot = cluster.slots.logicalSlotFiles.first?.name
+    else { return [] }
     return ["the logical slot \(slot) needs wal_level = logical: drop the slot first"]
   }
 
   /// A reload keeps the earlier certificate if the new files are unusable.
   private var tlsErrors: [String] {
-    guard ServerSettings.isSame(settings["ssl"] ?? "off", "on") else { return [] }
+    guard ServerSettings.isSame(cluster.settings["ssl"] ?? "off", "on") else { return [] }
     let files = [
       ("ssl_cert_file", "server.crt"), ("ssl_key_file", "server.key"), ("ssl_ca_file", ""), ("ssl_crl_file", ""),
     ]
     return files.compactMap { name, usual in
-      let named = settings[name] ?? usual
+      let named = cluster.settings[name] ?? usual
       guard !named.isEmpty else { return nil }
-      guard let path = try? Files.resolved(named.hasPrefix("/") ? named : "\(data)/\(named)"),
+      guard let path = try? Files.resolved(named.hasPrefix("/") ? named : "\(cluster.data)/\(named)"),
         let status = Files.status(of: path), status.st_size > 0
       else { return "\(name) \(named) is missing or empty" }
-      let isOwn = status.st_uid == account.id
+      let isOwn = status.st_uid == cluster.account.id
       if name == "ssl_key_file", !isOwn && status.st_uid != 0 || status.st_mode & (isOwn ? 0o077 : 0o037) != 0 {
         return "\(name) \(named) needs the owner postgres and mode 0600, or the owner root and mode 0640"
       }
@@ -126,22 +137,23 @@ extension DebianCluster {
   /// Debian's key is readable through a further group of the user, so a process with those groups has to try it.
   private func isReadable(_ path: String, _ status: stat) -> Bool {
     let version = "\(status.st_ino) \(status.st_ctim.tv_sec) \(status.st_ctim.tv_nsec)"
-    if session.readableFiles[path] == version { return true }
-    guard (try? runOnFiles("test", ["-r", path])) != nil else { return false }
-    session.readableFiles[path] = version
+    if cluster.session.readableFiles[path] == version { return true }
+    guard (try? cluster.runOnFiles("test", ["-r", path])) != nil else { return false }
+    cluster.session.readableFiles[path] = version
     return true
   }
 
   /// Only a start allocates the shared memory.
   private var memoryErrors: [String] {
-    guard let entry = settings.entry("shared_buffers"), let wanted = ServerSettings.bytes(entry.value) else {
+    guard let entry = cluster.settings.entry("shared_buffers"), let wanted = ServerSettings.bytes(entry.value) else {
       return []
     }
     var memory: [Substring: UInt64] = [:]
-    for words in lines(of: "/proc/meminfo").map({ $0.split(separator: " ") }) where words.count >= 2 {
+    for words in cluster.lines(of: "/proc/meminfo").map({ $0.split(separator: " ") }) where words.count >= 2 {
       memory[words[0].dropLast()] = UInt64(words[1])
     }
-    let isHuge = ServerSettings.isSame(settings["huge_pages"] ?? "try", "on") && settings["huge_page_size"] == nil
+    let isHuge =
+      ServerSettings.isSame(cluster.settings["huge_pages"] ?? "try", "on") && cluster.settings["huge_page_size"] == nil
     let kibibytes = (isHuge ? ["Hugetlb"] : ["MemTotal", "SwapTotal"]).compactMap { memory[$0] }
     let available = kibibytes.reduce(0, +) << 10
     guard !kibibytes.isEmpty, wanted > available else { return [] }

@@ -4,15 +4,15 @@ internal import Control
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+extension ReplicationSlots {
   /// The whole transfer, as text. Slots beyond it are lost, and the new leader says so.
   private static let maximumTransferLength = 24_000
 
-  private var snapshotDirectory: String { "\(data)/pg_logical/snapshots" }
+  private var snapshotDirectory: String { "\(cluster.data)/pg_logical/snapshots" }
 
   /// `CHECKPOINT SLOT …`; nil without slots, and after a crash.
   var slotTransfer: String? {
-    guard let control = ControlFile(in: data), control.isShutDownPrimary else { return nil }
+    guard let control = ControlFile(in: cluster.data), control.isShutDownPrimary else { return nil }
     let snapshots = Files.entries(of: snapshotDirectory).compactMap { name in
       TransferredSlot.position(ofSnapshot: name).map { ($0, name) }
     }
@@ -20,7 +20,7 @@ extension DebianCluster {
     for (name, state) in logicalSlotFiles.prefix(DatabaseDetails.maximumSlotCount) {
       var slot = TransferredSlot(name: name, state: state)
       if let (_, file) = snapshots.filter({ $0.0 >= state.restartPosition }).min(by: <) {
-        guard let bytes = read("\(snapshotDirectory)/\(file)") else { continue }
+        guard let bytes = cluster.read("\(snapshotDirectory)/\(file)") else { continue }
         slot.snapshot = (file, bytes)
       }
       if words.reduce(slot.word.utf8.count, { $0 + $1.utf8.count }) <= Self.maximumTransferLength {
@@ -32,37 +32,37 @@ extension DebianCluster {
 
   /// Installs the previous leader's slots, and restarts this standby, which reads slots only at its start.
   func adoptTransferredSlots() throws(HookEnd) {
-    let words = terms.transfer.split(separator: " ")
+    let words = cluster.terms.transfer.split(separator: " ")
     guard let checkpoint = words.first.flatMap({ UInt64($0) }) else { return }
-    let connection = try connect()
+    let connection = try cluster.connect()
     let present = try logicalSlots(connection, where: "not temporary")
     let offered = words.dropFirst().compactMap(TransferredSlot.init).filter { !present.contains($0.name) }
     guard !offered.isEmpty else { return }
     let used = Int(try connection.row("select count(*) from pg_replication_slots where not temporary")[0]) ?? 0
-    let room = (settings["max_replication_slots"].flatMap { Int($0) } ?? 10) - used
+    let room = (cluster.settings["max_replication_slots"].flatMap { Int($0) } ?? 10) - used
     // The server would refuse to start with a wrong level, too many slots or an error in its files.
-    guard try ServerState(connection).end > checkpoint, settings["wal_level"] == "logical", room > 0,
-      try configurationErrors(connection).isEmpty, (try? waitForPackage()) != nil
+    guard try ServerState(connection).end > checkpoint, cluster.settings["wal_level"] == "logical", room > 0,
+      try cluster.process.configurationErrors(connection).isEmpty, (try? cluster.process.waitForPackage()) != nil
     else { return try noteLost(offered.map(\.name)) }
-    try setSource(nil)
-    try stop(inOrder: true)
-    let oldest = wal.segments.first?.start(size: wal.segmentSize) ?? .max
+    try cluster.settingsFiles.setSource(nil)
+    try cluster.process.stop(inOrder: true)
+    let oldest = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize) ?? .max
     let kept = offered.filter { $0.state.restartPosition >= oldest }.prefix(room)
-    try write(leadersSlotsFile, kept.map { "\($0.name)\n" }.joined(), mode: 0o644)
+    try cluster.write(leadersSlotsFile, kept.map { "\($0.name)\n" }.joined(), mode: 0o644)
     for slot in kept { try install(slot) }
     try noteLost(offered.map(\.name).filter { name in !kept.contains { $0.name == name } })
-    try startFollowing()
+    try cluster.process.startFollowing()
   }
 
   private func install(_ slot: TransferredSlot) throws(HookEnd) {
     if let (name, bytes) = slot.snapshot {
-      try write("\(snapshotDirectory)/\(name)", bytes, mode: 0o600, isTheirs: true)
+      try cluster.write("\(snapshotDirectory)/\(name)", bytes, mode: 0o600, isTheirs: true)
     }
     // PostgreSQL removes a directory with this suffix, so a crash leaves no half slot.
-    let path = "\(data)/pg_replslot/\(slot.name)"
-    try makeDirectory("\(path).tmp")
-    try write("\(path).tmp/state", slot.state.bytes, mode: 0o600, isTheirs: true)
-    try move("\(path).tmp", to: path)
+    let path = "\(cluster.data)/pg_replslot/\(slot.name)"
+    try cluster.makeDirectory("\(path).tmp")
+    try cluster.write("\(path).tmp/state", slot.state.bytes, mode: 0o600, isTheirs: true)
+    try cluster.dataCopy.move("\(path).tmp", to: path)
   }
 }
 

@@ -4,7 +4,7 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+extension DataCopy {
   private static let tlsSettings = [
     "ssl_cert_file": "server.crt", "ssl_key_file": "server.key", "ssl_ca_file": "", "ssl_crl_file": "",
     "ssl_dh_params_file": "",
@@ -16,13 +16,13 @@ extension DebianCluster {
   /// The content of the TLS files in the data directory, by their paths below it. All or none, since a certificate needs its key.
   var ownTLSFiles: [String: [UInt8]] {
     var files: [String: [UInt8]] = [:]
-    for name in Self.tlsSettings.compactMap({ pathBelowData(settings[$0.key] ?? $0.value) }) {
+    for name in Self.tlsSettings.compactMap({ pathBelowData(cluster.settings[$0.key] ?? $0.value) }) {
       // A key may be readable only by a group of PostgreSQL's user.
       guard
-        let bytes = read("\(data)/\(name)")
-          ?? (try? runOnFiles("cat", ["--", "\(data)/\(name)"])).map({ Array($0.utf8) })
+        let bytes = cluster.read("\(cluster.data)/\(name)")
+          ?? (try? cluster.runOnFiles("cat", ["--", "\(cluster.data)/\(name)"])).map({ Array($0.utf8) })
       else {
-        session.notify("cannot read \(data)/\(name), so the leader's TLS files replace those here")
+        cluster.session.notify("cannot read \(cluster.data)/\(name), so the leader's TLS files replace those here")
         return [:]
       }
       files[name] = bytes
@@ -32,29 +32,30 @@ extension DebianCluster {
 
   func restore(_ files: [String: [UInt8]], in directory: String) throws(HookEnd) {
     for (name, bytes) in files {
-      try makeDirectory(Files.parent(of: "\(directory)/\(name)"))
-      try write("\(directory)/\(name)", bytes, mode: 0o600, isTheirs: true)
+      try cluster.makeDirectory(Files.parent(of: "\(directory)/\(name)"))
+      try cluster.write("\(directory)/\(name)", bytes, mode: 0o600, isTheirs: true)
     }
   }
 
   /// The logs tell why a former leader failed. The server must be stopped.
   func setLogsAside() {
-    guard ServerSettings.isSame(settings["logging_collector"] ?? "off", "on"),
-      let name = pathBelowData(settings["log_directory"] ?? "log"), !name.contains("/"),
+    guard ServerSettings.isSame(cluster.settings["logging_collector"] ?? "off", "on"),
+      let name = pathBelowData(cluster.settings["log_directory"] ?? "log"), !name.contains("/"),
       name == "pg_log" || !name.hasPrefix("pg_") && name != "base" && name != "global",
-      !Files.entries(of: "\(data)/\(name)").isEmpty
+      !Files.entries(of: "\(cluster.data)/\(name)").isEmpty
     else { return }
-    let parent = "\(store)/logs"
+    let parent = "\(cluster.store)/logs"
     let kept = "\(parent)/\(Clock.unixNanoseconds / 1_000_000)"
     do throws(HookEnd) {
-      try makeDirectory(parent)
-      try remove(Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
-      try checkRoom(forLogs: "\(data)/\(name)", in: parent)
-      try runOnFiles("mv", ["--no-target-directory", "--", "\(data)/\(name)", kept])
-      session.notify("moved the earlier logs to \(kept)")
+      try cluster.makeDirectory(parent)
+      try cluster.remove(
+        Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
+      try checkRoom(forLogs: "\(cluster.data)/\(name)", in: parent)
+      try cluster.runOnFiles("mv", ["--no-target-directory", "--", "\(cluster.data)/\(name)", kept])
+      cluster.session.notify("moved the earlier logs to \(kept)")
     } catch {
-      try? remove([kept])
-      session.notify("could not keep the earlier logs: \(error.reason)")
+      try? cluster.remove([kept])
+      cluster.session.notify("could not keep the earlier logs: \(error.reason)")
     }
   }
 
@@ -69,9 +70,9 @@ extension DebianCluster {
 
   /// Nil for a path outside the data directory, and for one that leads by a link or a mount point.
   private func pathBelowData(_ value: String) -> String? {
-    let path = value.hasPrefix("/") ? value : "\(data)/\(value)"
-    guard let resolved = try? Files.resolved(path), resolved.hasPrefix("\(data)/") else { return nil }
-    let name = String(resolved.dropFirst(data.count + 1))
+    let path = value.hasPrefix("/") ? value : "\(cluster.data)/\(value)"
+    guard let resolved = try? Files.resolved(path), resolved.hasPrefix("\(cluster.data)/") else { return nil }
+    let name = String(resolved.dropFirst(cluster.data.count + 1))
     return attachments.contains { name == $0 || name.hasPrefix("\($0)/") } ? nil : name
   }
 }

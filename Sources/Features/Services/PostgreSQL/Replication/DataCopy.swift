@@ -11,56 +11,61 @@ struct CopyPlaces {
   var staging: [String] = []
 }
 
-extension DebianCluster {
+struct DataCopy {
+  let cluster: DebianCluster
+
   private static let staged = "afloat.new"
-  private var newData: String { "\(data)/\(Self.staged)" }
+  private var newData: String { "\(cluster.data)/\(Self.staged)" }
   /// The new folder is whole, and the old data goes.
-  private var swapMark: String { "\(data)/afloat.swap" }
+  private var swapMark: String { "\(cluster.data)/afloat.swap" }
   /// The old data is gone, and the new one is on its way to its place.
-  private var movingMark: String { "\(data)/afloat.moving" }
+  private var movingMark: String { "\(cluster.data)/afloat.moving" }
   /// The target of the link pg_wal, for the day when an operator empties the data directory.
-  private var walDiskFile: String { "\(configuration)/afloat.wal" }
+  private var walDiskFile: String { "\(cluster.configuration)/afloat.wal" }
 
   var isSwapping: Bool { Files.exists(swapMark) || Files.exists(movingMark) }
 
   func rememberWALDisk() throws(HookEnd) {
-    if Files.isLink(wal.path), let target = try? Files.resolved(wal.path) {
-      try write(walDiskFile, "\(target)\n", mode: 0o644)
+    if Files.isLink(cluster.wal.path), let target = try? Files.resolved(cluster.wal.path) {
+      try cluster.write(walDiskFile, "\(target)\n", mode: 0o644)
     } else if Files.exists(walDiskFile) {
-      try remove([walDiskFile])
+      try cluster.remove([walDiskFile])
     }
   }
 
   /// Mount points below the data directory, relative to it.
   private var mounts: [String] {
-    lines(of: "/proc/self/mountinfo").compactMap { line in
+    cluster.lines(of: "/proc/self/mountinfo").compactMap { line in
       let point = line.split(separator: " ").dropFirst(4).first ?? ""
-      return point.hasPrefix("\(data)/") ? String(point.dropFirst(data.count + 1)) : nil
+      return point.hasPrefix("\(cluster.data)/") ? String(point.dropFirst(cluster.data.count + 1)) : nil
     }
   }
 
   /// Links and mount points in the data directory. They stay, with their content.
-  var attachments: [String] { Files.entries(of: data).filter { Files.isLink("\(data)/\($0)") } + mounts }
+  var attachments: [String] {
+    Files.entries(of: cluster.data).filter { Files.isLink("\(cluster.data)/\($0)") } + mounts
+  }
 
   // MARK: Obstacles
 
   func placesOfCopy(from leader: Connection) throws(HookEnd) -> CopyPlaces {
     // An operator may have removed the folder itself. Without the one above it, a disk is missing.
-    if !Files.exists(data) { makeDataDirectory() }
-    if Files.status(of: wal.path) == nil, let disk = lines(of: walDiskFile).first, Files.exists(disk) {
-      _ = account.acting { symlink(disk, wal.path) }
+    if !Files.exists(cluster.data) { makeDataDirectory() }
+    if Files.status(of: cluster.wal.path) == nil, let disk = cluster.lines(of: walDiskFile).first, Files.exists(disk) {
+      _ = cluster.account.acting { symlink(disk, cluster.wal.path) }
     }
     for name in attachments where name != "pg_wal" {
       let isPostgreSQLs =
         name.contains("/") || name.hasPrefix("pg_") && name != "pg_log" || name == "base" || name == "global"
       guard isPostgreSQLs, !name.hasSuffix(".conf"), name != "pg_stat_tmp" else { continue }
-      throw .notHere("\(data)/\(name) is a link or a mount point, which a copy cannot keep: use a tablespace instead")
+      throw .notHere(
+        "\(cluster.data)/\(name) is a link or a mount point, which a copy cannot keep: use a tablespace instead")
     }
     var places = CopyPlaces(arguments: ["--pgdata=\(newData)"])
-    var needs = [(directory: data, bytes: size(of: "pg_default", leader))]
+    var needs = [(directory: cluster.data, bytes: size(of: "pg_default", leader))]
     if attachments.contains("pg_wal") {
-      guard let disk = try? Files.resolved(wal.path) else {
-        throw .notHere("the link \(wal.path) leads nowhere: is its disk mounted?")
+      guard let disk = try? Files.resolved(cluster.wal.path) else {
+        throw .notHere("the link \(cluster.wal.path) leads nowhere: is its disk mounted?")
       }
       places.arguments.append("--waldir=\(disk)/\(Self.staged)")
       needs.append((disk, 0))
@@ -79,8 +84,9 @@ extension DebianCluster {
 
   /// Root acts only below a directory of its own, because PostgreSQL's user could swap the new directory for a link.
   private func makeDataDirectory() {
-    guard account.acting({ mkdir(data, 0o700) }) != 0, Files.isRoots(Files.parent(of: data)) else { return }
-    if mkdir(data, 0o700) == 0 { lchown(data, account.id, account.group) }
+    guard cluster.account.acting({ mkdir(cluster.data, 0o700) }) != 0, Files.isRoots(Files.parent(of: cluster.data))
+    else { return }
+    if mkdir(cluster.data, 0o700) == 0 { lchown(cluster.data, cluster.account.id, cluster.account.group) }
   }
 
   /// 0 where the leader does not tell.
@@ -91,7 +97,7 @@ extension DebianCluster {
 
   /// The directories of this major version in a tablespace's location, which other versions may share.
   private func versionDirectories(in location: String) -> [String] {
-    Files.entries(of: location).filter { $0.hasPrefix("PG_\(terms.version)_") }.map { "\(location)/\($0)" }
+    Files.entries(of: location).filter { $0.hasPrefix("PG_\(cluster.terms.version)_") }.map { "\(location)/\($0)" }
   }
 
   private func tablespaceLinks(in directory: String) -> [(link: String, target: String)] {
@@ -105,10 +111,10 @@ extension DebianCluster {
       throw .notHere(
         "the tablespace \(name) needs the directory \(location) here: install -d -o postgres -m 700 \(location)")
     }
-    guard !(resolved + "/").hasPrefix(data + "/") else {
+    guard !(resolved + "/").hasPrefix(cluster.data + "/") else {
       throw .notHere("the tablespace \(name) lies inside the data directory, which a copy cannot keep: move it out")
     }
-    let isOwn = tablespaceLinks(in: data).contains { (try? Files.resolved($0.link)) == resolved }
+    let isOwn = tablespaceLinks(in: cluster.data).contains { (try? Files.resolved($0.link)) == resolved }
     if let used = versionDirectories(in: location).first(where: { !Files.entries(of: $0).isEmpty }), !isOwn, !isTorn {
       throw .notHere("\(used) holds files that the data here does not know: remove them if no other cluster uses them")
     }
@@ -117,15 +123,17 @@ extension DebianCluster {
   private func checkRoom(_ needs: [(directory: String, bytes: UInt64)], staging: [String]) throws(HookEnd) {
     for (directory, _) in needs {
       guard Files.exists(directory) else { throw .notHere("\(directory) cannot be made: is its disk mounted?") }
-      if account.acting({ faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) }) != 0 {
+      if cluster.account.acting({ faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) }) != 0 {
         throw .notHere(
           "the user postgres cannot write to \(directory): check its owner, and ReadWritePaths of afloat.service")
       }
     }
-    try remove(staging)
+    try cluster.remove(staging)
     func device(_ directory: String) -> dev_t? { Files.status(of: "\(directory)/.")?.st_dev }
     for (directory, _) in needs {
-      let needed = needs.filter { device($0.directory) == device(directory) }.reduce(Self.leastRoom) { $0 + $1.bytes }
+      let needed = needs.filter { device($0.directory) == device(directory) }.reduce(ServerProcess.leastRoom) {
+        $0 + $1.bytes
+      }
       guard let free = Files.freeBytes(in: directory), free < needed else { continue }
       throw .notHere(
         "a new copy needs \(needed >> 20) MiB in \(directory), and \(free >> 20) MiB are free: make room, or remove the old data"
@@ -136,21 +144,25 @@ extension DebianCluster {
   /// Of a replica that streams: a copy that was cut short may be as large as the database. Each check removes a part.
   func removeAbandonedCopy() {
     guard !isSwapping else { return }
-    let places = [data, wal.path] + tablespaceLinks(in: data).map(\.target)
+    let places = [cluster.data, cluster.wal.path] + tablespaceLinks(in: cluster.data).map(\.target)
     let staging = places.map { "\($0)/\(Self.staged)" }.filter { Files.exists($0) }
-    if !staging.isEmpty { _ = try? runOnFiles("timeout", ["1", "rm", "-rf", "--one-file-system", "--"] + staging) }
+    if !staging.isEmpty {
+      _ = try? cluster.runOnFiles("timeout", ["1", "rm", "-rf", "--one-file-system", "--"] + staging)
+    }
   }
 
   // MARK: The swap
 
   func beginSwap(from leader: NodeName) throws(HookEnd) {
     // The leader's file would replace this node's own settings.
-    if ControlFile(in: data)?.identity == ControlFile(in: newData)?.identity, !isTorn, let own = read(automaticFile) {
-      try write("\(newData)/postgresql.auto.conf", own, mode: 0o600, isTheirs: true)
+    if ControlFile(in: cluster.data)?.identity == ControlFile(in: newData)?.identity, !isTorn,
+      let own = cluster.read(cluster.settingsFiles.automaticFile)
+    {
+      try cluster.write("\(newData)/postgresql.auto.conf", own, mode: 0o600, isTheirs: true)
     }
     try restore(ownTLSFiles, in: newData)
     setLogsAside()
-    try write(swapMark, "\(leader)\n", mode: 0o600, isTheirs: true)
+    try cluster.write(swapMark, "\(leader)\n", mode: 0o600, isTheirs: true)
   }
 
   /// Goes on where a replacement of the data was cut short; the server must be stopped. Each step can be repeated: what has moved is not
@@ -160,27 +172,28 @@ extension DebianCluster {
     if !Files.exists(movingMark) {
       guard Files.exists("\(newData)/global/pg_control") else {
         throw .notHere(
-          "\(newData) was to replace the data and is not whole: remove \(swapMark) if the data in \(data) is good")
+          "\(newData) was to replace the data and is not whole: remove \(swapMark) if the data in \(cluster.data) is good"
+        )
       }
       try removeOldData()
-      try write(movingMark, "", mode: 0o600, isTheirs: true)
+      try cluster.write(movingMark, "", mode: 0o600, isTheirs: true)
     }
     for (link, target) in tablespaceLinks(in: newData) {
       guard let location = Self.parent(ofStaged: target) else { continue }
       try moveUp(into: location)
       // The link beside pg_tblspc is never taken for a tablespace.
       let next = "\(newData)/afloat.link"
-      _ = account.acting { (unlink(next), symlink(location, next)) }
+      _ = cluster.account.acting { (unlink(next), symlink(location, next)) }
       try move(next, to: link)
     }
     if let disk = Files.linkTarget(of: "\(newData)/pg_wal").flatMap(Self.parent) {
       try moveUp(into: disk)
-      try remove(["\(newData)/pg_wal"])
+      try cluster.remove(["\(newData)/pg_wal"])
     }
-    try moveUp(into: data, except: attachments)
-    try remove([swapMark, tornMark])
-    try forgetLeadersSlots()
-    try remove([movingMark])
+    try moveUp(into: cluster.data, except: attachments)
+    try cluster.remove([swapMark, tornMark])
+    try cluster.slots.forgetLeadersSlots()
+    try cluster.remove([movingMark])
   }
 
   private static func parent(ofStaged path: String) -> String? {
@@ -196,9 +209,9 @@ extension DebianCluster {
 
   private func removeOldData() throws(HookEnd) {
     let locations =
-      tablespaceLinks(in: data).map(\.link)
+      tablespaceLinks(in: cluster.data).map(\.link)
       + tablespaceLinks(in: newData).compactMap { Self.parent(ofStaged: $0.target) }
-    try remove(locations.flatMap(versionDirectories))
+    try cluster.remove(locations.flatMap(versionDirectories))
     var kept = attachments.filter { $0 != "pg_wal" }
     if let disk = Files.linkTarget(of: "\(newData)/pg_wal").flatMap(Self.parent) {
       kept.append("pg_wal")
@@ -206,11 +219,11 @@ extension DebianCluster {
       let isWAL: (String) -> Bool = {
         Segment($0) != nil || $0.hasSuffix(".history") || ["archive_status", "summaries"].contains($0)
       }
-      try remove(content(of: disk).filter(isWAL).map { "\(disk)/\($0)" })
+      try cluster.remove(content(of: disk).filter(isWAL).map { "\(disk)/\($0)" })
     }
-    try remove(content(of: data).filter { !kept.contains($0) }.map { "\(data)/\($0)" })
+    try cluster.remove(content(of: cluster.data).filter { !kept.contains($0) }.map { "\(cluster.data)/\($0)" })
     // A removal on another file system must not come undone after the mark.
-    for location in locations + [wal.path] { try? Files.synchronizeDirectory(of: "\(location)/.") }
+    for location in locations + [cluster.wal.path] { try? Files.synchronizeDirectory(of: "\(location)/.") }
   }
 
   private func moveUp(into directory: String, except kept: [String] = []) throws(HookEnd) {
@@ -220,6 +233,6 @@ extension DebianCluster {
       try move("\(staging)/\(name)", to: "\(directory)/\(name)")
     }
     try? Files.synchronizeDirectory(of: staging)
-    try remove([staging])
+    try cluster.remove([staging])
   }
 }

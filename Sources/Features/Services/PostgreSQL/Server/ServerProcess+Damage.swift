@@ -5,21 +5,25 @@ internal import Kernel
 internal import Primitives
 internal import Services
 
-extension DebianCluster {
+extension ServerProcess {
   /// Afloat has restored pg_hba.conf by then.
   private static let refusalTime = TimeSpan.seconds(4)
 
   /// A failover or the next start then serves the clients again. A server that is full, or refuses only one user, is left alone.
   func stopIfNobodyGetsIn(_ connection: Connection) throws(HookEnd) {
-    guard let refusal = session.refusal, Clock.monotonic >= refusal.since + Self.refusalTime,
-      let address = terms.members[terms.node], let postmaster, try !isFull(connection),
+    guard let refusal = cluster.session.refusal, Clock.monotonic >= refusal.since + Self.refusalTime,
+      let address = cluster.terms.members[cluster.terms.node], let postmaster = cluster.postmaster,
+      try !isFull(connection),
       // Connections that have not signed in yet are no sessions, and a storm of them keeps everybody out.
       try connection.holds("current_setting('max_connections')::int > \(children(of: postmaster).count)")
     else { return }
-    let own = Peer(name: terms.node, address: address, port: port, secret: terms.secret, version: terms.version)
-    guard (try? own.testReplication()) == nil, (try? connectAnew(to: "template1")) == nil, (try? connectAnew()) == nil
+    let own = Peer(
+      name: cluster.terms.node, address: address, port: cluster.port, secret: cluster.terms.secret,
+      version: cluster.terms.version)
+    guard (try? own.testReplication()) == nil, (try? cluster.connectAnew(to: "template1")) == nil,
+      (try? cluster.connectAnew()) == nil
     else { return }
-    session.notify("stops PostgreSQL, which admits no session: \(refusal.reason)")
+    cluster.session.notify("stops PostgreSQL, which admits no session: \(refusal.reason)")
     kill(postmaster, SIGINT)
   }
 
@@ -33,12 +37,14 @@ extension DebianCluster {
 
   /// One idle client keeps a smart shutdown going, and the other replicas would wait for this one's position.
   func hastenShutdownOfReplica() {
-    if runsAsFollower, serverStatus == "stopping", let postmaster { kill(postmaster, SIGINT) }
+    if cluster.runsAsFollower, cluster.serverStatus == "stopping", let postmaster = cluster.postmaster {
+      kill(postmaster, SIGINT)
+    }
   }
 
   /// The number of the first segment from `start` to `end` that is not on the disk.
   private func missingSegment(from start: UInt64, to end: UInt64, among present: [Segment]) -> String? {
-    let size = wal.segmentSize
+    let size = cluster.wal.segmentSize
     let starts = Set(present.map { $0.start(size: size) })
     return stride(from: start / size * size, to: end, by: Int(size)).first { !starts.contains($0) }.map {
       Segment.number(of: $0, size: size)
@@ -47,10 +53,11 @@ extension DebianCluster {
 
   /// A receiver would go on writing to its removed file, and acknowledge that. A new one fetches the segment again.
   func renewReceiverIfWALIsGone(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
-    guard let end = report.history?.end, end > 0, missingSegment(from: end - 1, to: end, among: wal.segments) != nil,
+    guard let end = report.history?.end, end > 0,
+      missingSegment(from: end - 1, to: end, among: cluster.wal.segments) != nil,
       let pid = try connection.values("select pid from pg_stat_wal_receiver").first.flatMap({ Int32($0) }), pid > 1
     else { return }
-    session.notify("fetches the newest WAL again, because its file was removed")
+    cluster.session.notify("fetches the newest WAL again, because its file was removed")
     kill(pid, SIGTERM)
   }
 
@@ -59,36 +66,37 @@ extension DebianCluster {
   /// PostgreSQL rereads a damaged segment for ever if it has received that once, and ends each new receiver before it connects.
   /// A restart fetches the segment again. If the leader's file is the damaged one, only the archive or a new copy helps.
   func restartIfReplayIsStuck(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
-    guard let history = report.history, let leader = leaderPeer, let postmaster else { return }
-    if session.stuckReplay?.position != history.applied { session.stuckReplay = nil }
+    guard let history = report.history, let leader = cluster.checkHook.leaderPeer, let postmaster = cluster.postmaster
+    else { return }
+    if cluster.session.stuckReplay?.position != history.applied { cluster.session.stuckReplay = nil }
     let now = Clock.monotonic
-    guard !report.isStreaming, history.end > history.applied, leaderFacts?.relation == .canFollow,
-      session.probes.lastingError(of: leader.name) == nil, try !ReplayState(connection).isHeld
+    guard !report.isStreaming, history.end > history.applied, cluster.checkHook.leaderFacts?.relation == .canFollow,
+      cluster.session.probes.lastingError(of: leader.name) == nil, try !ReplayState(connection).isHeld
     else {
-      session.stuckReplay?.since = now
+      cluster.session.stuckReplay?.since = now
       return
     }
-    let stuck = session.stuckReplay ?? (history.applied, now, false)
-    session.stuckReplay = stuck
+    let stuck = cluster.session.stuckReplay ?? (history.applied, now, false)
+    cluster.session.stuckReplay = stuck
     guard now >= stuck.since + Self.stuckTime else { return }
-    guard !stuck.hasRestarted else { return session.unreplayableAt = history.applied }
-    session.stuckReplay = (history.applied, now, true)
-    session.notify("restarts the replica, which cannot replay the WAL at \(history.applied.lsn)")
+    guard !stuck.hasRestarted else { return cluster.session.unreplayableAt = history.applied }
+    cluster.session.stuckReplay = (history.applied, now, true)
+    cluster.session.notify("restarts the replica, which cannot replay the WAL at \(history.applied.lsn)")
     kill(postmaster, SIGINT)
   }
 
   /// A clean-up of old files takes the history first. Without it nobody can copy from this server, or follow it to a new timeline.
   func keepHistoryFile() throws(HookEnd) {
-    guard let postmaster else { return }
-    if let kept = session.historyFile, kept.postmaster == postmaster {
+    guard let postmaster = cluster.postmaster else { return }
+    if let kept = cluster.session.historyFile, kept.postmaster == postmaster {
       let name = WALDirectory.historyFile(of: kept.timeline)
-      if !Files.exists("\(wal.path)/\(name)") {
-        try write("\(wal.path)/\(name)", kept.bytes, mode: 0o600, isTheirs: true)
-        session.notify("restored the removed file pg_wal/\(name)")
+      if !Files.exists("\(cluster.wal.path)/\(name)") {
+        try cluster.write("\(cluster.wal.path)/\(name)", kept.bytes, mode: 0o600, isTheirs: true)
+        cluster.session.notify("restored the removed file pg_wal/\(name)")
       }
     }
-    let timeline = wal.history.timeline
-    session.historyFile = read("\(wal.path)/\(WALDirectory.historyFile(of: timeline))").map {
+    let timeline = cluster.wal.history.timeline
+    cluster.session.historyFile = cluster.read("\(cluster.wal.path)/\(WALDirectory.historyFile(of: timeline))").map {
       (postmaster, timeline, $0)
     }
   }
@@ -97,10 +105,10 @@ extension DebianCluster {
   func checkpointIfWALIsGone(_ report: CopyReport, _ connection: Connection) throws(HookEnd) {
     guard let missing = try missingWAL(report, connection) else { return }
     // The checkpoint may take minutes, and each switch takes a segment of a disk that is probably full.
-    if let last = session.switchedFor, last == (postmaster, missing) { return }
+    if let last = cluster.session.switchedFor, last == (cluster.postmaster, missing) { return }
     try connection.ask("select pg_switch_wal()")
-    session.switchedFor = (postmaster, missing)
-    session.notify("makes a checkpoint, because WAL files were removed")
+    cluster.session.switchedFor = (cluster.postmaster, missing)
+    cluster.session.notify("makes a checkpoint, because WAL files were removed")
     // The checkpointer goes on when the statement ends.
     try connection.ask("set statement_timeout = '2s'")
     _ = try? connection.ask("checkpoint")
@@ -111,7 +119,7 @@ extension DebianCluster {
   func judgeUnreplayedWAL(_ report: inout CopyReport, _ connection: Connection) throws(HookEnd) {
     guard let history = report.history, history.end > history.applied else { return }
     // The files come first, because a restartpoint may remove replayed ones meanwhile.
-    let present = wal.segments
+    let present = cluster.wal.segments
     let applied = try ReplayState(connection).applied
     guard applied < history.end, let number = missingSegment(from: applied, to: history.end, among: present) else {
       return
@@ -122,16 +130,16 @@ extension DebianCluster {
   /// After a crash the server replays from its last checkpoint.
   func missingWAL(_ report: CopyReport, _ connection: Connection) throws(HookEnd) -> String? {
     // The files come first, because a checkpoint may remove some meanwhile.
-    let present = wal.segments
+    let present = cluster.wal.segments
     guard let end = report.history?.end,
       let redo = UInt64(lsn: try connection.row("select redo_lsn from pg_control_checkpoint()")[0])
     else { return nil }
     // A leader creates its current segment anew, with zeros where the WAL was.
-    let size = wal.segmentSize
+    let size = cluster.wal.segmentSize
     let whole = present.filter { segment in
       let start = segment.start(size: size)
       return report.role != .leader || start + size <= redo || start >= end
-        || wal.page(at: start, in: segment, size: size) != nil
+        || cluster.wal.page(at: start, in: segment, size: size) != nil
     }
     guard let number = missingSegment(from: redo, to: end, among: whole) else { return nil }
     return "the WAL segment …\(number) was removed, so the server would not survive a crash before its next checkpoint"

@@ -4,8 +4,8 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
-  private var syncFile: String { "\(configuration)/conf.d/afloat-sync.conf" }
+extension RoleHooks {
+  private var syncFile: String { "\(cluster.configuration)/conf.d/afloat-sync.conf" }
   private static let waitsMark = "# Commits wait for copies.\n"
 
   /// Whether the server's checkpointer is sure to know that commits wait. Sessions wait for no copy until it does.
@@ -17,30 +17,34 @@ extension DebianCluster {
   func setAcknowledging(_ names: String, replicas: [String] = [], isKnown: Bool) throws(HookEnd) {
     var text =
       (isKnown && !names.isEmpty ? Self.waitsMark : "") + ServerSettings.line("synchronous_standby_names", names)
-    if terms.version >= 17, settings["wal_level"] == "logical" {
-      text += ServerSettings.line("synchronized_standby_slots", replicas.map(Self.slot).joined(separator: ","))
+    if cluster.terms.version >= 17, cluster.settings["wal_level"] == "logical" {
+      text += ServerSettings.line(
+        "synchronized_standby_slots", replicas.map(ReplicationSlots.slot).joined(separator: ","))
     }
-    try write(syncFile, text, mode: 0o644)
-    session.acknowledging = names
+    try cluster.write(syncFile, text, mode: 0o644)
+    cluster.session.acknowledging = names
     pin(names)
   }
 
   private static let listName = "synchronous_standby_names"
 
   private func lists(in path: String) -> [String] {
-    lines(of: path).compactMap { ServerSettings.setting(in: Array($0.utf8)[...]) }.filter { $0.name == Self.listName }
-      .map(\.value)
+    cluster.lines(of: path).compactMap { ServerSettings.setting(in: Array($0.utf8)[...]) }.filter {
+      $0.name == Self.listName
+    }
+    .map(\.value)
   }
 
   /// The list stands in two files, so it outlasts a purge of conf.d as well as `ALTER SYSTEM RESET`. True if one had to be restored.
   func restoreAcknowledging() throws(HookEnd) -> Bool {
-    guard hasData, !isSwapping, Files.exists(passwordFile) else { return false }
-    let pinned = lists(in: automaticFile).last
+    guard cluster.hasData, !cluster.dataCopy.isSwapping, Files.exists(cluster.passwordFile) else { return false }
+    let pinned = lists(in: cluster.settingsFiles.automaticFile).last
     // A restore of the configuration directory brings back an earlier list. Afloat itself would have changed both files.
-    if let names = lists(in: syncFile).last, names == pinned || pinned == nil || pinned != session.acknowledging {
+    if let names = lists(in: syncFile).last, names == pinned || pinned == nil || pinned != cluster.session.acknowledging
+    {
       return pin(names)
     }
-    guard let names = session.acknowledging ?? pinned, Files.exists(pinMark) else {
+    guard let names = cluster.session.acknowledging ?? pinned, Files.exists(pinMark) else {
       return false
     }
     do { try Files.makeDirectories(Files.parent(of: syncFile), mode: 0o755) } catch { throw .tryAgain("\(error)") }
@@ -50,23 +54,26 @@ extension DebianCluster {
   }
 
   /// Until it exists, a list in postgresql.auto.conf is the operator's.
-  private var pinMark: String { "\(configuration)/afloat.synchronous" }
+  private var pinMark: String { "\(cluster.configuration)/afloat.synchronous" }
 
   /// postgresql.auto.conf wins over every file of the operator. True if it had another list.
   @discardableResult
   private func pin(_ names: String) -> Bool {
-    _ = try? write(pinMark, "", mode: 0o644)
-    guard hasData, lists(in: automaticFile) != (names.isEmpty ? [] : [names]) else { return false }
-    let all = (read(automaticFile) ?? []).split(separator: UInt8(ascii: "\n"))
+    _ = try? cluster.write(pinMark, "", mode: 0o644)
+    guard cluster.hasData, lists(in: cluster.settingsFiles.automaticFile) != (names.isEmpty ? [] : [names]) else {
+      return false
+    }
+    let all = (cluster.read(cluster.settingsFiles.automaticFile) ?? []).split(separator: UInt8(ascii: "\n"))
     func isList(_ line: ArraySlice<UInt8>) -> Bool { ServerSettings.setting(in: line)?.name == Self.listName }
     let own = names.isEmpty ? [] : Array(ServerSettings.line(Self.listName, names).utf8)
-    if (try? write(
-      automaticFile, all.filter { !isList($0) }.flatMap { Array($0) + [10] } + own, mode: 0o600, isTheirs: true)) != nil
+    if (try? cluster.write(
+      cluster.settingsFiles.automaticFile, all.filter { !isList($0) }.flatMap { Array($0) + [10] } + own, mode: 0o600,
+      isTheirs: true)) != nil
     {
       return true
     }
     // A full disk has no room for a new file, so the earlier list becomes a comment.
-    let file = account.acting { open(automaticFile, O_WRONLY | O_CLOEXEC) }
+    let file = cluster.account.acting { open(cluster.settingsFiles.automaticFile, O_WRONLY | O_CLOEXEC) }
     guard file >= 0 else { return false }
     defer { close(file) }
     return all.filter(isList).count { pwrite(file, "#", 1, off_t($0.startIndex)) == 1 } > 0
@@ -74,7 +81,7 @@ extension DebianCluster {
 
   /// A setting that lets a leader acknowledge writes alone, in words. A changed list of replicas is restored, also during a pause.
   func settingAgainstCopies(_ connection: Connection) throws(HookEnd) -> String? {
-    if (try? restoreAcknowledging()) == true { reload() }
+    if (try? restoreAcknowledging()) == true { cluster.settingsFiles.reload() }
     guard commitsWait else { return nil }
     if let stranger = try foreignSynchronousReceiver(connection) { return stranger }
     let rows = try connection.ask(
@@ -102,8 +109,8 @@ extension DebianCluster {
     if let row = found.first?.map({ $0 ?? "" }) {
       let message =
         "a receiver at \(row[1]) calls itself \(row[0]), and would count as synchronous: change its application_name"
-      session.stranger = (message, Clock.monotonic + Self.strangerReportTime)
+      cluster.session.stranger = (message, Clock.monotonic + Self.strangerReportTime)
     }
-    return session.stranger.flatMap { Clock.monotonic < $0.until ? $0.message : nil }
+    return cluster.session.stranger.flatMap { Clock.monotonic < $0.until ? $0.message : nil }
   }
 }

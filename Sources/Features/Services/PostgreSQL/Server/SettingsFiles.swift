@@ -5,7 +5,9 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+struct SettingsFiles {
+  let cluster: DebianCluster
+
   /// Safety and replication need these. A server that restarts by itself would show writes that no replica has.
   static let required = [
     ("listen_addresses", "*"), ("hot_standby", "on"), ("wal_log_hints", "on"), ("restart_after_crash", "off"),
@@ -18,26 +20,29 @@ extension DebianCluster {
 
   /// A large database writes much WAL while a new copy replays, so a large disk keeps more. Powers of two keep the value steady.
   private var slotLimitInGibibytes: UInt64 {
-    let room = (Files.freeBytes(in: wal.path) ?? 0) + UInt64(wal.segments.count) * wal.segmentSize
+    let room =
+      (Files.freeBytes(in: cluster.wal.path) ?? 0) + UInt64(cluster.wal.segments.count) * cluster.wal.segmentSize
     return 1 << (63 - max(4, (room / 4) >> 30).leadingZeroBitCount)
   }
 
-  private var directory: String { "\(configuration)/conf.d" }
+  private var directory: String { "\(cluster.configuration)/conf.d" }
   var accessFile: String {
-    let named = settings["hba_file"] ?? "\(configuration)/pg_hba.conf"
+    let named = cluster.settings["hba_file"] ?? "\(cluster.configuration)/pg_hba.conf"
     return (try? Files.resolved(named)) ?? named
   }
 
   /// Writes everything but who leads, and tells a running server. Debian must not start the server at boot: it may be an old leader.
   func prepare() throws(HookEnd) {
-    if !Files.exists(passwordFile) { try noteFormerSlot() }
-    try write("\(configuration)/start.conf", "manual\n", mode: 0o644)
-    try write(passwordFile, "*:*:*:\(Self.role):\(terms.secret)\n", mode: 0o600, isTheirs: true)
+    if !Files.exists(cluster.passwordFile) { try cluster.slots.noteFormerSlot() }
+    try cluster.write("\(cluster.configuration)/start.conf", "manual\n", mode: 0o644)
+    try cluster.write(
+      cluster.passwordFile, "*:*:*:\(DebianCluster.role):\(cluster.terms.secret)\n", mode: 0o600, isTheirs: true)
     let changes = try [
-      includeDirectory(), writeConfiguredSettings(), writeOwnSettings(), overrideKeptWAL(), restoreAcknowledging(),
+      includeDirectory(), writeConfiguredSettings(), writeOwnSettings(), overrideKeptWAL(),
+      cluster.roles.restoreAcknowledging(),
       writeAccess(),
     ]
-    guard changes.contains(true), postmaster != nil else { return }
+    guard changes.contains(true), cluster.postmaster != nil else { return }
     reload()
     // The sessions learn of it a moment later.
     Threads.sleep(.milliseconds(50))
@@ -46,17 +51,20 @@ extension DebianCluster {
   /// A replaced postgresql.conf may lack Debian's line.
   private func includeDirectory() throws(HookEnd) -> Bool {
     let resolved = try? Files.resolved(directory)
-    if resolved != nil, settings.directories.contains(where: { (try? Files.resolved($0)) == resolved }) { return false }
+    if resolved != nil, cluster.settings.directories.contains(where: { (try? Files.resolved($0)) == resolved }) {
+      return false
+    }
     do {
       try Files.makeDirectories(directory, mode: 0o755)
       var again = ServerSettings()
-      again.read("\(configuration)/postgresql.conf")
+      again.read("\(cluster.configuration)/postgresql.conf")
       if again.directories.contains(directory) { return true }
-      try account.acting {
-        try Files.openToAppend("\(configuration)/postgresql.conf").writeAll(Array("\ninclude_dir = 'conf.d'\n".utf8))
+      try cluster.account.acting {
+        try Files.openToAppend("\(cluster.configuration)/postgresql.conf").writeAll(
+          Array("\ninclude_dir = 'conf.d'\n".utf8))
       }
     } catch { throw .tryAgain("postgresql.conf needs the line include_dir = 'conf.d': \(error)") }
-    session.notify("added include_dir = 'conf.d' to \(configuration)/postgresql.conf")
+    cluster.session.notify("added include_dir = 'conf.d' to \(cluster.configuration)/postgresql.conf")
     return true
   }
 
@@ -68,21 +76,23 @@ extension DebianCluster {
 
   private func writeOwnSettings() throws(HookEnd) -> Bool {
     var all = Self.required.map { name, value in
-      let own = settings.operatorsEntry(name)?.value
+      let own = cluster.settings.operatorsEntry(name)?.value
       return (
         name, name == "listen_addresses" && own.map { Self.satisfies(name, $0, value) } ?? false ? own ?? value : value
       )
     }
     let limit = "\(slotLimitInGibibytes)GB"
     all +=
-      (Self.defaults + [("max_slot_wal_keep_size", limit), ("wal_keep_size", keepsWALForRewind ? limit : "512MB")])
+      (Self.defaults + [
+        ("max_slot_wal_keep_size", limit), ("wal_keep_size", cluster.dataCopy.keepsWALForRewind ? limit : "512MB"),
+      ])
       .filter { name, _ in
-        settings.operatorsEntry(name) == nil && !configuredSettings.contains { $0.name == name }
+        cluster.settings.operatorsEntry(name) == nil && !configuredSettings.contains { $0.name == name }
       }
     // Checkpoints must not remove segments that wait for the archive.
-    if !owedSegments.isEmpty { all.append(("wal_keep_size", Self.keepAll)) }
+    if !cluster.archive.owedSegments.isEmpty { all.append(("wal_keep_size", WALArchive.keepAll)) }
     // A standby would stop at the target of an earlier restore, and promote itself.
-    let targets = settings.entries.filter {
+    let targets = cluster.settings.entries.filter {
       $0.name.hasPrefix("recovery_target") && !$0.isAfloats && $0.file != automaticFile
     }
     let usual = [
@@ -90,56 +100,57 @@ extension DebianCluster {
     ]
     all += Set(targets.map(\.name)).sorted().map { ($0, usual[$0] ?? "") }
     let text = "# Written by Afloat.\n" + all.map(ServerSettings.line).joined()
-    return try write("\(directory)/afloat.conf", text, mode: 0o644)
+    return try cluster.write("\(directory)/afloat.conf", text, mode: 0o644)
   }
 
   private var settingsFile: String { "\(directory)/afloat-settings.conf" }
 
   /// A hook that an operator runs by hand does not know the configuration, and keeps the file.
   var configuredSettings: [(name: String, value: String)] {
-    terms.settings ?? settings.entries.filter { $0.file == settingsFile }.map { ($0.name, $0.value) }
+    cluster.terms.settings ?? cluster.settings.entries.filter { $0.file == settingsFile }.map { ($0.name, $0.value) }
   }
 
   /// A wrong setting would keep every node from starting, so PostgreSQL judges the list first, and the last good one stays.
   private func writeConfiguredSettings() throws(HookEnd) -> Bool {
-    guard let wanted = terms.settings else { return false }
+    guard let wanted = cluster.terms.settings else { return false }
     let text = wanted.map { ServerSettings.line($0.name, $0.value) }.joined()
-    if text != session.refusedSettings?.text || text.isEmpty { session.refusedSettings = nil }
-    guard session.refusedSettings == nil, Array(text.utf8) != (try? Files.read(settingsFile)) ?? [] else {
+    if text != cluster.session.refusedSettings?.text || text.isEmpty { cluster.session.refusedSettings = nil }
+    guard cluster.session.refusedSettings == nil, Array(text.utf8) != (try? Files.read(settingsFile)) ?? [] else {
       return false
     }
     for (name, list) in wanted where name.hasSuffix("_preload_libraries") {
-      guard let missing = missingLibraries(in: list, inPlugins: name == "local_preload_libraries").first else {
+      guard let missing = cluster.process.missingLibraries(in: list, inPlugins: name == "local_preload_libraries").first
+      else {
         continue
       }
       // No text is remembered, so the list applies as soon as the library is there.
-      session.refusedSettings = ("", missing)
+      cluster.session.refusedSettings = ("", missing)
       return false
     }
     do throws(HookEnd) {
-      if let obstacle = obstacles(among: { name in wanted.last { $0.name == name }?.value }).first {
+      if let obstacle = cluster.process.obstacles(among: { name in wanted.last { $0.name == name }?.value }).first {
         throw .notHere(obstacle)
       }
-      let file = ["--config-file=/dev/null", "-D", configuration]
-      try runTool("postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] })
+      let file = ["--config-file=/dev/null", "-D", cluster.configuration]
+      try cluster.runTool("postgres", ["-C", "port"] + file + wanted.flatMap { ["-c", "\($0.name)=\($0.value)"] })
     } catch {
-      session.refusedSettings = (text, error.reason)
+      cluster.session.refusedSettings = (text, error.reason)
       return false
     }
-    return try write(settingsFile, text, mode: 0o640, isTheirs: true)
+    return try cluster.write(settingsFile, text, mode: 0o640, isTheirs: true)
   }
 
   private func writeAccess() throws(HookEnd) -> Bool {
     let path = accessFile
-    let members = terms.members.sorted { $0.key < $1.key }.map(\.value)
+    let members = cluster.terms.members.sorted { $0.key < $1.key }.map(\.value)
     // A program that replaces the file in place may be half done.
     for _ in 0..<5 {
-      guard let before = read(path) else { throw .notHere("\(path) cannot be read") }
+      guard let before = cluster.read(path) else { throw .notHere("\(path) cannot be read") }
       let rules = AccessRules(before)
-      let wanted = rules.file(members: members, configured: terms.accessRules ?? rules.configured)
+      let wanted = rules.file(members: members, configured: cluster.terms.accessRules ?? rules.configured)
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
-      if read(path) == before { return try write(path, wanted, mode: 0o640, isTheirs: true) }
+      if cluster.read(path) == before { return try cluster.write(path, wanted, mode: 0o640, isTheirs: true) }
     }
     throw .tryAgain("\(path) keeps changing")
   }
@@ -148,19 +159,21 @@ extension DebianCluster {
 
   /// The time-out holds for this connection alone, so logical consumers keep the operator's. Slot synchronisation needs the database.
   func source(_ peer: Peer?) -> String {
-    peer.map { access(to: $0, as: terms.node.text) + " dbname=postgres options=-cwal_sender_timeout=5s" } ?? ""
+    peer.map {
+      cluster.access(to: $0, as: cluster.terms.node.text) + " dbname=postgres options=-cwal_sender_timeout=5s"
+    } ?? ""
   }
 
   /// Nil: follow nobody. True if that is new.
   @discardableResult
   func setSource(_ peer: Peer?, reconnectsLate: Bool = false) throws(HookEnd) -> Bool {
-    let slot = peer == nil ? "" : Self.slot(of: terms.node.text)
+    let slot = peer == nil ? "" : ReplicationSlots.slot(of: cluster.terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
     let retry = peer == nil || reconnectsLate ? "5s" : "100ms"
     let lines = [
       ("primary_conninfo", source(peer)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
     ]
-    return try write("\(directory)/afloat-source.conf", lines.map(ServerSettings.line).joined(), mode: 0o644)
+    return try cluster.write("\(directory)/afloat-source.conf", lines.map(ServerSettings.line).joined(), mode: 0o644)
   }
 
   /// Feedback holds back vacuum on the leader, so a replica synchronises slots only while the leader has some with `failover`.
@@ -168,7 +181,7 @@ extension DebianCluster {
     let path = "\(directory)/afloat-slots.conf"
     guard isOn || Files.exists(path) else { return }
     let text = isOn ? "sync_replication_slots = on\nhot_standby_feedback = on\n" : ""
-    if try write(path, text, mode: 0o644) { reload() }
+    if try cluster.write(path, text, mode: 0o644) { reload() }
   }
 
   // MARK: Applying
@@ -178,18 +191,18 @@ extension DebianCluster {
     let isSet = "current_setting('\(name)') = '\(value)'"
     // Settings of the server's own file win over Afloat's; a copy brings them along.
     for own in ["primary_conninfo", "primary_slot_name"]
-    where settings.entry(own)?.file == automaticFile {
+    where cluster.settings.entry(own)?.file == automaticFile {
       try connection.ask("alter system reset \(own)")
     }
     reload()
     if try connection.wait(until: isSet, within: .seconds(2)) { return }
-    let other = settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) sets it too" }
-    let errors = try configurationErrors(connection)
+    let other = cluster.settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) sets it too" }
+    let errors = try cluster.process.configurationErrors(connection)
     throw .tryAgain(
       "PostgreSQL does not take \(name) from \(directory): \(errors.first ?? other ?? "its reload is slow")")
   }
 
   func reload() {
-    if let pid = postmaster { kill(pid, SIGHUP) }
+    if let pid = cluster.postmaster { kill(pid, SIGHUP) }
   }
 }

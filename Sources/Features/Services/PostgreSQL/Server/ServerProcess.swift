@@ -4,26 +4,28 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+struct ServerProcess {
+  let cluster: DebianCluster
+
   /// Always as a follower: only `promote` makes a leader. Returns when it answers.
   func startFollowing() throws(HookEnd) {
     try waitForPackage()
     try killLeftovers()
     // The next hook prepares the directory in which the server will start.
     if let error = directoryErrors.first { throw .tryAgain(error) }
-    try finishSwap()
-    try forgetLaterTimelines()
-    if !Files.exists("\(data)/standby.signal") {
-      try noteLeadersSlots()
-      try keepWALForRewind(true)
+    try cluster.dataCopy.finishSwap()
+    try cluster.forgetLaterTimelines()
+    if !Files.exists("\(cluster.data)/standby.signal") {
+      try cluster.slots.noteLeadersSlots()
+      try cluster.dataCopy.keepWALForRewind(true)
     }
-    try write("\(data)/standby.signal", "", mode: 0o600, isTheirs: true)
+    try cluster.write("\(cluster.data)/standby.signal", "", mode: 0o600, isTheirs: true)
     // No write after a promotion is acknowledged alone before `sync` has said so.
-    try setAcknowledging("ANY 1 (*)", isKnown: true)
+    try cluster.roles.setAcknowledging("ANY 1 (*)", isKnown: true)
     // A new copy has brought the leader's postgresql.auto.conf along.
-    let fresh = try DebianCluster(terms, session)
-    try fresh.keepArchiveBacklog()
-    try fresh.addTemporarySettings()
+    let fresh = try DebianCluster(cluster.terms, cluster.session)
+    try fresh.archive.keepArchiveBacklog()
+    try fresh.settingsFiles.addTemporarySettings()
     try start()
   }
 
@@ -31,37 +33,37 @@ extension DebianCluster {
   func start() throws(HookEnd) {
     // Debian's unit waits for ever for a server that did not start.
     for words in [["kill", "--signal=KILL"], ["stop"], ["reset-failed"]] {
-      _ = try? Self.run("/usr/bin/systemctl", words + [unit], within: .seconds(5))
+      _ = try? DebianCluster.run("/usr/bin/systemctl", words + [cluster.unit], within: .seconds(5))
     }
     // An operator who stops both units is about to work on the files.
-    let agent = try? Self.run(
+    let agent = try? DebianCluster.run(
       "/usr/bin/systemctl", ["show", "--property=ActiveState", "--value", "afloat.service"], within: .seconds(5))
     if agent == "deactivating\n" { throw .tryAgain("the agent is stopping") }
-    try Self.run("/usr/bin/systemctl", ["start", "--no-block", unit], within: .seconds(5))
+    try DebianCluster.run("/usr/bin/systemctl", ["start", "--no-block", cluster.unit], within: .seconds(5))
     try waitForAnswer()
   }
 
   /// - Parameter orClosed: it is enough that a standby has replayed all its WAL.
   func waitForAnswer(orClosed: Bool = true) throws(HookEnd) {
     let deadline = Clock.monotonic + .seconds(20)
-    var reason = "it did not start: see journalctl -u \(unit) and /var/log/postgresql"
+    var reason = "it did not start: see journalctl -u \(cluster.unit) and /var/log/postgresql"
     var lookAt = Clock.monotonic + .seconds(1)
     while Clock.monotonic < deadline {
       Threads.sleep(.milliseconds(20))
-      guard postmaster != nil else {
+      guard cluster.postmaster != nil else {
         guard Clock.monotonic >= lookAt else { continue }
         if let failure = startFailure {
-          throw .tryAgain("PostgreSQL does not start: \(failure) (journalctl -u \(unit))")
+          throw .tryAgain("PostgreSQL does not start: \(failure) (journalctl -u \(cluster.unit))")
         }
         lookAt = Clock.monotonic + .milliseconds(500)
         continue
       }
       do throws(HookEnd) {
-        _ = try connect()
+        _ = try cluster.connect()
         return
       } catch { reason = error.reason }
       guard orClosed, Clock.monotonic >= lookAt else { continue }
-      if staysClosed { return }
+      if cluster.roles.staysClosed { return }
       lookAt = Clock.monotonic + .milliseconds(500)
     }
     throw .tryAgain(reason)
@@ -69,9 +71,11 @@ extension DebianCluster {
 
   /// The server's last complaints, once systemd has given up its unit.
   private var startFailure: String? {
-    guard (try? Self.run("/usr/bin/systemctl", ["is-failed", unit], within: .seconds(2))) != nil else { return nil }
-    let journal = try? Self.run(
-      "/usr/bin/journalctl", ["--unit=\(unit)", "--lines=20", "--output=cat"], within: .seconds(2))
+    guard (try? DebianCluster.run("/usr/bin/systemctl", ["is-failed", cluster.unit], within: .seconds(2))) != nil else {
+      return nil
+    }
+    let journal = try? DebianCluster.run(
+      "/usr/bin/journalctl", ["--unit=\(cluster.unit)", "--lines=20", "--output=cat"], within: .seconds(2))
     let complaints = (journal ?? "").split(separator: "\n").filter { line in
       !line.contains("starting up")
         && ["FATAL:", "DETAIL:", " in file ", "Error: invalid", "Error: Could not"].contains { line.contains($0) }
@@ -80,14 +84,14 @@ extension DebianCluster {
     return words.isEmpty ? "its unit has failed" : words.joined(separator: "; ")
   }
 
-  var logFile: String { "/var/log/postgresql/postgresql-\(terms.version)-\(terms.cluster).log" }
+  var logFile: String { "/var/log/postgresql/postgresql-\(cluster.terms.version)-\(cluster.terms.cluster).log" }
   private static let logTailSize = 16 << 10
   private static let crashReportTime = TimeSpan.seconds(30)
 
   /// A replica starts well, and exits at a record that it cannot replay. Only its log tells why.
   var replayError: String? {
     guard Files.age(of: logFile) ?? Self.crashReportTime < Self.crashReportTime else { return nil }
-    let file = account.acting { open(logFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK) }
+    let file = cluster.account.acting { open(logFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK) }
     guard file >= 0 else { return nil }
     defer { close(file) }
     var tail = [UInt8](repeating: 0, count: Self.logTailSize)
@@ -102,8 +106,9 @@ extension DebianCluster {
   /// A server that starts between the package's stop and its new files would run the old program with the new libraries.
   func waitForPackage() throws(HookEnd) {
     guard ["lock-frontend", "lock"].contains(where: { Self.isLocked("/var/lib/dpkg/\($0)") }) else { return }
-    let package = "postgresql-\(terms.version)"
-    let state = try? Self.run("/usr/bin/dpkg-query", ["-W", "-f=${db:Status-Status}", package], within: .seconds(3))
+    let package = "postgresql-\(cluster.terms.version)"
+    let state = try? DebianCluster.run(
+      "/usr/bin/dpkg-query", ["-W", "-f=${db:Status-Status}", package], within: .seconds(3))
     if ["half-installed", "half-configured", "unpacked"].contains(state) {
       throw .tryAgain("dpkg is replacing \(package)")
     }
@@ -124,7 +129,7 @@ extension DebianCluster {
   private var processes: [Int32] {
     Files.entries(of: "/proc").compactMap { Int32($0) }.filter { pid in
       (try? Files.read("/proc/\(pid)/comm"))?.starts(with: "postgres".utf8) ?? false
-        && (try? Files.resolved("/proc/\(pid)/cwd")) == data
+        && (try? Files.resolved("/proc/\(pid)/cwd")) == cluster.data
     }
   }
 
@@ -155,10 +160,10 @@ extension DebianCluster {
 
   /// In order, a leader's followers get everything first. Otherwise it ends at once, and replays at its next start.
   func stop(inOrder: Bool, within limit: TimeSpan = .seconds(10)) throws(HookEnd) {
-    guard let pid = postmaster else { return }
+    guard let pid = cluster.postmaster else { return }
     if inOrder, shutDown(within: limit), waitForEnd(limit) { return }
     // A killed archive command may leave half a file in the archive.
-    if onlyArchives(pid), let control = ControlFile(in: data),
+    if onlyArchives(pid), let control = ControlFile(in: cluster.data),
       Clock.unixNanoseconds / 1_000_000_000 - control.changedAt < Self.archiverGracePeriod
     {
       if waitForEnd(.seconds(2)) { return }
@@ -171,34 +176,34 @@ extension DebianCluster {
 
   /// A fast shutdown. True once the replicas have everything; the archiver may still finish its present file.
   func shutDown(within limit: TimeSpan) -> Bool {
-    guard let pid = postmaster else { return true }
-    takeOverArchiveBacklog()
+    guard let pid = cluster.postmaster else { return true }
+    cluster.archive.takeOverArchiveBacklog()
     kill(pid, SIGINT)
     let deadline = Clock.monotonic + limit
-    while postmaster != nil, !onlyArchives(pid) {
+    while cluster.postmaster != nil, !onlyArchives(pid) {
       if Clock.monotonic >= deadline { return false }
       // The shutdown would wait for logical consumers and backups, which the gate has cut off.
       for child in children(of: pid) where child.title.contains(": walsender ") {
-        if !child.title.contains(": walsender \(Self.role) ") { kill(child.pid, SIGTERM) }
+        if !child.title.contains(": walsender \(DebianCluster.role) ") { kill(child.pid, SIGTERM) }
       }
       // The shutdown checkpoint marks the owed files as ready again.
-      takeOverArchiveBacklog()
+      cluster.archive.takeOverArchiveBacklog()
       Threads.sleep(.milliseconds(3))
     }
     return true
   }
 
   private func onlyArchives(_ pid: Int32) -> Bool {
-    guard ControlFile(in: data)?.isShutDownPrimary ?? false else { return false }
+    guard ControlFile(in: cluster.data)?.isShutDownPrimary ?? false else { return false }
     // From PostgreSQL 18 on, the checkpointer and the I/O workers stay until the end.
-    let idle = [": logger"] + (terms.version >= 18 ? [": checkpointer", ": io worker"] : [])
+    let idle = [": logger"] + (cluster.terms.version >= 18 ? [": checkpointer", ": io worker"] : [])
     let titles = children(of: pid).map(\.title).filter { title in !idle.contains { title.contains($0) } }
     return !titles.isEmpty && titles.allSatisfy { $0.contains(": archiver") }
   }
 
   private func waitForEnd(_ limit: TimeSpan) -> Bool {
     let deadline = Clock.monotonic + limit
-    while postmaster != nil {
+    while cluster.postmaster != nil {
       if Clock.monotonic >= deadline { return false }
       Threads.sleep(.milliseconds(5))
     }

@@ -4,47 +4,47 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+extension DataCopy {
   /// All kept WAL together. The oldest directories make room, and a longer tail is kept up to this size.
   private static let divergedLimit: UInt64 = 1 << 30
 
   /// - Parameter fork: nil if unknown; then the newest segments stay.
   func keepDivergedWAL(from fork: UInt64?) throws(HookEnd) {
-    let size = wal.segmentSize
-    let written = wal.segments.filter { wal.page(at: $0.start(size: size), in: $0, size: size) != nil }
+    let size = cluster.wal.segmentSize
+    let written = cluster.wal.segments.filter { cluster.wal.page(at: $0.start(size: size), in: $0, size: size) != nil }
     let most = Int(max(1, Self.divergedLimit / size))
     let tail =
       fork.map { fork in written.filter { $0.start(size: size) + size > fork }.prefix(most) } ?? written.suffix(most)
     guard let last = tail.last else { return }
     // The name is the same for a second attempt on the same data.
-    let changedAt = Files.status(of: "\(wal.path)/\(last.name)")?.st_mtim.tv_sec ?? 0
-    let parent = "\(store)/diverged"
+    let changedAt = Files.status(of: "\(cluster.wal.path)/\(last.name)")?.st_mtim.tv_sec ?? 0
+    let parent = "\(cluster.store)/diverged"
     let directory = "\(parent)/\(changedAt)-\(last.name)"
     guard !Files.exists("\(directory)/\(last.name)") else { return }
     var count = tail.count
     for older in Files.entries(of: parent).sorted(by: >).map({ "\(parent)/\($0)" }) where older != directory {
       count += Files.entries(of: older).count
-      if count > most { try remove([older]) }
+      if count > most { try cluster.remove([older]) }
     }
-    try makeDirectory(directory)
-    for segment in tail { try keepCopy(of: "\(wal.path)/\(segment.name)", as: "\(directory)/\(segment.name)") }
-    session.notify("kept \(tail.count) segment\(tail.count == 1 ? "" : "s") of diverged WAL in \(directory)")
+    try cluster.makeDirectory(directory)
+    for segment in tail { try keepCopy(of: "\(cluster.wal.path)/\(segment.name)", as: "\(directory)/\(segment.name)") }
+    cluster.session.notify("kept \(tail.count) segment\(tail.count == 1 ? "" : "s") of diverged WAL in \(directory)")
   }
 
   /// The copy has its name only once it is whole and on the disk.
   func keepCopy(of path: String, as copy: String) throws(HookEnd) {
-    let needed = UInt64(Files.status(of: path)?.st_size ?? 0) + Self.leastRoom
-    guard Files.freeBytes(in: store) ?? .max >= needed else {
-      throw .notHere("\(store) has no room for WAL that only this node has, so the data here stays as it is")
+    let needed = UInt64(Files.status(of: path)?.st_size ?? 0) + ServerProcess.leastRoom
+    guard Files.freeBytes(in: cluster.store) ?? .max >= needed else {
+      throw .notHere("\(cluster.store) has no room for WAL that only this node has, so the data here stays as it is")
     }
-    try runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])
+    try cluster.runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])
     try move("\(copy).new", to: copy)
     try? Files.synchronizeDirectory(of: copy)
   }
 
   /// Renames as PostgreSQL's user.
   func move(_ path: String, to other: String) throws(HookEnd) {
-    do { try account.acting { () throws(SystemError) in try Files.rename(path, to: other) } } catch {
+    do { try cluster.account.acting { () throws(SystemError) in try Files.rename(path, to: other) } } catch {
       throw .tryAgain("\(error)")
     }
   }

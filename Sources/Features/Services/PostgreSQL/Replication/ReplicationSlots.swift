@@ -4,7 +4,9 @@ internal import Glibc
 internal import Kernel
 internal import Primitives
 
-extension DebianCluster {
+struct ReplicationSlots {
+  let cluster: DebianCluster
+
   /// Slots have fewer letters than nodes: two names that fall together share one, and then only one of them can stream.
   static func slot(of node: String) -> String {
     "afloat_"
@@ -20,7 +22,7 @@ extension DebianCluster {
       """
       select slot_name, active, restart_lsn is null, wal_status = 'lost' from pg_replication_slots where slot_type = 'physical'
       """)
-    let wanted = terms.members.keys.filter { $0 != terms.node }.map { Self.slot(of: $0.text) }
+    let wanted = cluster.terms.members.keys.filter { $0 != cluster.terms.node }.map { Self.slot(of: $0.text) }
     for slot in there.compactMap({ $0[0] }) where slot.hasPrefix(Self.slot(of: "")) && !wanted.contains(slot) {
       drop(slot: slot, connection)
     }
@@ -45,12 +47,13 @@ extension DebianCluster {
 
   // MARK: Slots that a former leader leaves behind
 
-  var leadersSlotsFile: String { "\(configuration)/afloat.slots" }
+  var leadersSlotsFile: String { "\(cluster.configuration)/afloat.slots" }
 
   /// The state file of each logical slot, by name.
   var logicalSlotFiles: [(name: String, state: SlotFile)] {
-    Files.entries(of: "\(data)/pg_replslot").sorted().compactMap { name in
-      guard SlotFile.isName(name), let bytes = try? Files.read("\(data)/pg_replslot/\(name)/state", limit: 4096) else {
+    Files.entries(of: "\(cluster.data)/pg_replslot").sorted().compactMap { name in
+      guard SlotFile.isName(name), let bytes = try? Files.read("\(cluster.data)/pg_replslot/\(name)/state", limit: 4096)
+      else {
         return nil
       }
       return SlotFile(logical: bytes).map { (name, $0) }
@@ -60,37 +63,39 @@ extension DebianCluster {
   /// A standby may have logical slots of its own, so the names tell which ones are from its time as the leader.
   func noteLeadersSlots() throws(HookEnd) {
     let names = logicalSlotFiles.map(\.name)
-    if !names.isEmpty { try write(leadersSlotsFile, names.map { "\($0)\n" }.joined(), mode: 0o644) }
+    if !names.isEmpty { try cluster.write(leadersSlotsFile, names.map { "\($0)\n" }.joined(), mode: 0o644) }
   }
 
   func forgetLeadersSlots() throws(HookEnd) {
-    if Files.exists(leadersSlotsFile) { try remove([leadersSlotsFile]) }
+    if Files.exists(leadersSlotsFile) { try cluster.remove([leadersSlotsFile]) }
   }
 
   /// Once another node has led, such a slot only holds WAL, and its catalog rows may be gone. PostgreSQL 15 has no others on a standby.
   func dropLeadersSlots(_ connection: Connection) throws(HookEnd) {
-    let noted = lines(of: leadersSlotsFile)
-    guard terms.version < 16 ? !logicalSlotFiles.isEmpty : !noted.isEmpty else { return try forgetLeadersSlots() }
-    let stale = try logicalSlots(connection, where: terms.version >= 17 ? "not synced" : "true")
-    for slot in stale where terms.version < 16 || noted.contains(slot) { drop(slot: slot, connection) }
+    let noted = cluster.lines(of: leadersSlotsFile)
+    guard cluster.terms.version < 16 ? !logicalSlotFiles.isEmpty : !noted.isEmpty else {
+      return try forgetLeadersSlots()
+    }
+    let stale = try logicalSlots(connection, where: cluster.terms.version >= 17 ? "not synced" : "true")
+    for slot in stale where cluster.terms.version < 16 || noted.contains(slot) { drop(slot: slot, connection) }
     try forgetLeadersSlots()
   }
 
-  private var ownSlotsFile: String { "\(store)/own-slots" }
+  private var ownSlotsFile: String { "\(cluster.store)/own-slots" }
 
   /// Of a leader, for the day when its data is restored.
   func rememberOwnSlots() throws(HookEnd) {
     let names = logicalSlotFiles.map(\.name)
     guard !names.isEmpty || Files.exists(ownSlotsFile) else { return }
-    try makeDirectory(store)
-    try write(ownSlotsFile, names.map { "\($0)\n" }.joined(), mode: 0o600)
+    try cluster.makeDirectory(cluster.store)
+    try cluster.write(ownSlotsFile, names.map { "\($0)\n" }.joined(), mode: 0o600)
   }
 
   /// After an accepted loss a consumer may be ahead of the data, and would skip changes unnoticed.
   func dropUnsoundSlots(_ connection: Connection) throws(HookEnd) {
     let names = try logicalSlots(connection)
     // A restored backup has no slots at all.
-    try noteLost(Set(names + lines(of: ownSlotsFile)).sorted())
+    try noteLost(Set(names + cluster.lines(of: ownSlotsFile)).sorted())
     for name in names {
       try connection.ask(
         "select pg_terminate_backend(active_pid, 1000) from pg_replication_slots where slot_name = '\(name)'")
@@ -100,12 +105,12 @@ extension DebianCluster {
 
   // MARK: Lost slots
 
-  private var lostSlotsFile: String { "\(store)/lost-slots" }
+  private var lostSlotsFile: String { "\(cluster.store)/lost-slots" }
   private static let lossWarningTime = TimeSpan.seconds(24 * 3600)
 
   /// The slots that this node's last promotion lost, for a day.
   var lostSlots: [String] {
-    Files.age(of: lostSlotsFile) ?? .zero < Self.lossWarningTime ? lines(of: lostSlotsFile) : []
+    Files.age(of: lostSlotsFile) ?? .zero < Self.lossWarningTime ? cluster.lines(of: lostSlotsFile) : []
   }
 
   static func loss(of slot: String) -> String {
@@ -114,44 +119,45 @@ extension DebianCluster {
 
   func noteLost(_ names: [String]) throws(HookEnd) {
     guard !names.isEmpty else { return }
-    for name in names { session.notify(Self.loss(of: name)) }
-    try makeDirectory(store)
-    try write(lostSlotsFile, Set(names + lostSlots).sorted().map { "\($0)\n" }.joined(), mode: 0o600)
+    for name in names { cluster.session.notify(Self.loss(of: name)) }
+    try cluster.makeDirectory(cluster.store)
+    try cluster.write(lostSlotsFile, Set(names + lostSlots).sorted().map { "\($0)\n" }.joined(), mode: 0o600)
   }
 
   // MARK: What a replica knows of its leader
 
-  private var leaderFile: String { "\(store)/leader" }
+  private var leaderFile: String { "\(cluster.store)/leader" }
 
   /// On the disk, since all nodes may lose power before this one is promoted.
   func remember(_ leader: LeaderFacts) throws(HookEnd) {
     // The new leader knows only the slots that it saw as a replica.
-    for name in lines(of: ownSlotsFile) where !leader.logicalSlots.contains(name) {
-      session.notify(Self.loss(of: name))
+    for name in cluster.lines(of: ownSlotsFile) where !leader.logicalSlots.contains(name) {
+      cluster.session.notify(Self.loss(of: name))
     }
-    discard(ownSlotsFile)
-    let unarchived = archiveCommand == nil ? nil : leader.unarchived
+    cluster.discard(ownSlotsFile)
+    let unarchived = cluster.archive.archiveCommand == nil ? nil : leader.unarchived
     guard unarchived != nil || !leader.logicalSlots.isEmpty || Files.exists(leaderFile) else { return }
-    try makeDirectory(store)
-    try write(leaderFile, ([unarchived?.name ?? ""] + leader.logicalSlots).map { "\($0)\n" }.joined(), mode: 0o600)
-    if Files.exists(lostSlotsFile) { try remove([lostSlotsFile]) }
+    try cluster.makeDirectory(cluster.store)
+    try cluster.write(
+      leaderFile, ([unarchived?.name ?? ""] + leader.logicalSlots).map { "\($0)\n" }.joined(), mode: 0o600)
+    if Files.exists(lostSlotsFile) { try cluster.remove([lostSlotsFile]) }
   }
 
   /// Before a promotion. The last leader may have failed before this node saw it, and its slots came from here.
   func expectOwnSlots() throws(HookEnd) {
-    let (own, known) = (lines(of: ownSlotsFile), lines(of: leaderFile))
+    let (own, known) = (cluster.lines(of: ownSlotsFile), cluster.lines(of: leaderFile))
     guard !own.isEmpty else { return }
     let slots = Set(known.dropFirst() + own).sorted()
-    try write(leaderFile, ([known.first ?? ""] + slots).map { "\($0)\n" }.joined(), mode: 0o600)
+    try cluster.write(leaderFile, ([known.first ?? ""] + slots).map { "\($0)\n" }.joined(), mode: 0o600)
   }
 
   /// Once after a promotion: takes over the previous leader's archive backlog, and names the slots that are gone.
   func inherit(_ connection: Connection) throws(HookEnd) {
-    let known = lines(of: leaderFile)
+    let known = cluster.lines(of: leaderFile)
     guard let first = known.first else { return }
-    if let unarchived = Segment(first) { try oweSegments(from: unarchived) }
+    if let unarchived = Segment(first) { try cluster.archive.oweSegments(from: unarchived) }
     let present = try logicalSlots(connection)
     try noteLost(known.dropFirst().filter { !present.contains($0) })
-    try remove([leaderFile])
+    try cluster.remove([leaderFile])
   }
 }

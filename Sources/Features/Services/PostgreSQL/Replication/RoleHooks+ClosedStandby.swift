@@ -13,33 +13,37 @@ struct ClosedPosition {
   var hasMarks: Bool
 }
 
-extension DebianCluster {
+extension RoleHooks {
   /// It runs, and admits no session.
-  var isClosedStandby: Bool { runsAsFollower && serverStatus == "starting" || isLockedStandby }
+  var isClosedStandby: Bool { cluster.runsAsFollower && cluster.serverStatus == "starting" || isLockedStandby }
 
-  private var isLockedStandby: Bool { runsAsFollower && session.lockedPostmaster == postmaster || keepsSessionsWaiting }
+  private var isLockedStandby: Bool {
+    cluster.runsAsFollower && cluster.session.lockedPostmaster == cluster.postmaster || keepsSessionsWaiting
+  }
 
   /// The titles of sessions that wait for a lock before their first statement.
   private static let waits = ["startup waiting", "authentication waiting"]
 
   /// A session whose client has given up still waits for the lock. Afloat's first one stays as the sign of it.
   var keepsSessionsWaiting: Bool {
-    guard runsAsFollower, let postmaster else { return false }
-    return children(of: postmaster).contains { child in
+    guard cluster.runsAsFollower, let postmaster = cluster.postmaster else { return false }
+    return cluster.process.children(of: postmaster).contains { child in
       Self.waits.contains { child.title.contains(": postgres postgres [local] \($0)") }
     }
   }
 
   /// The peers' probes would use up the connections while a catalog is locked.
   func endWaitingProbes() {
-    for child in postmaster.map(children) ?? []
-    where child.title.contains(" \(Self.role) ") && Self.waits.contains(where: { child.title.contains(") \($0)") }) {
+    for child in cluster.postmaster.map(cluster.process.children) ?? []
+    where child.title.contains(" \(DebianCluster.role) ")
+      && Self.waits.contains(where: { child.title.contains(") \($0)") })
+    {
       kill(child.pid, SIGTERM)
     }
   }
 
   private func child(titled title: String) -> Int32? {
-    postmaster.flatMap { children(of: $0).first { $0.title.contains(title) }?.pid }
+    cluster.postmaster.flatMap { cluster.process.children(of: $0).first { $0.title.contains(title) }?.pid }
   }
 
   private var receiver: Int32? { child(titled: ": walreceiver") }
@@ -48,10 +52,10 @@ extension DebianCluster {
   /// It follows nobody, and its replay sleeps at the end of the WAL.
   var staysClosed: Bool {
     guard isClosedStandby, receiver == nil, let replay = child(titled: ": startup"),
-      let fresh = try? DebianCluster(terms, session), fresh.settings["primary_conninfo"] ?? "" == ""
+      let fresh = try? DebianCluster(cluster.terms, cluster.session), fresh.settings["primary_conninfo"] ?? "" == ""
     else { return false }
     func activity() -> [String] {
-      lines(of: "/proc/\(replay)/status").filter { $0.hasPrefix("State:") || $0.contains("ctxt_switches") }
+      cluster.lines(of: "/proc/\(replay)/status").filter { $0.hasPrefix("State:") || $0.contains("ctxt_switches") }
     }
     let before = activity()
     guard before.first?.hasPrefix("State:\tS") ?? false else { return false }
@@ -61,7 +65,8 @@ extension DebianCluster {
   }
 
   func closedReport(reason: String) -> CopyReport {
-    var report = CopyReport(role: .follower, holdsUserData: holdsUserData, isFit: false, reason: reason)
+    var report = CopyReport(
+      role: .follower, holdsUserData: cluster.checkHook.holdsUserData, isFit: false, reason: reason)
     if isClosedStandby, !isLockedStandby, isReceiving {
       report.reason = "it streams, and stays closed while a transaction with over 64 subtransactions runs on the leader"
     }
@@ -71,23 +76,24 @@ extension DebianCluster {
     // An open replica with the same data is the better leader.
     (report.history, report.isDetached, report.isDelayed) = (position.history, true, true)
     (report.isFit, report.reason) = (true, "")
-    judgeDisk(&report)
+    cluster.process.judgeDisk(&report)
     return report
   }
 
   /// A restored backup cannot be promoted before it has the WAL up to its end.
   private func isConsistent(at end: UInt64) -> Bool {
-    let control = controlData
+    let control = cluster.settingsFiles.controlData
     return control["Backup start location"] == "0/0"
       && control["Minimum recovery ending location"].flatMap { UInt64(lsn: $0) }.map { $0 <= end } ?? false
   }
 
   private var closedPosition: ClosedPosition? {
-    guard staysClosed, let identity = ControlFile(in: data)?.identity, let scan = WALScan(wal, programs: programs)
+    guard staysClosed, let identity = ControlFile(in: cluster.data)?.identity,
+      let scan = WALScan(cluster.wal, programs: cluster.programs)
     else { return nil }
-    if let saved = savedMarks, let end = saved.lastsUntil(scan) {
+    if let saved = cluster.savedMarks, let end = saved.lastsUntil(scan) {
       let history = Marks(comment: saved.comment).history(
-        identity, switches: wal.history.switches, end: end, applied: end)
+        identity, switches: cluster.wal.history.switches, end: end, applied: end)
       return ClosedPosition(history: history, hasMarks: true)
     }
     return scan.end(from: scan.recent).map {
@@ -98,37 +104,39 @@ extension DebianCluster {
   // MARK: Hooks
 
   func followWhileClosed(_ peer: Peer) throws(HookEnd) {
-    if settings["primary_conninfo"] == source(peer), isReceiving { return }
-    if try setSource(nil) { reload() }
+    if cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(peer), isReceiving { return }
+    if try cluster.settingsFiles.setSource(nil) { cluster.settingsFiles.reload() }
     if let receiver { kill(receiver, SIGTERM) }
     guard let position = closedPosition else { throw .tryAgain("PostgreSQL replays its WAL") }
-    let remote = try connect(to: peer)
+    let remote = try cluster.connect(to: peer)
     let other = try ServerState(remote)
     // With a source it would have no position, and a candidate needs that.
     guard other.isLeader else { throw .tryAgain("\(peer.name) does not lead yet") }
-    let replica = LocalReplica(position.history, wal, isDelayed: false, lossAccepted: terms.lossAccepted)
-    let relation = remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
-    if relation == .foreign, holdsUserData { throw Self.foreignData(peer.name) }
+    let replica = LocalReplica(
+      position.history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
+    let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
+    if relation == .foreign, cluster.checkHook.holdsUserData { throw Self.foreignData(peer.name) }
     if relation == .tooOld { try catchUpFromArchive(at: position.history.end, behind: peer) }
     guard relation == .canFollow else {
       if position.hasMarks { throw .rebuild(Self.message(for: relation, peer.name)) }
       throw .tryAgain(
-        "it admits no session, and cannot follow \(peer.name): afloat service NAME reinit \(terms.node) replaces it")
+        "it admits no session, and cannot follow \(peer.name): afloat service NAME reinit \(cluster.terms.node) replaces it"
+      )
     }
-    try setSource(peer)
-    reload()
+    try cluster.settingsFiles.setSource(peer)
+    cluster.settingsFiles.reload()
   }
 
   /// Returns when the server admits sessions. It ends its recovery with that.
   func promoteWhileClosed() throws(HookEnd) {
-    guard let postmaster, staysClosed else { throw .tryAgain("PostgreSQL replays its WAL") }
-    try cleanAutomaticSettings(keepsArchiveHidden: !archiveHasNextTimeline)
-    try write("\(data)/promote", "", mode: 0o600, isTheirs: true)
+    guard let postmaster = cluster.postmaster, staysClosed else { throw .tryAgain("PostgreSQL replays its WAL") }
+    try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: !cluster.settingsFiles.archiveHasNextTimeline)
+    try cluster.write("\(cluster.data)/promote", "", mode: 0o600, isTheirs: true)
     kill(postmaster, SIGUSR1)
     // A kept session would answer before the locks are gone.
-    for _ in 0..<1_000 where runsAsFollower {
+    for _ in 0..<1_000 where cluster.runsAsFollower {
       Threads.sleep(.milliseconds(20))
     }
-    try waitForAnswer(orClosed: false)
+    try cluster.process.waitForAnswer(orClosed: false)
   }
 }
