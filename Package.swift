@@ -1,5 +1,5 @@
 // swift-tools-version: 6.3
-// The modules of Afloat, layer by layer. docs/ARCHITECTURE.md says what each owns; Tests/TidyTests checks the arrows.
+// The modules of Afloat, layer by layer. docs/ARCHITECTURE.md says what each owns; TidyTests checks the arrows.
 import PackageDescription
 
 let swift: [SwiftSetting] = [
@@ -110,7 +110,7 @@ let targets: [[Target]] = [
       tests("QuorumTests", ["Quorum", "Primitives"]),
       tests(
         "ElectorTests",
-        ["Elector", "ClusterNode", "Cryptography", "Election", "Control", "Kernel", "Primitives", "Wire"]),
+        ["ClusterNode", "Control", "Cryptography", "Election", "Elector", "Kernel", "Membership", "Primitives", "Wire"]),
     ]),
   layer(
     "Proxy",
@@ -135,7 +135,8 @@ let targets: [[Target]] = [
       tests("HTTP2Tests", ["HTTP2"]),
       tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
       tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives"]),
-      tests("BalancerTests", ["Balancer", "Balancing", "Health", "HTTP1", "Control", "Primitives", "Kernel"]),
+      tests(
+        "BalancerTests", ["Balancer", "Balancing", "Control", "HTTP1", "Health", "Kernel", "Primitives", "Routing"]),
     ]),
   layer(
     "Model",
@@ -148,44 +149,41 @@ let targets: [[Target]] = [
       module("APIModel", ["Primitives", "Control"]),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
       tests("IntentsTests", ["Intents", "Primitives"]),
-      tests("SettingsTests", ["Settings", "Control", "Primitives"]),
+      tests("SettingsTests", ["APIModel", "Control", "Primitives", "Settings"]),
       tests("ControlTests", ["Control", "Primitives"]),
     ]),
   layer(
     "Agent",
     [
       module(
+        "AgentKit",
+        [
+          "APIModel", "COpenSSL", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Quorum", "Settings",
+          .product(name: "Logging", package: "swift-log"),
+        ]),
+      module(
         "API",
         [
-          "APIModel", "Primitives", "Quorum", "Services", "Settings", "Kernel", "Cryptography", "Control",
-          "Certificates", "TLS",
-          .product(name: "Hummingbird", package: "hummingbird"),
-          .product(name: "Logging", package: "swift-log"),
-          .product(name: "NIOCore", package: "swift-nio"),
-          .product(name: "NIOHTTP1", package: "swift-nio"),
+          "APIModel", "AgentKit", "Control", "Cryptography", "Kernel", "Primitives", "Settings", "TLS",
+          .product(name: "Hummingbird", package: "hummingbird"), .product(name: "Logging", package: "swift-log"),
+          .product(name: "NIOCore", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
           .product(name: "NIOPosix", package: "swift-nio"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], plugins: ["EmbedStatic"], exclude: ["Static"]),
       module(
         "Agent",
         [
-          "APIModel", "Primitives", "Wire", "Quorum", "Services", "Intents", "Settings", "Kernel", "Gate",
-          "Cryptography",
-          "Control",
-          "COpenSSL", "Certificates", "ACME", "ACMEClient", "Zone", "Alerts", "AlertDelivery", "API", "Sites",
-          "DNSClient",
-          .product(name: "Logging", package: "swift-log"),
+          "API", "APIModel", "AgentKit", "Control", "Cryptography", "Gate", "Intents", "Kernel", "Primitives", "Quorum",
+          "Settings", "Wire", .product(name: "Logging", package: "swift-log"),
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
           .product(name: "UnixSignals", package: "swift-service-lifecycle"),
         ]),
-      tests("APITests", ["APIModel", "API", "Settings", "Control", "Primitives"]),
+      tests("APITests", ["API", "APIModel", "AgentKit", "Control", "Primitives", "Settings"]),
       tests(
         "AgentTests",
         [
-          "APIModel", "Agent", "Settings", "Control", "Quorum", "Services", "Intents", "Kernel", "Primitives", "ACME",
-          "Zone",
-          "Alerts", "API",
-          .product(name: "Logging", package: "swift-log"),
+          "API", "APIModel", "Agent", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "Primitives",
+          "Quorum", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
     ]),
   layer(
@@ -193,6 +191,18 @@ let targets: [[Target]] = [
     [
       module("Services", ["Primitives"]),
       module("PostgreSQL", ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"]),
+      module(
+        "ServicesFeature",
+        [
+          "APIModel", "AgentKit", "Control", "Intents", "Kernel", "PostgreSQL", "Primitives", "Quorum", "Services",
+          "Settings", .product(name: "Logging", package: "swift-log"),
+        ]),
+      tests(
+        "ServicesFeatureTests",
+        [
+          "API", "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "Quorum", "Services", "ServicesFeature",
+          "Settings",
+        ]),
       tests("ServicesTests", ["Services", "Primitives"]),
       tests("PostgreSQLTests", ["PostgreSQL", "Services", "Primitives"]),
     ]),
@@ -200,13 +210,26 @@ let targets: [[Target]] = [
     "Features/Zone",
     [
       module("Zone", ["Primitives", "Intents"]),
-      tests("ZoneTests", ["Zone", "Intents", "Primitives"]),
+      module(
+        "ZoneFeature",
+        [
+          "APIModel", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Settings", "Zone",
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
+      tests("ZoneFeatureTests", ["AgentKit", "Control", "Intents", "Primitives", "Zone", "ZoneFeature"]),
+      tests("ZoneTests", ["Primitives", "Zone"]),
     ]),
   layer(
     "Features/Sites",
     [
       module("Sites", ["Primitives", "Quorum"]),
       module("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control"]),
+      module(
+        "SitesFeature",
+        [
+          "APIModel", "AgentKit", "Control", "Cryptography", "DNSClient", "Kernel", "Primitives", "Settings", "Sites",
+          .product(name: "Logging", package: "swift-log"),
+        ]),
       tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
       tests("DNSClientTests", ["DNSClient", "Control", "Primitives"]),
     ]),
@@ -217,16 +240,44 @@ let targets: [[Target]] = [
       module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
       module(
         "ACMEClient", ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
+      module(
+        "CertificatesFeature",
+        [
+          "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "Kernel",
+          "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
+        ]),
+      tests("CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Primitives"]),
       tests("ACMETests", ["ACME", "Primitives"]),
       tests("ACMEClientTests", ["ACMEClient", "ACME"]),
-      tests("CertificatesTests", ["Certificates", "Control", "Settings", "Primitives"]),
+      tests("CertificatesTests", ["APIModel", "Certificates", "Control", "Primitives", "Settings"]),
     ]),
   layer(
     "Features/Alerts",
     [
       module("Alerts", ["Primitives"]),
       module("AlertDelivery", ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"]),
+      module(
+        "AlertsFeature",
+        [
+          "APIModel", "AgentKit", "AlertDelivery", "Alerts", "Control", "Kernel", "Primitives", "Settings",
+          .product(name: "Logging", package: "swift-log"),
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
+      tests(
+        "AlertsFeatureTests",
+        ["API", "APIModel", "AgentKit", "Alerts", "AlertsFeature", "Control", "Primitives", "Settings"]),
       tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
+    ]),
+  layer(
+    "Features/Adoption",
+    [
+      module(
+        "AdoptionFeature",
+        [
+          "APIModel", "AgentKit", "Control", "Kernel", "Primitives", "Settings", "Wire",
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
+      tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),
     ]),
   layer(
     "CLI",
@@ -243,7 +294,12 @@ let targets: [[Target]] = [
         ], optimized: .never),
       tests("MigrationTests", ["Migration", "Primitives", "Settings"]),
       tests("DoctorTests", ["APIModel", "Doctor", "Control", "Kernel", "Settings", "Primitives"]),
-      tests("CommandsTests", ["APIModel", "Commands", "Control", "Doctor", "Primitives"]),
+      tests(
+        "CommandsTests",
+        [
+          "APIModel", "Commands", "Control", "Doctor", "Primitives",
+          .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        ]),
     ]),
   layer(
     "Programs",
@@ -257,18 +313,24 @@ let targets: [[Target]] = [
       program(
         "afloat",
         [
-          "Agent", "Commands", "PostgreSQL", "ACMEClient", "AlertDelivery", "DNSClient", "CEmptyICU",
+          "Agent", "AgentKit", "Commands", "CEmptyICU",
+          "CertificatesFeature",
+          "ServicesFeature",
+          "SitesFeature",
+          "AlertsFeature",
+          "ZoneFeature",
+          "AdoptionFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ]),
       program("afloat-elector", ["Elector"]),
       program("afloat-balancer", ["Balancer"]),
       program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
+      tests("TidyTests", []),
       tests("SimulatorTests", ["Simulator", "ClusterNode", "Services", "Primitives"]),
     ]),
   [
     .plugin(name: "CompileGate", capability: .buildTool()),
     .plugin(name: "EmbedStatic", capability: .buildTool()),
-    tests("TidyTests", []),
   ],
 ]
 

@@ -1,12 +1,17 @@
 // Fuzzes the bytes that strangers and servers send to the core: identities, tokens and frames. Each identity has one spelling,
 // frames do not depend on how the stream is cut, and no message changes the record of another server.
 
-internal import Control
+package import Control
 internal import Primitives
 internal import Zone
 
 /// The frame decoder names this type. Servers never send it, and the real one would bring the whole agent into the build.
-package struct ChannelMessage: Codable {}
+package enum ChannelMessage: Codable {
+  case other(MessageValue)
+
+  package init(from decoder: any Decoder) throws { throw CancellationError() }
+  package func encode(to encoder: any Encoder) {}
+}
 
 private func bodies(of reads: [ArraySlice<UInt8>]) -> [ArraySlice<UInt8>] {
   var decoder = ChannelFrameDecoder()

@@ -24,8 +24,12 @@ package final class ChildRun: Sendable {
 
   package init(_ program: consuming Program) { self.program = program }
 
-  /// Reaps the program if it has ended.
-  package var isRunning: Bool { program.ending() == nil }
+  /// Reaps the program if it has ended. A second wait would fail, so the process descriptor decides.
+  package var isRunning: Bool {
+    guard program.hasEnded else { return true }
+    _ = program.ending()
+    return false
+  }
 
   /// See `Program.tell`.
   package func tell(_ bytes: [UInt8]) -> Bool { program.tell(bytes) }

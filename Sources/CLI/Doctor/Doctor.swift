@@ -73,7 +73,7 @@ package struct Doctor: Sendable {
     let (stalls, members) = examine(
       cluster, listeners: loaded?.configuration.listeners ?? [], zonePort: zonePort, &findings)
     let worst = TimeSpan.microseconds(Int64((stalls.map(\.worstMilliseconds).max() ?? 0) * 1_000))
-    if let words = loaded.flatMap({ LeaseAdvice.words($0.configuration, stall: worst) }) {
+    if let words = loaded.flatMap({ LeaseAdvice.condition($0.configuration, stall: worst)?.message }) {
       findings.append(Finding(.scheduling, .warning, words))
     }
     return Diagnosis(node: cluster.node.text, findings: findings, stalls: stalls, members: members)

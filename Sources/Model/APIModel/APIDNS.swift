@@ -127,6 +127,14 @@ package struct APIDNS: Codable, Equatable, Sendable {
   }
 }
 
+extension APIDNS.Site {
+  package var title: String { isWitness ? "the witness of the sites" : "site \(name)" }
+
+  package var absence: String? {
+    state == .silent ? "\(title) is silent\(fault.map { ": \($0)" } ?? "")" : nil
+  }
+}
+
 extension Endpoints {
   package static let dns = APIEndpoint<NoBody, APIDNS>(get: "/v1/dns")
 }

@@ -51,6 +51,8 @@ package struct APIStatus: Codable, Equatable, Sendable {
   package var verdict: APIVerdict
   /// What the verdict rests on, worst first; printed behind it, separated by semicolons.
   package var reasons: [String]
+  /// The reasons and the warnings with their codes.
+  @OrEmpty package var conditions: [Condition] = []
   /// Null for a lone balancer.
   @OrNull package var cluster: String?
   package var node: String
@@ -104,7 +106,8 @@ package struct APIStatus: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case verdict, reasons, cluster, node, version, started, members, vips, services, pools, listeners, drains,
+    case verdict, reasons, conditions, cluster, node, version, started, members, vips, services, pools, listeners,
+      drains,
       processes, warnings, certificates, zone, membership, rolling, alerts, dns
     case stateDirectory = "state_directory"
   }

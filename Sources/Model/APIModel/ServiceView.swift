@@ -87,4 +87,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
     self.hook = hook
     self.sinceUnixNanoseconds = sinceUnixNanoseconds
   }
+
+  /// A restart or a new copy is under way. `hook` holds a hook's name with its arguments.
+  package var runsCommand: Bool { ["restart", "rebuild"].contains(hook?.prefix { $0 != " " }) }
 }

@@ -90,6 +90,8 @@ package struct Configuration: Equatable, Sendable {
   package var digest: UInt64
   /// What is allowed and probably not meant: `pool "old" is not used by any listener`.
   package var warnings: [String] = []
+  /// For those warnings that concern one VIP or service.
+  package var warningSubjects: [String: Condition.Subject] = [:]
 
   /// The file has a key that only matters with servers of a zone.
   package var expectsServers: Bool {

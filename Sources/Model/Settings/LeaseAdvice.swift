@@ -1,24 +1,27 @@
 // Leases that are too short for a machine that stands still now and then.
 
+package import APIModel
 import Control
 package import Primitives
 
 package enum LeaseAdvice {
   /// A holder must be able to miss a stall and still renew. Nil where all leases are long enough, or nothing needs one.
   /// - Parameter stall: the worst that was measured on this machine.
-  package static func words(_ configuration: Configuration, stall: TimeSpan) -> String? {
+  package static func condition(_ configuration: Configuration, stall: TimeSpan) -> Condition? {
     guard let heartbeat = configuration.cluster?.heartbeat else { return nil }
     let leases =
-      configuration.vips.compactMap { vip in vip.lease.map { ("VIP \(vip.name)", $0) } }
-      + configuration.services.map { ("service \($0.name)", $0.lease) }
-    guard let (name, lease) = leases.min(by: { $0.1 < $1.1 }) else { return nil }
+      configuration.vips.compactMap { vip in vip.lease.map { ("VIP \(vip.name)", $0, Condition.Subject.vip(vip.name)) }
+      }
+      + configuration.services.map { ("service \($0.name)", $0.lease, Condition.Subject.service($0.name)) }
+    guard let (name, lease, subject) = leases.min(by: { $0.1 < $1.1 }) else { return nil }
     let needed = heartbeat * Reader.heartbeatsPerLease + stall
     guard lease < needed else { return nil }
     // Whole tens of milliseconds.
     let better = TimeSpan.milliseconds((needed.milliseconds / 10 + 1) * 10)
-    return
+    return Condition(
+      .warning, .leaseTooShort, subject,
       "the lease of \(name) is \(Quantities.text(lease)), and this machine stood still for \(stall.milliseconds) ms: "
-      + "with \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) that is longer "
-      + "(lease: \(Quantities.text(better)), or another profile)"
+        + "with \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) that is longer "
+        + "(lease: \(Quantities.text(better)), or another profile)")
   }
 }

@@ -1,6 +1,7 @@
 // What a configuration needs of the machine that it is for, as far as that can be looked at: what is missing is no error, since
 // it may come later or be the business of another node, but should not be found out by clients.
 
+package import APIModel
 internal import Control
 package import Primitives
 
@@ -43,27 +44,38 @@ extension Configuration {
 
   /// Faults of the programs that the file names, on this machine; `fault` says what is wrong with one.
   package func programWarnings(_ fault: (String) -> String?) -> [String] {
-    scriptProblems(fault).map(\.message)
-      + vips.flatMap { vip in
-        let hook = vip.onChange.flatMap { path in
-          fault(path).map { "on_change of VIP \(vip.name), \(path): \($0)" }
-        }
-        return vip.requires.compactMap { requirement -> String? in
-          guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
-          return "VIP \(vip.name) requires the script \(check.path): \(fault)"
-        } + [hook].compactMap { $0 }
-      }
+    scriptProblems(fault).map(\.message) + vips.flatMap { programWarnings(of: $0, fault) }
       + (dns?.names ?? []).flatMap { name in
         name.requires.compactMap { requirement -> String? in
           guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
           return "name \(name.name) requires the script \(check.path): \(fault)"
         }
       }
-      + services.flatMap { service in
-        (service.programs?.all ?? []).compactMap { program in
-          fault(program.path).map { "\(program.name) of service \(service.name), \(program.path): \($0)" }
-        }
-      }
+      + services.flatMap { programWarnings(of: $0, fault) }
+  }
+
+  /// The VIP or the service of each of those warnings that has one.
+  package func subjectsOfProgramWarnings(_ fault: (String) -> String?) -> [String: Condition.Subject] {
+    var subjects: [String: Condition.Subject] = [:]
+    for vip in vips { for warning in programWarnings(of: vip, fault) { subjects[warning] = .vip(vip.name) } }
+    for service in services {
+      for warning in programWarnings(of: service, fault) { subjects[warning] = .service(service.name) }
+    }
+    return subjects
+  }
+
+  private func programWarnings(of vip: VIPConfiguration, _ fault: (String) -> String?) -> [String] {
+    let hook = vip.onChange.flatMap { path in fault(path).map { "on_change of VIP \(vip.name), \(path): \($0)" } }
+    return vip.requires.compactMap { requirement -> String? in
+      guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
+      return "VIP \(vip.name) requires the script \(check.path): \(fault)"
+    } + [hook].compactMap { $0 }
+  }
+
+  private func programWarnings(of service: ServiceConfiguration, _ fault: (String) -> String?) -> [String] {
+    (service.programs?.all ?? []).compactMap { program in
+      fault(program.path).map { "\(program.name) of service \(service.name), \(program.path): \($0)" }
+    }
   }
 
   /// Folders that files are sent from.

@@ -2,6 +2,7 @@
 
 import API
 import APIModel
+import AgentKit
 import Primitives
 import Settings
 import Testing

@@ -1,6 +1,7 @@
 // GET /metrics: every line is one of the text format, families are whole, histograms add up.
 
 import APIModel
+import AgentKit
 import Control
 import Primitives
 import Settings

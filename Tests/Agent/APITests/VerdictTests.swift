@@ -2,6 +2,7 @@
 
 import API
 import APIModel
+import AgentKit
 import Control
 import Primitives
 import Settings
@@ -77,7 +78,7 @@ import Testing
     sources.view.elector!.vips[0].eligible = [n1]
     #expect((try? Preflight(move, sources)) == nil)
     sources.view.elector!.members[1] = member(n2, .dead)
-    #expect(throws: Refusal(409, "web cannot be moved: n2 is dead")) { try Preflight(move, sources) }
+    #expect(throws: Refusal(.conflict, "web cannot be moved: n2 is dead")) { try Preflight(move, sources) }
   }
 
   @Test func `a dead member degrades, and the verdict says what may still fail`() throws {
@@ -111,7 +112,7 @@ import Testing
     sources.view.elector!.vips[0].ineligible = "the balancer is not ready"
     #expect(sources.status.verdict == .critical)
     #expect(sources.status.reasons == ["nobody holds VIP web, and this node may not: the balancer is not ready"])
-    sources.view.elector!.vips[0].ineligible = "a member holds it that does not hear this node, and no other does"
+    sources.view.elector!.vips[0].isHeldByDeafMember = true
     #expect(sources.status.reasons == ["VIP web is held by a member that does not hear \(sources.node)"])
   }
 

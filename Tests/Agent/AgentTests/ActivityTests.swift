@@ -3,6 +3,7 @@
 import API
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Primitives
 import Testing
@@ -35,14 +36,15 @@ import Testing
 
   @Test func `broken links are named by their direction, and many are counted`() {
     let back = LinkStatus(hearer: node(1), other: node(2), isHeard: true, loss: 0, roundTrip: nil)
-    #expect(faults([deaf(2, to: 1), back]).links[0].hasPrefix("n2 does not hear n1, a one-way link"))
-    let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links
+    #expect(faults([deaf(2, to: 1), back]).links.map(\.message)[0].hasPrefix("n2 does not hear n1, a one-way link"))
+    let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links.map(\.message)
     #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 do not hear each other"))
-    #expect(faults((2...30).map { deaf(1, to: $0) }).links.dropFirst(3) == ["29 links are broken in all"])
+    #expect(
+      faults((2...30).map { deaf(1, to: $0) }).links.map(\.message).dropFirst(3) == ["29 links are broken in all"])
   }
 
   @Test func `a node does not blame the member that it cannot hear`() {
-    let told = faults([deaf(1, to: 2), deaf(2, to: 1), deaf(2, to: 3)].known(to: node(1))).links
+    let told = faults([deaf(1, to: 2), deaf(2, to: 1), deaf(2, to: 3)].known(to: node(1))).links.map(\.message)
     #expect(told.count == 1 && told[0].hasPrefix("n1 does not hear n2, a one-way or cut link"))
   }
 
@@ -70,14 +72,15 @@ import Testing
     #expect(!whole.complete && whole.servers.count == NodeActivity.maximumServerCount)
     let parts = whole.parts
     for part in parts {
-      #expect(try MessageCoding.encode(ChannelMessage.activity(id: 1, part)).count <= ChannelFrame.maximumByteCount)
+      #expect(
+        try MessageCoding.encode(PeerRequests.Message.activity(id: 1, part)).count <= ChannelFrame.maximumByteCount)
     }
     let joined = parts.dropFirst().reduce(into: parts[0]) { $0.append($1) }
     #expect(joined == whole)
   }
 
   @Test func `the other links of a member that does not hear this node are unknown`() {
-    let told = faults([deaf(3, to: 1), deaf(3, to: 2)].known(to: node(1))).links
+    let told = faults([deaf(3, to: 1), deaf(3, to: 2)].known(to: node(1))).links.map(\.message)
     #expect(told.count == 1 && told[0].hasPrefix("n3 does not hear n1"))
   }
 }

@@ -2,6 +2,7 @@
 
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Intents
 import Kernel
@@ -42,13 +43,13 @@ import func Glibc.read
     #expect(throws: ChannelFault.self) { try decoder.next() }
   }
 
-  @Test func `of unknown kinds are skipped and counted`() throws {
+  @Test func `of unknown kinds are left to the parts`() throws {
     let later = try MessageCoding.encode(["later": ["x": 1]])
     var decoder = ChannelFrameDecoder()
     let stream = [0, 0, 0, UInt8(later.count)] + later + (try #require(try ChannelFrame.encode(.keepAlive)))
     stream.withUnsafeBytes { decoder.append($0) }
+    #expect(try decoder.next() == .other(.map(["later": .map(["x": .integer(1)])])))
     #expect(try decoder.next() == .keepAlive)
-    #expect(decoder.unknownCount == 1)
   }
 
   @Test func `of garbage never crash and never grow the decoder`() throws {

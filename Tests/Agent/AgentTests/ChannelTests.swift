@@ -2,6 +2,7 @@
 
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Intents
 import Kernel
@@ -97,11 +98,12 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
     }
     let report = NodeReport(node: n1, intentsDigest: 9, vipsHeld: ["web"], clientConnections: 3)
     #expect(a.link.send(.report(report), to: nil))
-    #expect(c.link.send(.command(id: 5, .move(APIMoveRequest(vip: "web", to: "n1"))), to: n2))
+    let move = try MessageCoding.value(of: PeerRequests.Command.move(APIMoveRequest(vip: "web", to: "n1")))
+    #expect(c.link.send(.command(id: 5, move), to: n2))
     await eventually("messages arrive") { b.seen.messages.count == 2 && c.seen.messages.count == 1 }
     #expect(c.seen.messages[0] == (n1, .report(report)))
-    #expect(b.seen.messages.contains { $0 == (n3, .command(id: 5, .move(APIMoveRequest(vip: "web", to: "n1")))) })
-    #expect(a.link.warnings == [])
+    #expect(b.seen.messages.contains { $0 == (n3, .command(id: 5, move)) })
+    #expect(a.link.conditions.map(\.message) == [])
     #expect(a.seen.connected.count == 2)
     #expect(!a.link.send(.keepAlive, to: NodeName("n9")!))
   }
@@ -138,7 +140,9 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
       settings.address = network.address(n2)
     }
     let b = try End(settings)
-    await eventually("refusal is noticed") { a.link.warnings.contains { !$0.contains("not heard from") } }
+    await eventually("refusal is noticed") {
+      a.link.conditions.map(\.message).contains { !$0.contains("not heard from") }
+    }
     try await Task.sleep(for: .milliseconds(200))
     #expect(a.seen.connected.isEmpty && b.seen.connected.isEmpty)
     #expect(a.link.connected.isEmpty && b.link.connected.isEmpty)
@@ -163,7 +167,7 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
       b.link.stop()
       await eventually("loss is noticed in round \(round)") { a.seen.disconnected.count >= round }
     }
-    #expect(a.link.warnings.count == 1)
+    #expect(a.link.conditions.map(\.message).count == 1)
   }
 
   @Test func `a member that left the configuration is disconnected`() async throws {

@@ -2,6 +2,7 @@
 
 import API
 import Agent
+import AgentKit
 import Control
 import Primitives
 import Testing

@@ -1,6 +1,7 @@
 // Which drains are refused, in which words, and what they would take from pools.
 
 import Agent
+import AgentKit
 import Control
 import Intents
 import Primitives
@@ -23,7 +24,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     let loss = PoolLoss(pool: "app", total: 3, left: 1, missing: ["n2 is drained"], standIn: nil)
     let admission = DrainAdmission(members: members(), drains: [n2: drain], maximumDraining: 1, losses: [loss])
     #expect(
-      admission.refusal(of: n1)
+      admission.refusal(of: n1)?.description
         == "cannot drain n1: n2 is draining or drained already, and cluster.max_draining is 1 (undrain n2 first, or override "
         + "with --force --yes: then only n3 could hold the VIPs, pool app would have 1 of 3 servers)"
     )
@@ -38,7 +39,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
       members(alive: [true, false, false]), members(alive: [true, false, true], mayHold: [true, true, false]),
     ] {
       let admission = DrainAdmission(members: members, drains: [:], maximumDraining: 1)
-      #expect(admission.refusal(of: n1)?.hasPrefix("cannot drain n1: no other node is alive") == true)
+      #expect(admission.refusal(of: n1)?.description.hasPrefix("cannot drain n1: no other node is alive") == true)
     }
   }
 
@@ -46,7 +47,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     var admission = DrainAdmission(members: members(alive: [true, true, false]), drains: [:], maximumDraining: 1)
     #expect(admission.refusal(of: n1) == nil)
     admission.voters = [n1, n2, n3]
-    #expect(admission.refusal(of: n1)?.contains("no majority without it (bring n3 back first") == true)
+    #expect(admission.refusal(of: n1)?.description.contains("no majority without it (bring n3 back first") == true)
     #expect(admission.refusal(of: n3) == nil)
     admission.members = members()
     #expect(admission.refusal(of: n1) == nil)
@@ -54,7 +55,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
 
   @Test func `is refused for the last server that works, not for the only one`() {
     func refusal(_ loss: PoolLoss) -> String? {
-      DrainAdmission(members: members(), drains: [:], maximumDraining: 1, losses: [loss]).refusal(of: n1)
+      DrainAdmission(members: members(), drains: [:], maximumDraining: 1, losses: [loss]).refusal(of: n1)?.description
     }
     let outage = PoolLoss(pool: "app", total: 2, left: 0, missing: ["n2 is down (status 500)"], standIn: nil)
     #expect(

@@ -1,6 +1,8 @@
 // How long a drain has lasted, on nodes whose clocks differ.
 
+import APIModel
 import Agent
+import AgentKit
 import Intents
 import Primitives
 import Testing
@@ -62,17 +64,17 @@ private let drain = DrainIntent(
   @Test func `are warned of from five seconds on, in either direction`() {
     var skews = ClockSkews()
     skews.note(n1, unixNanoseconds: unix(704), unixNow: unix(700))
-    #expect(skews.warnings == [])
+    #expect(skews.conditions.map(\.message) == [])
     skews.note(n1, unixNanoseconds: unix(1_400), unixNow: unix(700))
     skews.note(n2, unixNanoseconds: unix(690), unixNow: unix(700))
     #expect(
-      skews.warnings.map { $0.prefix { $0 != ":" } } == [
+      skews.conditions.map(\.message).map { $0.prefix { $0 != ":" } } == [
         "the clock of n1 is 11 min ahead of this node's", "the clock of n2 is 10 s behind this node's",
       ])
     skews.forget(n1)
     // A report that waited makes a clock look late once.
     skews.note(n2, unixNanoseconds: unix(701), unixNow: unix(701))
     skews.note(n2, unixNanoseconds: unix(702), unixNow: unix(712))
-    #expect(skews.warnings == [])
+    #expect(skews.conditions.map(\.message) == [])
   }
 }

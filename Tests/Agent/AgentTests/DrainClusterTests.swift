@@ -4,6 +4,7 @@
 import API
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Intents
 import Kernel
@@ -66,10 +67,11 @@ private final class PlayedNode: NodeControls {
   func setIntentsDigest(_ digest: UInt64) {}
   func setVoters(_ standing: VoterStanding) {}
   func setService(_ wish: ServiceWish) {}
-  func watchLeases(_ handler: @escaping @Sendable (_ service: String, _ number: UInt64) -> Void) {}
   func setDraining(_ draining: Bool) { state.withLock { $0.draining.append(draining) } }
   func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
-    guard request.vip == "web" else { throw Refusal(409, "\(node) does not hold \(request.vip)", override: "none") }
+    guard request.vip == "web" else {
+      throw Refusal(.conflict, "\(node) does not hold \(request.vip)", override: "none")
+    }
     return APIMoveAnswer(vip: request.vip, from: node.text, to: request.to, gapMilliseconds: 1.5)
   }
   func record(_ kind: String, subject: String, cause: String) {
@@ -77,13 +79,45 @@ private final class PlayedNode: NodeControls {
   }
 }
 
-private final class Cluster {
+private struct NoEvents: EventSource {
+  func newest(_ limit: Int, since: APITime?) -> [APIEvent] { [] }
+  func events(after cursor: Int) -> (events: [APIEvent], cursor: Int) { ([], 0) }
+  func changes() -> AsyncStream<Void> { AsyncStream { _ in } }
+}
+
+/// The core's parts of one member, without features.
+private struct Member {
+  let cluster: Cluster
+  let core: ClusterParts
+
+  func run() async throws {
+    defer { core.closeChannel() }
+    try await core.run()
+  }
+
+  func drain(_ request: APIDrainRequest) async throws -> APIDrainAnswer {
+    try await core.drains.drain(request, from: cluster.plan.node)
+  }
+  func undrain(_ request: APIUndrainRequest) async throws -> APIUndrainAnswer {
+    try await core.drains.undrain(request, from: cluster.plan.node)
+  }
+  func drains() async -> [APIDrain] { await core.drains.drains() }
+  func setServer(_ request: APIServerRequest) async throws -> APIServerAnswer {
+    try await cluster.overrides.setServer(request)
+  }
+  func warnings() async -> [Condition] { cluster.peers.link.conditions }
+  func forwardMove(_ request: APIMoveRequest, to holder: NodeName) async throws -> APIMoveAnswer {
+    try await #require(core.parts.first(offering: PeerRequests.self)).forwardMove(request, to: holder)
+  }
+}
+
+private final class PlayedCluster {
   private static let count = Atomic<UInt32>(0)
   private let third = count.add(1, ordering: .relaxed).newValue % 200
   private let port = UInt16.random(in: 20_000...30_000)
   let folders: [TemporaryFolder]
   var nodes: [PlayedNode] = []
-  var requests: [ClusterRequests] = []
+  var requests: [Member] = []
   private var tasks: [Task<Void, any Error>] = []
 
   init() throws {
@@ -97,7 +131,7 @@ private final class Cluster {
 
   deinit { for task in tasks { task.cancel() } }
 
-  private func make(_ index: Int) throws -> ClusterRequests {
+  private func make(_ index: Int) throws -> Member {
     let members = names.enumerated().map { offset, name in
       MemberConfiguration(
         name: name, addresses: [IPAddress(v4: 127 << 24 | 79 << 16 | third << 8 | UInt32(offset + 1))], role: .voter)
@@ -113,9 +147,11 @@ private final class Cluster {
       }, check: HealthCheckConfiguration(kind: .none))
     let balancer = BalancerConfiguration(
       node: names[index].text, threads: 1, cookieKeys: [], listeners: [], pools: [pool])
-    return try ClusterRequests(
-      plan: ClusterPlan(cluster: elector, balancer: balancer, drainTimeout: .seconds(60), version: "0"),
+    let cluster = try Cluster(
+      ClusterPlan(cluster: elector, balancer: balancer, drainTimeout: .seconds(60), version: "0"),
       controls: nodes[index], directory: folders[index].path)
+    let core = ClusterParts(cluster, features: [], directory: folders[index].path, events: NoEvents()) { false }
+    return Member(cluster: cluster, core: core)
   }
 
   /// The agent of one node ends and starts again; its children are new.
@@ -150,7 +186,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
 }
 
 @Suite struct `Drains that are typed at the same moment` {
-  private func refusal(_ agent: ClusterRequests, of node: String) async -> Refusal? {
+  private func refusal(_ agent: Member, of node: String) async -> Refusal? {
     do {
       _ = try await agent.drain(APIDrainRequest(node: node))
       return nil
@@ -158,7 +194,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
   }
 
   @Test func `on two nodes are not both admitted`() async throws {
-    let cluster = try Cluster()
+    let cluster = try PlayedCluster()
     await cluster.connected()
     let (first, second) = (cluster.requests[0], cluster.requests[1])
     async let one = refusal(first, of: "n1")
@@ -171,7 +207,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
 
 @Suite struct `Requests to a cluster` {
   @Test func `drain a node from another, observed to the end and over a restart, then undrain`() async throws {
-    let cluster = try Cluster()
+    let cluster = try PlayedCluster()
     await cluster.connected()
     cluster.nodes[1].play(connections: 2)
     let check = try await cluster.requests[1].drain(APIDrainRequest(node: "n1", check: true))
@@ -218,7 +254,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
   }
 
   @Test func `refuse a second drain and unknown nodes, and obey the override`() async throws {
-    let cluster = try Cluster()
+    let cluster = try PlayedCluster()
     await cluster.connected()
     _ = try await cluster.requests[0].drain(APIDrainRequest(node: "n1"))
     let refusal = await #expect(throws: Refusal.self) {
@@ -238,7 +274,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
   }
 
   @Test func `record what a node missed as soon as it is back`() async throws {
-    let cluster = try Cluster()
+    let cluster = try PlayedCluster()
     await cluster.connected()
     await cluster.stop(2)
     await eventually("the loss is noticed") { await !cluster.requests[0].warnings().isEmpty }
@@ -255,14 +291,14 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
   }
 
   @Test func `have moves carried out by the holder`() async throws {
-    let cluster = try Cluster()
+    let cluster = try PlayedCluster()
     await cluster.connected()
     let answer = try await cluster.requests[2].forwardMove(APIMoveRequest(vip: "web", to: "n3"), to: names[0])
     #expect(answer == APIMoveAnswer(vip: "web", from: "n1", to: "n3", gapMilliseconds: 1.5))
     let refusal = await #expect(throws: Refusal.self) {
       try await cluster.requests[2].forwardMove(APIMoveRequest(vip: "db", to: "n3"), to: names[0])
     }
-    #expect(refusal == Refusal(409, "n1 does not hold db", override: "none"))
+    #expect(refusal == Refusal(.conflict, "n1 does not hold db", override: "none"))
     await cluster.stop(0)
     await eventually("the loss is noticed") { await !cluster.requests[2].warnings().isEmpty }
     let gone = await #expect(throws: Refusal.self) {

@@ -2,6 +2,7 @@
 
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Intents
 import Kernel
@@ -59,6 +60,11 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
     let promoting = ServiceView(name: "db", phase: .promoting, leader: n2)
     #expect(details(ServiceView(name: "db", leader: n2), promoting) == ["no other node leads it yet"])
     #expect(details(follower, ServiceView(name: "db", phase: .leading, leader: n2)) == [])
+    // The first candidate has given way, and the next has not begun.
+    var former = ServiceView(name: "db", leader: n2)
+    #expect(details(former, ServiceView(name: "db", leader: n2)) == [])
+    former.hasHandedOver = true
+    #expect(details(former, ServiceView(name: "db", leader: n2)) == ["no other node leads it yet"])
     #expect(
       details(ServiceView(name: "db", phase: .leading, leader: n1, isPaused: true), follower)
         == ["paused (afloat resume db lets it go)"])

@@ -2,6 +2,7 @@
 
 import APIModel
 import Agent
+import AgentKit
 import Control
 import Kernel
 import Logging

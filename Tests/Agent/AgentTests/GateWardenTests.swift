@@ -3,6 +3,7 @@
 
 import API
 import Agent
+import AgentKit
 import Control
 import Glibc
 import Kernel

@@ -1,6 +1,8 @@
 // Hooks: the queue of a VIP, and real programs run in order, beside each other, within their time.
 
+import APIModel
 import Agent
+import AgentKit
 import Control
 import Foundation
 import Logging

@@ -1,6 +1,7 @@
 // What survives a restart, and what a damaged file does.
 
 import Agent
+import AgentKit
 import Intents
 import Kernel
 import Primitives

@@ -1,5 +1,6 @@
 // Which keys a running agent takes over, and which would leave it alone.
 
+import Agent
 import Control
 import Cryptography
 import Primitives

@@ -1,9 +1,12 @@
 // What VIPs require: the book of answers, rise and fall, lines of output; and the real watch over real scripts, files and
 // processes.
 
+import APIModel
 import Agent
+import AgentKit
 import Control
 import Foundation
+import Kernel
 import Primitives
 import Testing
 

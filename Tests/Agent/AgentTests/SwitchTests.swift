@@ -1,6 +1,7 @@
 // Switches that operators made, and configurations that have no place for them.
 
 import API
+import AgentKit
 import Control
 import Intents
 import Primitives

@@ -1,6 +1,8 @@
 // Agents that agree on whose votes count, over messages that always arrive, and disks that may be lost.
 
+import APIModel
 import Agent
+import AgentKit
 import Control
 import Kernel
 import Primitives
@@ -109,7 +111,7 @@ private final class Room: Sendable {
     // As of before it promised anything.
     room.stop(names[0])
     let text = String(decoding: try Files.read(folders[0].path + "/voters"), as: UTF8.self)
-    let old = text.replacing(/"counter" : \d+/, with: "\"counter\" : 0")
+    let old = text.replacing(/"counter" ?: ?\d+/, with: "\"counter\" : 0")
     try Files.replace(folders[0].path + "/voters", with: Array(old.utf8))
     try room.start(names[0], in: folders[0])
     var second: VotersDocument?

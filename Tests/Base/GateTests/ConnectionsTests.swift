@@ -1,5 +1,5 @@
 // What the gate's program does for TCP connections that outlive a planned handover, frame by frame. That unknown segments go to
-// the previous holder is tested in integration/handover: here every frame comes by lo.
+// the previous holder is tested in integration/election/gate: here every frame comes by lo.
 
 import Gate
 import Kernel

@@ -1,4 +1,4 @@
-// Translations, line by line. Every result goes through Afloat's own reader; integration/migration compares behaviour.
+// Translations, line by line. Every result goes through Afloat's own reader; integration/features/migration compares behaviour.
 
 import Migration
 import Primitives

@@ -1,5 +1,5 @@
 // The shell's plain parts: a configuration checked and translated, interfaces and addresses, what waits for the agent. What
-// it does on a network is tested in integration/elector.
+// it does on a network is tested in integration/election/elector.
 
 import ClusterNode
 import Control

@@ -8,7 +8,7 @@ import Wire
 
 @Suite("Datagrams of earlier releases") struct RecordedTests {
   static let samples = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-    .appendingPathComponent("../../../integration/upgrade/samples").standardizedFileURL
+    .appendingPathComponent("../../../integration/release/upgrade/samples").standardizedFileURL
   static let releases = ["0.1.0"]
 
   static func bytes(_ hexadecimal: Substring) -> [UInt8] {

@@ -1,5 +1,6 @@
 // `quorum: majority`, its lease, and the profiles.
 
+import APIModel
 import Control
 import Primitives
 import Settings
@@ -61,11 +62,11 @@ private func file(
 
   @Test func aLeaseThatIsShorterThanThreeHeartbeatsAndAStallIsToldOf() throws {
     let configuration = try parse(file())
-    #expect(LeaseAdvice.words(configuration, stall: .milliseconds(60)) == nil)
+    #expect(LeaseAdvice.condition(configuration, stall: .milliseconds(60))?.message == nil)
     #expect(
-      LeaseAdvice.words(configuration, stall: .milliseconds(95))
+      LeaseAdvice.condition(configuration, stall: .milliseconds(95))?.message
         == "the lease of VIP db is 120ms, and this machine stood still for 95 ms: with 3 heartbeats of 20ms that is longer "
         + "(lease: 160ms, or another profile)")
-    #expect(LeaseAdvice.words(try parse(file("quorum: none")), stall: .seconds(1)) == nil)
+    #expect(LeaseAdvice.condition(try parse(file("quorum: none")), stall: .seconds(1)) == nil)
   }
 }

@@ -1,4 +1,4 @@
-// Responses byte for byte, and queries that are broken in every way. integration/sites asks with real clients.
+// Responses byte for byte, and queries that are broken in every way. integration/features/sites asks with real clients.
 
 import DNS
 import Primitives

@@ -1,6 +1,7 @@
 // Keeps foreign web pages away. The API uses no cookie and sends no CORS header, so such a page has no token and reads no answer.
 // These checks also cover a page whose name is turned to a loopback address (DNS rebinding).
 
+package import AgentKit
 internal import Primitives
 
 package struct RequestOrigin: Sendable {
@@ -18,9 +19,10 @@ package struct RequestOrigin: Sendable {
   package func refusal(isSecure: Bool, isOrder: Bool) -> Refusal? {
     // With TLS the browser holds the name against the certificate.
     if !isSecure, !namesLoopback {
-      return Refusal(403, "without TLS the Host must be localhost or a loopback address (set it so, or add api.tls)")
+      return Refusal(
+        .forbidden, "without TLS the Host must be localhost or a loopback address (set it so, or add api.tls)")
     }
-    return isOrder && isForeign ? Refusal(403, "orders from the pages of other sites are refused") : nil
+    return isOrder && isForeign ? Refusal(.forbidden, "orders from the pages of other sites are refused") : nil
   }
 
   /// Browsers always send a Host.

@@ -1,6 +1,8 @@
 // Costly answers for callers without a token are made one at a time, with a rest after each. They share the agent's threads with
 // drains and services, and so get half a core at the most.
 
+internal import AgentKit
+
 actor Turnstile {
   /// Further callers are refused.
   private static let maximumWaitingCount = 256
@@ -12,7 +14,7 @@ actor Turnstile {
 
   func pass<Value: Sendable>(_ work: @Sendable () async throws -> Value) async throws -> Value {
     guard waiting.count < Self.maximumWaitingCount else {
-      throw Refusal(503, "too many requests wait (try again, or send the token)")
+      throw Refusal(.unavailable, "too many requests wait (try again, or send the token)")
     }
     if isTaken { await withCheckedContinuation { waiting.append($0) } }
     isTaken = true

@@ -1,6 +1,7 @@
 // Collects the activity of all members. Any number of open dashboards cost the cluster one round of questions a second.
 
 internal import APIModel
+package import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -13,9 +14,9 @@ actor ActivityCollector {
   func collect(_ environment: APIEnvironment) async -> ClusterActivity {
     if let round { return await round.value }
     let begun = Task {
-      async let asked = environment.requests.activityOfOthers()
+      async let asked = environment.others?.activity()
       let own = await NodeActivity.read(environment.node.text, environment.controls, environment.events)
-      let others = await asked
+      let others = await asked ?? (nodes: [], missing: [])
       return ClusterActivity(
         time: APITime(unixNanoseconds: Clock.unixNanoseconds), nodes: [own] + others.nodes, missing: others.missing)
     }

@@ -1,6 +1,7 @@
 // The handler of the events.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird
@@ -13,13 +14,13 @@ extension APIRoutes {
     let parameters = request.uri.queryParameters
     var limit = defaultEventCount
     if let text = parameters["limit"] {
-      guard let number = Int(text), number >= 0 else { throw Refusal(400, "limit is not a number: \(text)") }
+      guard let number = Int(text), number >= 0 else { throw Refusal(.invalid, "limit is not a number: \(text)") }
       limit = number
     }
     var since: APITime?
     if let text = parameters["since"] {
       guard let time = APITime(String(text)) else {
-        throw Refusal(400, "since is not a time as 2026-11-21T01:02:03Z: \(text)")
+        throw Refusal(.invalid, "since is not a time as 2026-11-21T01:02:03Z: \(text)")
       }
       since = time
     }
@@ -34,7 +35,7 @@ extension APIRoutes {
     switch request.uri.queryParameters[name]?.lowercased() ?? "false" {
     case "", "true", "1": return true
     case "false", "0": return false
-    default: throw Refusal(400, "\(name) stands alone, or is true or false")
+    default: throw Refusal(.invalid, "\(name) stands alone, or is true or false")
     }
   }
 }

@@ -1,6 +1,7 @@
 // The handlers that move VIPs, switch routes and set servers.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Primitives
 internal import Settings
@@ -19,35 +20,41 @@ extension APIRoutes {
   static func move(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> APIMoveAnswer {
     var answer: APIMoveAnswer
     switch try mover(request, environment) {
-    case .service(let service): return try await moveService(service, request, environment)
+    case .service(let service, let services):
+      return try await services.move(service, request, await environment.sources())
     case .holder(environment.node): answer = try await environment.controls.move(request)
-    case .holder(let holder): answer = try await environment.requests.forwardMove(request, to: holder)
+    case .holder(let holder):
+      guard let others = environment.others else { preconditionFailure("only members of a cluster hold VIPs") }
+      answer = try await others.forwardMove(request, to: holder)
     }
-    answer.warnings = await environment.requests.networkFaults().closedPorts.first { $0.key.text == request.to }.map {
+    answer.warnings = await environment.sources().network.closedPorts.first { $0.key.text == request.to }.map {
       [$0.value]
     }
     return answer
   }
 
   static func preflight(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> Preflight {
-    _ = try mover(request, environment)
-    return try Preflight(request, await environment.sources())
+    let (mover, sources) = (try mover(request, environment), await environment.sources())
+    guard case .service(let service, let services) = mover,
+      let shown = sources.services.first(where: { $0.name == service.name })
+    else { return try Preflight(request, sources) }
+    try Preflight.checkTarget(of: request, sources)
+    return try services.preflight(moving: shown, to: request.to)
   }
 
   static func preflight(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> Preflight {
     let sources = await environment.sources()
     let known = [sources.node.text] + sources.members.map(\.name) + sources.drains.map(\.node)
     if let node = request.node, !known.contains(node) {
-      let page = await environment.zone?.page(ZoneFilter(nameStart: node, limit: 1))
-      guard page?.servers.first?.name == node else {
-        throw Refusal(404, "there is no node \(node) (see afloat members)")
+      guard let name = NodeName(node), environment.registry?.isServer(name) == true else {
+        throw Refusal(.notFound, "there is no node \(node) (see afloat members)")
       }
     }
     return Preflight(request, sources)
   }
 
   private enum Mover {
-    case service(ServiceConfiguration)
+    case service(ServiceConfiguration, any ServiceControl)
     case holder(NodeName)
   }
 
@@ -58,29 +65,29 @@ extension APIRoutes {
       let known = configuration.vips.map(\.name).joined(separator: ", ")
       let services = configuration.services.map(\.name).joined(separator: ", ")
       throw Refusal(
-        404,
+        .notFound,
         "there is no VIP \(services.isEmpty ? "" : "or service ")\(request.vip)"
           + "\(known.isEmpty ? "" : " (VIPs are \(known)\(services.isEmpty ? "" : "; services are \(services)"))")")
     }
     let members = configuration.cluster?.members ?? []
     guard members.contains(where: { $0.name.text == request.to }) else {
       let known = members.map(\.name.text).joined(separator: ", ")
-      throw Refusal(404, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
+      throw Refusal(.notFound, "there is no member \(request.to)\(known.isEmpty ? "" : " (members are \(known))")")
     }
-    if let service { return .service(service) }
+    if let service, let services = environment.services { return .service(service, services) }
     guard let elector = environment.controls.view.elector else {
-      throw Refusal(503, "the elector of this node does not run, so the holder of \(request.vip) is not known")
+      throw Refusal(.unavailable, "the elector of this node does not run, so the holder of \(request.vip) is not known")
     }
     guard let holder = elector.vips.first(where: { $0.name == request.vip })?.holder else {
-      throw Refusal(409, "nobody holds \(request.vip), so there is nothing to move; see afloat status")
+      throw Refusal(.conflict, "nobody holds \(request.vip), so there is nothing to move; see afloat status")
     }
-    if holder.text == request.to { throw Refusal(409, "\(request.to) holds \(request.vip) already") }
+    if holder.text == request.to { throw Refusal(.conflict, "\(request.to) holds \(request.vip) already") }
     return .holder(holder)
   }
 
   static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> APISwitchAnswer {
     let (change, pool) = try await plan(request, environment)
-    var answer = try await environment.requests.switchRoute(request.route, to: change, by: request.by)
+    var answer = try await environment.overrides.switchRoute(request.route, to: change, by: request.by)
     answer.pool = pool
     answer.warning = shortage(of: pool, await environment.sources())
     return answer
@@ -100,14 +107,15 @@ extension APIRoutes {
     let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
     let goesBack = request.back == true
     guard (request.pool == nil) == goesBack else {
-      throw Refusal(400, "either pool, or back: true for the pool of the configuration")
+      throw Refusal(.invalid, "either pool, or back: true for the pool of the configuration")
     }
     let configured = routes[request.route]
-    let isKept = await environment.requests.switches().contains { $0.route == request.route }
+    let isKept = await environment.overrides.switches().contains { $0.route == request.route }
     guard configured != nil || goesBack && isKept else {
       let known = routes.keys.sorted().joined(separator: ", ")
       throw Refusal(
-        404, "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (there are \(known))")")
+        .notFound,
+        "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (there are \(known))")")
     }
     try refuseDetour(request.pool, configuration)
     var change: RouteSwitch?
@@ -121,10 +129,7 @@ extension APIRoutes {
   }
 
   private static func shortage(of name: String, _ sources: APISources) -> String? {
-    switch sources.pools.first(where: { $0.name == name }).flatMap({ Verdict.shortage(of: $0, sources) }) {
-    case .passing(let words)?, .lasting(let words)?: words
-    case nil: nil
-    }
+    sources.pools.first { $0.name == name }.flatMap { Verdict.shortage(of: $0, sources) }?.text
   }
 
   private static func refuse(
@@ -133,22 +138,22 @@ extension APIRoutes {
     switch obstacle {
     case .noPool:
       let known = configuration.pools.map(\.name).joined(separator: ", ")
-      throw Refusal(404, "there is no pool \(pool) (pools are \(known))")
-    case .misfit(let misfit): throw Refusal(409, "route \(route): \(misfit.fault) (\(misfit.remedy))")
+      throw Refusal(.notFound, "there is no pool \(pool) (pools are \(known))")
+    case .misfit(let misfit): throw Refusal(.conflict, "route \(route): \(misfit.fault) (\(misfit.remedy))")
     case .noRoute, .otherRoute, nil: break
     }
   }
 
   private static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
     guard let detour = configuration.dns?.detours.first(where: { $0.via == pool }) else { return }
-    throw Refusal(409, "\(detour.via) is the way to site \(detour.site), and takes no orders (see afloat dns)")
+    throw Refusal(.conflict, "\(detour.via) is the way to site \(detour.site), and takes no orders (see afloat dns)")
   }
 
   static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
     try refuseDetour(request.pool, configuration)
     guard let pool = configuration.pools.first(where: { $0.name == request.pool }) else {
       let known = configuration.pools.map(\.name).joined(separator: ", ")
-      throw Refusal(404, "there is no pool \(request.pool)\(known.isEmpty ? "" : " (pools are \(known))")")
+      throw Refusal(.notFound, "there is no pool \(request.pool)\(known.isEmpty ? "" : " (pools are \(known))")")
     }
     let isKnown =
       pool.discovery == nil
@@ -156,17 +161,24 @@ extension APIRoutes {
       : PoolConfiguration.Discovery.isServerName(request.server)
     guard isKnown else {
       if let name = pool.discovery?.name {
-        throw Refusal(404, "the servers of pool \(request.pool) are called by the addresses of \(name)")
+        throw Refusal(.notFound, "the servers of pool \(request.pool) are called by the addresses of \(name)")
       }
       let names = pool.servers.map(\.name)
       let known = pool.labelled == nil ? names.joined(separator: ", ") : names.shortList
-      throw Refusal(404, "pool \(request.pool) has no server \(request.server) (it has \(known))")
+      throw Refusal(.notFound, "pool \(request.pool) has no server \(request.server) (it has \(known))")
     }
     guard request.state != nil || request.weight != nil else {
-      throw Refusal(400, "state (drain, maint or ready) or weight is missing")
+      throw Refusal(.invalid, "state (drain, maint or ready) or weight is missing")
     }
     guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
-      throw Refusal(400, "a weight is 0 to 1000, or -1 for what the configuration says")
+      throw Refusal(.invalid, "a weight is 0 to 1000, or -1 for what the configuration says")
     }
+  }
+}
+
+extension Configuration {
+  /// The service of that name, or the one that the VIP of that name follows.
+  fileprivate func service(movedBy name: String) -> ServiceConfiguration? {
+    services.first { $0.name == name } ?? services.first { $0.vip == name }
   }
 }

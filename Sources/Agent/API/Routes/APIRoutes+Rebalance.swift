@@ -1,6 +1,7 @@
 // `undrain --rebalance`: the node gets the VIPs back that prefer it to every other eligible member.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -11,7 +12,7 @@ extension APIRoutes {
   private static let eligibilityTimeout = TimeSpan.seconds(5)
 
   static func undrain(_ request: APIUndrainRequest, _ environment: APIEnvironment) async throws -> APIUndrainAnswer {
-    var answer = try await environment.requests.undrain(request)
+    var answer = try await environment.drains.undrain(request, from: environment.node)
     let configuration = environment.configuration
     guard request.rebalance == true,
       let node = configuration.cluster?.members.first(where: { $0.name.text == answer.node }),

@@ -1,6 +1,7 @@
 // From a request to its answer: finds the route, checks the caller, and turns refusals into JSON.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import FoundationEssentials
 internal import HTTPTypes
@@ -37,9 +38,9 @@ struct APIRoutes: HTTPResponder {
     let allowed = candidates(path).map(\.method.rawValue).joined(separator: ", ")
     guard !allowed.isEmpty else {
       let known = routes.map { "\($0.method.rawValue) \($0.path)" }.joined(separator: ", ")
-      throw Refusal(404, "there is no \(path); there are GET /, GET /openapi.json, \(known)")
+      throw Refusal(.notFound, "there is no \(path); there are GET /, GET /openapi.json, \(known)")
     }
-    var response = try Self.refuse(Refusal(405, "\(path) answers to \(allowed) only"))
+    var response = try Self.refuse(Refusal(.wrongMethod, "\(path) answers to \(allowed) only"))
     response.headers[.allow] = allowed
     return response
   }
@@ -49,7 +50,7 @@ struct APIRoutes: HTTPResponder {
       guard let route = route(for: request) else { return try refuseUnknown(request.uri.path) }
       if let refusal = await context.refusal(of: route.access) { throw refusal }
       if route.method == .post, request.uri.queryParameters["check"] != nil {
-        throw Refusal(400, "check belongs into the body, so nothing is done (send \"check\": true)")
+        throw Refusal(.invalid, "check belongs into the body, so nothing is done (send \"check\": true)")
       }
       return try await route.handler(request, context)
     } catch let refusal as Refusal {
@@ -72,7 +73,7 @@ struct APIRoutes: HTTPResponder {
     do {
       return try JSONDecoder().decode(Body.self, from: Data(buffer.readableBytesView))
     } catch let error as DecodingError {
-      throw Refusal(400, "the body is not what \(request.uri.path) takes: \(describe(error))")
+      throw Refusal(.invalid, "the body is not what \(request.uri.path) takes: \(describe(error))")
     }
   }
 

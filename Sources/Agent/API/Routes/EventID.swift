@@ -2,6 +2,7 @@
 // the same VIP can still place it by its time.
 
 package import APIModel
+internal import AgentKit
 internal import Control
 internal import Primitives
 

@@ -1,6 +1,7 @@
 // GET /v1/events?follow as server-sent events. A follower holds only a cursor into the log, so a slow one costs no queue.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird

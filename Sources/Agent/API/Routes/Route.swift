@@ -1,5 +1,7 @@
 // One method on one path, with the callers that may use it.
 
+internal import APIModel
+internal import AgentKit
 internal import HTTPTypes
 internal import Hummingbird
 internal import Settings
@@ -16,32 +18,57 @@ struct Route: Sendable {
     guard path.last?.isUppercase == true else { return path == asked }
     return segments(path).elementsEqual(segments(asked)) { $0.first?.isUppercase == true ? !$1.isEmpty : $0 == $1 }
   }
+}
 
-  static func get(
-    _ path: String, _ access: RouteAccess = .view,
-    _ handler: @escaping @Sendable (Request) async throws -> some Encodable & SendableMetatype
-  ) -> Route {
-    Route(method: .get, path: path, access: access) { request, _ in try APIRoutes.json(await handler(request)) }
+/// Turns the handlers of the core and of the parts into routes.
+final class RouteList: RouteTable {
+  private(set) var routes: [Route] = []
+
+  /// For a route that needs HTTP itself.
+  func add(_ route: Route) { routes.append(route) }
+
+  func get<Value>(
+    _ endpoint: APIEndpoint<NoBody, Value>, _ handler: @escaping @Sendable (APICall) async throws -> Value
+  ) {
+    add(
+      Route(method: .get, path: endpoint.path, access: endpoint.access) {
+        try APIRoutes.json(await handler(APICall($0, $1)))
+      })
   }
 
-  /// `preflight` answers a body with `check: true`, unless the body has that field itself.
-  static func post<Body: Decodable & SendableMetatype>(
-    _ path: String, _ access: RouteAccess = .operate,
-    _ handler: @escaping @Sendable (Body) async throws -> (HTTPResponse.Status, any Encodable),
-    preflight: (@Sendable (Body) async throws -> Preflight)? = nil
-  ) -> Route {
-    Route(method: .post, path: path, access: access) { request, caller in
+  func post<Body, Value>(
+    _ endpoint: APIEndpoint<Body, Value>, _ handler: @escaping @Sendable (Body, APICall) async throws -> Value,
+    preflight: (@Sendable (Body) async throws -> Preflight)?
+  ) { post(endpoint, status: { _ in .ok }, handler, preflight: preflight) }
+
+  func post<Body, Value>(
+    _ endpoint: APIEndpoint<Body, Value>, status: @escaping @Sendable (Value) -> HTTPResponse.Status,
+    _ handler: @escaping @Sendable (Body, APICall) async throws -> Value,
+    preflight: (@Sendable (Body) async throws -> Preflight)?
+  ) {
+    let route = Route(method: .post, path: endpoint.path, access: endpoint.access) { request, caller in
+      let call = APICall(request, caller)
+      if let nothing = NoBody() as? Body { return try APIRoutes.json(await handler(nothing, call)) }
       let order: Order<Body> = try await APIRoutes.body(of: request)
       if case .network = caller, let field = order.mistypedCheck {
-        throw Refusal(400, "there is no field \"\(field)\", so nothing is done (did you mean \"check\"?)")
+        throw Refusal(.invalid, "there is no field \"\(field)\", so nothing is done (did you mean \"check\"?)")
       }
       if order.needsPreflight {
-        guard let preflight else { throw Refusal(400, "\(path) has no preflight, so nothing is done (remove check)") }
+        guard let preflight else {
+          throw Refusal(.invalid, "\(endpoint.path) has no preflight, so nothing is done (remove check)")
+        }
         return try APIRoutes.json(await preflight(order.body))
       }
-      let (status, value) = try await handler(await caller.sign(order.body))
-      return try APIRoutes.json(value, status)
+      let value = try await handler(await caller.sign(order.body), call)
+      return try APIRoutes.json(value, status(value))
     }
+    add(route)
+  }
+}
+
+extension APICall {
+  fileprivate init(_ request: Request, _ caller: APICaller) {
+    self.init(parameter: { request.uri.queryParameters[$0[...]].map(String.init) }, isRoot: { await caller.isRoot })
   }
 }
 

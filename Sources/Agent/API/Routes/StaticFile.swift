@@ -1,5 +1,7 @@
 // The files of the folder Static, which the plugin EmbedStatic puts into the program: the dashboard and openapi.json.
 
+internal import APIModel
+internal import AgentKit
 internal import HTTPTypes
 internal import Hummingbird
 internal import NIOCore

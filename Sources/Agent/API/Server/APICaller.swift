@@ -1,6 +1,7 @@
 // The other end of a request. The kernel knows the user behind a Unix socket; on the network there is only an address and the token.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Hummingbird
 internal import Kernel
@@ -26,7 +27,7 @@ enum APICaller: InitializableFromSource, Sendable {
   func refusal(of access: RouteAccess) async -> Refusal? {
     if case .network(_, let hasToken, let api) = self { return access.refusalOnNetwork(hasToken: hasToken, api) }
     guard access == .root, await !isRoot else { return nil }
-    return Refusal(403, "only root may ask for this, since the agent carries it out as root (use sudo)")
+    return Refusal(.forbidden, "only root may ask for this, since the agent carries it out as root (use sudo)")
   }
 
   /// The order with the user of the connection as its author.

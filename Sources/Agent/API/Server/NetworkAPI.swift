@@ -1,6 +1,8 @@
 // The listening sockets of `api.listen`, which follow reloads. A port that cannot be had is a warning and is tried again, because
 // the node must serve its VIPs all the same. One thread of its own, made at the first use, keeps strangers from the Unix socket's.
 
+internal import APIModel
+package import AgentKit
 internal import Kernel
 package import Logging
 internal import NIOCore
@@ -8,7 +10,7 @@ internal import NIOPosix
 internal import Primitives
 package import Settings
 
-package actor NetworkAPI {
+package actor NetworkAPI: AgentPart {
   private static let retryPause = Duration.seconds(2)
   private static let backlog: Int32 = 128
   /// The pipeline parses all that waits in the kernel when a client closes.
@@ -29,24 +31,31 @@ package actor NetworkAPI {
     self.logger = logger
   }
 
-  package var warnings: [String] { faults.values.sorted() }
+  package func contribute(to sources: inout APISources) {
+    sources.warn(.apiNotListening, .agent, faults.values.sorted())
+  }
 
-  package func start(_ environment: APIEnvironment, _ loaded: LoadedConfiguration) async {
+  package func serve(_ environment: APIEnvironment, _ loaded: LoadedConfiguration) async {
     self.environment = environment
     await take(loaded)
   }
 
-  /// Refuses a reload whose new port is taken, and returns the changes that the file does not show.
-  package func check(_ loaded: LoadedConfiguration) throws(Refusal) -> [String] {
+  /// Refuses a reload whose new port is taken.
+  package func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    guard !reload.needsRestart else { return nil }
+    let loaded = reload.loaded
     let ownPorts = Set(sockets.keys.map(\.port))
     for endpoint in endpoints(loaded) where !ownPorts.contains(endpoint.port) && faults[endpoint] == nil {
-      do { try ListeningSocket.checkIsFree(endpoint) } catch { throw Refusal(409, Self.words(error)) }
+      do { try ListeningSocket.checkIsFree(endpoint) } catch { throw Refusal(.conflict, Self.words(error)) }
     }
-    return tokens.isEmpty || loaded.apiTokens.isEmpty || tokens == loaded.apiTokens ? [] : ["api: other tokens"]
+    if !tokens.isEmpty, !loaded.apiTokens.isEmpty, tokens != loaded.apiTokens {
+      reload.changes.append("api: other tokens")
+    }
+    return PreparedReload(commit: { await self.take(loaded) })
   }
 
   /// Calls must not overlap, as reloads do not.
-  package func take(_ loaded: LoadedConfiguration) async {
+  private func take(_ loaded: LoadedConfiguration) async {
     let wanted = endpoints(loaded)
     guard let environment, gate != nil || !wanted.isEmpty else { return }
     retrying?.cancel()
@@ -58,7 +67,7 @@ package actor NetworkAPI {
     (self.gate, tokens, faults) = (gate, loaded.apiTokens, [:])
     gate.take(loaded.configuration.api, tokens: tokens)
     for endpoint in wanted where sockets[endpoint] == nil { open(endpoint, gate) }
-    for fault in warnings { logger.warning("\(fault)") }
+    for fault in faults.values.sorted() { logger.warning("\(fault)") }
     retrying = Task {
       while !faults.isEmpty {
         try await Task.sleep(for: Self.retryPause)

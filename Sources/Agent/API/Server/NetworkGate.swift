@@ -1,6 +1,8 @@
 // Between the network and the routes: admits connections, judges each request's origin and token, and writes its answer.
 // The decisions are the values of the folder Admission.
 
+internal import APIModel
+internal import AgentKit
 internal import Control
 internal import HTTPTypes
 internal import Hummingbird
@@ -97,7 +99,7 @@ final class NetworkGate: Sendable {
 
   private func answer(_ head: HTTPRequestHead, _ body: ByteBuffer, _ connection: Connection) async throws -> Response {
     guard let request = Request(head, body) else {
-      return try APIRoutes.refuse(Refusal(400, "the target is not a path in ASCII"))
+      return try APIRoutes.refuse(Refusal(.invalid, "the target is not a path in ASCII"))
     }
     let origin = RequestOrigin(
       host: head.headers.first(name: "host"), origin: head.headers.first(name: "origin"),
@@ -113,7 +115,7 @@ final class NetworkGate: Sendable {
     let caller = APICaller.network(connection.source, hasToken: outcome == .right, api)
     switch outcome {
     case .absent: return try await answerWithoutToken(request, caller)
-    case .wrong: return try APIRoutes.refuse(Refusal(401, "the token is wrong (api.token names its file)"))
+    case .wrong: return try APIRoutes.refuse(Refusal(.unauthorized, "the token is wrong (api.token names its file)"))
     case .barred(let seconds): return try bar(connection.source, seconds: seconds)
     case .right:
       let response = try await routes.respond(to: request, context: caller)
@@ -136,7 +138,7 @@ final class NetworkGate: Sendable {
     try await turnstile.pass { [self] in
       guard unsentByteCount.load(ordering: .relaxed) <= Self.maximumUnsentByteCount else {
         return try APIRoutes.refuse(
-          Refusal(503, "too many answers wait for slow clients (try again, or send the token)"))
+          Refusal(.unavailable, "too many answers wait for slow clients (try again, or send the token)"))
       }
       return try await routes.respond(to: request, context: caller)
     }
@@ -152,7 +154,7 @@ final class NetworkGate: Sendable {
     }
     let cause = "\(TokenCheck.maximumGuesses) wrong tokens have come from \(source)"
     if complains { controls.record("api_guessing", subject: "\(source)", cause: cause) }
-    var response = try APIRoutes.refuse(Refusal(429, "\(cause) (try again in \(seconds) s)"))
+    var response = try APIRoutes.refuse(Refusal(.tooFrequent, "\(cause) (try again in \(seconds) s)"))
     response.headers[.retryAfter] = "\(seconds)"
     return response
   }

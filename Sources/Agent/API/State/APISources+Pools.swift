@@ -1,6 +1,7 @@
 // The failures that the pools in use could take before one of them has no server.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Settings
 

@@ -10,7 +10,7 @@ const FIRST_ROWS = 8;
 const age = (page, time) => time && `for ${span(page.feed.now - Date.parse(time))}`;
 
 /** Before an adoption, no member holds the VIP. */
-export const isWithKeepalived = (vip) => !vip.holder && /^keepalived holds it on (?!no member )/.test(vip.cause);
+export const isWithKeepalived = (vip) => !vip.holder && vip.keepalived?.length > 0;
 
 function longTable(page, name, headings, rows) {
   const [shown, more] = firstOf(page, name, worstFirst(rows, (row) => row.tone), FIRST_ROWS);

@@ -9,20 +9,23 @@ import { count, percent, plural, shortList, span, timeOfDay } from "./words.js";
 const FIRST_FAULTS = 6;
 
 // The margin is a consequence of the other reasons, so it belongs to the summary.
-const isMargin = (reason) => reason.startsWith("tolerates ");
+const isMargin = (condition) => condition.code === "failure_margin";
+const isWarning = (condition) => condition.severity === "warning";
 // This warning changes no verdict, but it must stand out from remarks about the host's setup.
-const isFault = (warning) => warning.startsWith("multicast is blocked");
+const standsOut = (condition) => condition.code === "multicast_blocked";
+const inWords = ({ message, remedy }) => (remedy ? `${message} (${remedy})` : message);
 
 /** The tone and the words of the heading, and the faults and warnings below it. */
 export function judge({ phase, status, traffic }) {
   if (phase === "lost") return { tone: "lost", title: "No connection" };
   if (phase !== "live") return { tone: "idle", title: phase === "locked" ? "Sign in" : "Connecting" };
+  const matching = (test) => status.conditions.filter(test).map(inWords);
   const faults = [
-    ...status.reasons.filter((reason) => !isMargin(reason)),
+    ...matching((one) => !isWarning(one) && !isMargin(one)),
     ...status.pools.flatMap((pool) => failingServers(pool, traffic)),
-    ...status.warnings.filter(isFault),
+    ...matching(standsOut),
   ];
-  const findings = { faults, warnings: status.warnings.filter((warning) => !isFault(warning)) };
+  const findings = { faults, warnings: matching((one) => isWarning(one) && !standsOut(one)) };
   if (status.verdict === "OK" && faults.length) return { tone: "warn", title: "Needs attention", ...findings };
   return { tone: { OK: "good", DEGRADED: "warn" }[status.verdict] ?? "bad", title: status.verdict, ...findings };
 }
@@ -34,7 +37,7 @@ function failingServers(pool, traffic) {
   return failing.map((name) => `server ${name} answers ${percent(traffic.of(name).errorShare)} of its requests with 5xx`);
 }
 
-function summary({ members, vips, services, pools, reasons, dns }) {
+function summary({ members, vips, services, pools, conditions, dns }) {
   const share = (items, words, test) => items.length && `${count(items.filter(test).length)} of ${count(items.length)} ${words}`;
   const servers = pools.filter((pool) => !isWay(pool)).flatMap((pool) => pool.servers);
   return [
@@ -44,7 +47,7 @@ function summary({ members, vips, services, pools, reasons, dns }) {
     share(services, "services led", (service) => service.leader),
     share(members, "members at work", (member) => ["alive", "suspect"].includes(member.state)),
     share(servers, "servers up", (server) => ["up", "backup"].includes(server.state)),
-    reasons.find(isMargin),
+    conditions.find(isMargin)?.message,
   ].filter(Boolean).join(" · ");
 }
 

@@ -1,14 +1,12 @@
 // Pools that a reload would leave without a server while clients use them. More often than not a label is mistyped,
 // or the file is cut short.
 
-internal import API
+internal import AgentKit
 internal import Control
 internal import Primitives
 internal import Settings
 
 struct EmptiedPools {
-  static let override = "--force"
-
   /// These had a server, and clients were sent there.
   private var emptied: [String] = []
   private var remedy = "add servers first"
@@ -50,6 +48,6 @@ struct EmptiedPools {
     emptied.isEmpty
       ? nil
       : Refusal(
-        409, "\(emptied.shortList) (\(remedy), or override with \(Self.override))", override: Self.override)
+        .conflict, "\(emptied.shortList) (\(remedy), or override with \(Reload.override))", override: Reload.override)
   }
 }

@@ -1,14 +1,19 @@
 // `reload --all`: every member checks its own file, then all apply the bytes that they checked. If one fails at that, all go back.
 // The asked member leads, and each member takes part in one such reload at a time.
 
-internal import API
 internal import APIModel
+package import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
 internal import Settings
 
-actor JointReload: JointReloadRequests {
+package actor JointReload: AgentPart {
+  package enum Command: Codable, Sendable {
+    /// One step of a reload of all members.
+    case reload(id: UInt64, JointReloadStep)
+  }
+
   /// After this long a member takes part in another reload, although the leader has not finished.
   private static let reservation = TimeSpan.seconds(120)
   private static let answerTime = TimeSpan.seconds(15)
@@ -27,20 +32,33 @@ actor JointReload: JointReloadRequests {
 
   private let node: NodeName
   private let reloader: Reloader
-  private let cluster: ClusterRequests
+  /// Nil on a node that is no member.
+  private let cluster: Cluster?
   private var part: Part?
   private var isLeading = false
 
-  init(node: NodeName, reloader: Reloader, cluster: ClusterRequests) {
+  init(node: NodeName, reloader: Reloader, cluster: Cluster?) {
     self.node = node
     self.reloader = reloader
     self.cluster = cluster
   }
 
+  package nonisolated func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.post(Endpoints.reloadAll) { request, _ in try await self.reloadAll(request) }
+  }
+
+  package nonisolated func receive(_ event: PeerEvent) {
+    guard case (.reload(let id, let step), let reply)? = event.command(Command.self) else { return }
+    reply.send(after: { await self.answer(step, id, from: event.peer) })
+  }
+
   // MARK: Leading
 
   func reloadAll(_ request: APIJointReloadRequest) async throws -> APIJointReloadAnswer {
-    guard !isLeading else { throw Refusal(503, "another reload of all members is under way") }
+    guard cluster != nil else {
+      throw Refusal(.conflict, "this node is no member of a cluster (use afloat reload without --all)")
+    }
+    guard !isLeading else { throw Refusal(.unavailable, "another reload of all members is under way") }
     isLeading = true
     defer { isLeading = false }
     let (now, next) = await reloader.membersNowAndNext()
@@ -74,15 +92,14 @@ actor JointReload: JointReloadRequests {
 
   private func ask(_ member: NodeName, _ step: JointReloadStep, _ id: UInt64) async -> ChannelAnswer? {
     guard member != node else { return await answer(step, id, from: node) }
-    if let report = await cluster.reports[member]?.report, report.reloadsJointly != true {
-      return .refused(
-        status: 409,
-        APIError(error: "its version does not know reload --all (upgrade it, or run afloat reload on each member)"))
+    if let report = cluster?.reports[member]?.report, report.reloadsJointly != true {
+      return .refusal(
+        Refusal(.conflict, "its version does not know reload --all (upgrade it, or run afloat reload on each member)"))
     }
     let deadline = Clock.monotonic + (step == .finish ? .seconds(1) : Self.answerTime)
     while Clock.monotonic < deadline {
-      let answer = await cluster.request(
-        .reload(id: id, step), of: member, timeout: .milliseconds((deadline - Clock.monotonic).milliseconds))
+      let answer = await cluster?.peers.request(
+        Command.reload(id: id, step), of: member, timeout: .milliseconds((deadline - Clock.monotonic).milliseconds))
       if case .prepare = step { return answer }
       if answer != nil || step == .finish { return answer }
       // A file with other keys breaks the channel for a moment.
@@ -99,8 +116,7 @@ actor JointReload: JointReloadRequests {
       (answer.changes, answer.warnings) = (Self.shortened(answer.changes), Self.shortened(answer.warnings))
       return .reloaded(answer)
     } catch {
-      return .refused(
-        status: 409, APIError(error: "\(error)", lines: (error as? Refusal)?.body.lines.map(Self.shortened)))
+      return .refusal(Refusal(.conflict, "\(error)", lines: (error as? Refusal)?.body.lines.map(Self.shortened)))
     }
   }
 
@@ -109,15 +125,15 @@ actor JointReload: JointReloadRequests {
     case .prepare(let isForced):
       let file = try await reloader.contents()
       if let part, part.leader != leader, Clock.monotonic < part.since + Self.reservation,
-        part.leader == node || cluster.link.connected.contains(part.leader)
+        part.leader == node || cluster?.peers.connected.contains(part.leader) == true
       {
-        throw Refusal(503, "\(part.leader) leads another reload of all members (try again)")
+        throw Refusal(.unavailable, "\(part.leader) leads another reload of all members (try again)")
       }
       part = Part(id: id, leader: leader, file: file)
       return try await reloader.check(file, isForced: isForced ?? true)
     case .commit(let by):
       let known = try known(id)
-      guard known.revert == nil else { throw Refusal(409, "the reload was taken back") }
+      guard known.revert == nil else { throw Refusal(.conflict, "the reload was taken back") }
       let task = known.commit ?? Task { [reloader] in try await reloader.apply(known.file, by: by) }
       part?.commit = task
       return try await task.value.answer.get()
@@ -138,7 +154,7 @@ actor JointReload: JointReloadRequests {
 
   private func known(_ id: UInt64) throws -> Part {
     guard let part, part.id == id else {
-      throw Refusal(409, "its agent has restarted or joined another reload meanwhile")
+      throw Refusal(.conflict, "its agent has restarted or joined another reload meanwhile")
     }
     return part
   }

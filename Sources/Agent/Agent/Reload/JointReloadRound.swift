@@ -1,7 +1,7 @@
 // The steps of `reload --all`, and the judgement of the members' answers to one of them.
 
-package import API
 package import APIModel
+package import AgentKit
 internal import Control
 package import Primitives
 
@@ -38,7 +38,7 @@ package struct JointReloadRound: Sendable {
   /// Of the step `prepare`: nil if the files may be applied.
   package func refusal(allowsDifferent: Bool) -> Refusal? {
     guard faults.isEmpty else {
-      return Refusal(409, "not every member accepts its file, so nothing was applied", lines: faults)
+      return Refusal(.conflict, "not every member accepts its file, so nothing was applied", lines: faults)
     }
     let files = Dictionary(grouping: accepted, by: \.value.configuration)
     guard files.count > 1, !allowsDifferent else { return nil }
@@ -46,17 +46,20 @@ package struct JointReloadRound: Sendable {
       "\(members.map(\.key.text).sorted().joined(separator: ", ")): file \(digest)"
     }
     return Refusal(
-      409, "the members' files differ, so nothing was applied; copy one file to all", override: "--allow-different",
+      .conflict, "the members' files differ, so nothing was applied; copy one file to all",
+      override: "--allow-different",
       lines: lines.sorted())
   }
 
   /// Of a step `commit` with faults.
   package func refusal(after revert: Self) -> Refusal {
     if revert.faults.isEmpty {
-      return Refusal(409, "the reload failed half-way, and every member runs its former configuration", lines: faults)
+      return Refusal(
+        .conflict, "the reload failed half-way, and every member runs its former configuration", lines: faults)
     }
     return Refusal(
-      503, "the reload failed half-way, and some members may run the new file (afloat members shows each one's)",
+      .unavailable,
+      "the reload failed half-way, and some members may run the new file (afloat members shows each one's)",
       lines: faults + revert.faults.map { "not taken back on \($0)" })
   }
 }

@@ -1,7 +1,7 @@
 // One member's steps in `reload --all`. They work on bytes in memory, so an edit between check and commit changes nothing.
 
-internal import API
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Primitives
 internal import Settings
@@ -43,8 +43,10 @@ extension Reloader {
 
   /// The file on the disk stays as it is, so `status` warns of it.
   func revert(to file: FileContents?, for leader: NodeName) async throws {
-    guard let file else { throw Refusal(409, "the former configuration is not known (see afloat config rollback)") }
+    guard let file else {
+      throw Refusal(.conflict, "the former configuration is not known (see afloat config rollback)")
+    }
     _ = try await apply(file, by: "\(leader), which takes a reload back")
-    noteRefusal(Refusal(409, "another member could not apply its file"))
+    noteRefusal(Refusal(.conflict, "another member could not apply its file"))
   }
 }

@@ -1,7 +1,7 @@
 // Writes an accepted configuration back to the file, for a running agent and for `afloat config rollback` without one.
 
-internal import API
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Settings
@@ -22,7 +22,7 @@ struct Rollback {
     let isEdited = try entries.last.map { try history.bytes(of: $0) != before?.bytes } ?? false
     let usual = isEdited && (fixesFile || entries.count == 1) ? entries.last : entries.dropLast().last
     guard let number = number ?? usual?.number else {
-      throw Refusal(409, "there is no configuration before the present one")
+      throw Refusal(.conflict, "there is no configuration before the present one")
     }
     self.number = number
     self.before = before
@@ -37,7 +37,7 @@ struct Rollback {
     do throws(SystemError) {
       if let copy, let before { try Files.replace(copy, with: before.bytes, mode: before.mode & 0o777) }
       try Files.replaceKeepingOwner(path, with: text.bytes, mode: text.mode & 0o777)
-    } catch { throw Refusal(503, Sandbox.explained("\(error)")) }
+    } catch { throw Refusal(.unavailable, Sandbox.explained("\(error)")) }
     return copy.map { ["the earlier content of \(path) had not been accepted; it is kept in \($0)"] } ?? []
   }
 
@@ -50,7 +50,7 @@ struct Rollback {
   func writeOffline() throws -> APIReloadAnswer {
     let loaded: LoadedConfiguration
     do throws(SettingsError) { loaded = try ConfigurationFiles.load(path, text: text, mayLackPages: true) } catch {
-      throw Refusal(409, "configuration \(number) has errors by now: \(error.lines.joined(separator: "; "))")
+      throw Refusal(.conflict, "configuration \(number) has errors by now: \(error.lines.joined(separator: "; "))")
     }
     return APIReloadAnswer(
       applied: true, changes: ["\(path) holds configuration \(number)"],

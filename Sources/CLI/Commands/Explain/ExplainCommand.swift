@@ -36,9 +36,10 @@ struct ExplainCommand: ParsableCommand {
   }
 
   private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
-    do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) {
-      throw CommandFailure("the running agent (\(status.version)) is too old to explain (restart it with this version)")
-    }
+    let tooOld = CommandFailure(
+      "the running agent (\(status.version)) is too old to explain (restart it with this version)")
+    if status.conditions.isEmpty, !(status.reasons + status.warnings).isEmpty { throw tooOld }
+    do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) { throw tooOld }
   }
 
   private func zoneServer(_ client: AgentClient, _ status: APIStatus) throws -> APIZoneServer? {

@@ -54,9 +54,9 @@ extension Explainer {
       "node", name, state: member.state.rawValue,
       "\(member.role) \(name) (\(member.address)) is \(member.state.rawValue)")
     result.why = hearing(of: member)
-    result.why += remarks(on: name).filter {
-      !result.why.contains($0) && !$0.hasPrefix("\(name) is \(member.state.rawValue)")
-    }
+    // The summary has the member's state.
+    let states: [Condition.Code] = [.memberDead, .memberDrained]
+    result.why += result.conditions.filter { !states.contains($0.code) && !result.why.contains($0.text) }.map(\.text)
     if let version = member.version, version != status.version {
       result.why.append("it runs afloat \(version), this node \(status.version)")
     }

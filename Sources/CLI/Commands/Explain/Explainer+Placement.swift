@@ -17,8 +17,9 @@ extension Explainer {
     let hint = vip.holder.flatMap { $0 == status.node ? nil : " (afloat explain on \($0) has the cause)" } ?? ""
     result.why =
       ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
-      + remarks(on: "VIP \(name)")
-    if vip.holder == nil, vip.cause.hasPrefix("keepalived holds it") {
+      + result.conditions.map(\.text)
+      + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
+    if vip.holder == nil, vip.keepalived != nil {
       (result.state, result.summary, result.why) = ("watched", "\(title) is left to keepalived", [vip.cause])
       result.changes = ["afloat adopt keepalived takes it over; --check shows the result first"]
       return result
@@ -93,7 +94,7 @@ extension Explainer {
     if let since = service.since {
       result.why.append("last change \(Words.ago(since, now: now)), term \(service.term ?? 0)")
     }
-    result.why += remarks(on: "service \(name)") + majority + service.members.map(part)
+    result.why += result.conditions.map(\.text) + majority + service.members.map(part)
     if let count = service.acknowledgements {
       result.why.append("each write waits for \(count) other \(count == 1 ? "copy" : "copies")")
     }

@@ -62,9 +62,9 @@ extension Explainer {
         "it goes down after \(Words.count(rule.fall, "failed check")) in a row (checked every \(span(rule.everyMilliseconds)))"
       return (rule.checked ? [fall] : [])
         + (rule.ejectAfter.map { ["it may be ejected after \(Words.count($0, "failed request"))"] } ?? [])
-    case .down where server.lastCheck.contains("ejected for"):
+    case .down where server.exclusion == .ejected:
       return ["it returns when its ejection ends, if its checks pass"]
-    case .down where server.lastCheck == "its agent is silent":
+    case .down where server.exclusion == .agentUnreachable:
       return ["it returns when its agent is heard again (afloat explain node \(server.member ?? server.name))"]
     case .down where rule.checked:
       return [

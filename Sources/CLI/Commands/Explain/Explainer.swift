@@ -13,9 +13,11 @@ package struct Explanation: Encodable, Equatable, Sendable {
   package var why: [String] = []
   package var changes: [String] = []
   package var events: [APIEvent]
+  /// Those of the status that concern it.
+  package var conditions: [Condition]
 
   enum CodingKeys: String, CodingKey {
-    case kind, name, state, summary, why, changes, events
+    case kind, name, state, summary, why, changes, events, conditions
     case seenFrom = "seen_from"
   }
 
@@ -53,7 +55,11 @@ package struct Explainer {
     let others = ["vip", "service", "pool", "route", "alert"].filter { $0 != kind }
     let own = events.filter { event in event.subject == name && !others.contains { event.kind.hasPrefix($0) } }
     return Explanation(
-      kind: kind, name: name, seenFrom: status.node, state: state, summary: summary, events: own.suffix(Self.eventCount)
+      kind: kind, name: name, seenFrom: status.node, state: state, summary: summary,
+      events: own.suffix(Self.eventCount),
+      conditions: status.conditions.filter {
+        kind == "node" ? $0.concerns(node: name) : $0.subject.rawValue == "\(kind)/\(name)"
+      }
     )
   }
 
@@ -82,13 +88,6 @@ package struct Explainer {
     milliseconds % 1_000 == 0 ? "\(milliseconds / 1_000) s" : "\(milliseconds) ms"
   }
 
-  /// The reasons and warnings of the status that have this phrase, as whole words.
-  func remarks(on phrase: String) -> [String] {
-    (status.reasons + status.warnings).filter { line in
-      " \(line.split { " ,;:()".contains($0) }.joined(separator: " ")) ".contains(" \(phrase) ")
-    }
-  }
-
   // MARK: Majorities and preferences
 
   private var voters: [APIMember] { status.members.filter { $0.role != "observer" } }
@@ -99,7 +98,7 @@ package struct Explainer {
     [
       "it needs \(voters.count / 2 + 1) of \(voters.count) voters; heard here: \(list(voters.filter(isHeard).map(\.name)))"
     ]
-      + remarks(on: "voters") + remarks(on: "the vote of")
+      + status.conditions.filter { $0.subject == .voters }.map(\.text)
   }
 
   var majorityRemedy: String {

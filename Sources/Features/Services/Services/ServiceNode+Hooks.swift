@@ -39,7 +39,7 @@ package struct LocalCopy: Hashable, Sendable {
     switch outcome {
     case .done, .needsRebuild: failures = 0
     case .retry:
-      retryAt = now + BackOff(from: setup.retry, to: max(setup.retry, setup.every)).delay(afterFailures: failures)
+      retryAt = now + BackOff(from: setup.retry, to: max(setup.retry, setup.every)).delay(afterFailures: Int(failures))
       failures += 1
     case .refused: retryAt = now + setup.patience
     }

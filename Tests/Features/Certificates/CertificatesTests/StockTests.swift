@@ -1,5 +1,6 @@
-// The stock over time, and the updates that follow from it. Formats and layouts are tested in integration/certificates.
+// The stock over time, and the updates that follow from it. Formats and layouts are tested in integration/features/certificates.
 
+import APIModel
 import Certificates
 import Control
 import Foundation

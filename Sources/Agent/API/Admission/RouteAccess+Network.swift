@@ -1,0 +1,17 @@
+// The callers that may use a route on the network.
+
+internal import APIModel
+package import AgentKit
+package import Settings
+
+extension RouteAccess {
+  package func refusalOnNetwork(hasToken: Bool, _ api: Configuration.API) -> Refusal? {
+    if self == .open || self == .metrics && api.metrics == .open || self == .view && api.view == .open { return nil }
+    guard hasToken else {
+      return Refusal(
+        .unauthorized, "this needs the token (send the content of api.token as Authorization: Bearer TOKEN)")
+    }
+    return self == .local || self == .root
+      ? Refusal(.forbidden, "this is not offered on the network (run the command on the node)") : nil
+  }
+}

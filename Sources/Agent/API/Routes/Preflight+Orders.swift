@@ -1,0 +1,61 @@
+// The answer to an order with `check: true`: its steps and risks in words, as this node sees them now. Values in, values out.
+
+package import APIModel
+package import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Preflight {
+  package init(_ order: APIMoveRequest, _ sources: APISources) throws(Refusal) {
+    try Self.checkTarget(of: order, sources)
+    guard let vip = sources.vips.first(where: { $0.name == order.vip }), let target = NodeName(order.to) else {
+      throw Refusal(.notFound, "there is no VIP \(order.vip) or no member \(order.to)")
+    }
+    guard vip.eligible.contains(order.to) else {
+      let members = sources.configuration.cluster?.members ?? []
+      throw Refusal(
+        .conflict, MoveAdvice.words(vip.name, to: target, why: "it may not hold it", sources.view.elector, members))
+    }
+    self.init(steps: ["\(vip.holder ?? "the holder") hands VIP \(vip.name) to \(target), which announces it"])
+    if vip.fence == FenceLevel.kernelGate.rawValue {
+      steps.append("open connections go on until they end")
+    } else {
+      warnings.append("without the kernel gate, requests in flight finish and other connections end")
+    }
+  }
+
+  static func checkTarget(of order: APIMoveRequest, _ sources: APISources) throws(Refusal) {
+    let obstacle = sources.members.first { $0.name == order.to && $0.state != .alive && $0.state != .suspect }
+    if let obstacle {
+      throw Refusal(.conflict, "\(order.vip) cannot be moved: \(order.to) is \(obstacle.state.rawValue)")
+    }
+  }
+
+  package init(_ order: APIServerRequest, _ sources: APISources) {
+    var effects: [String] = []
+    switch order.state {
+    case .drain: effects.append("gets no new clients and keeps those that it has")
+    case .maint: effects.append("gets no new requests, not even from clients that stick to it")
+    case .ready: effects.append("gets clients while it passes its checks")
+    case nil: break
+    }
+    if let weight = order.weight { effects.append(weight < 0 ? "gets its configured weight" : "gets weight \(weight)") }
+    self.init(
+      steps: effects.map { "on every node, server \(order.pool)/\(order.server) \($0)" },
+      warnings: [APIRoutes.cost(of: order, sources)].compactMap { $0 })
+  }
+
+  package init(_ order: APIUndrainRequest, _ sources: APISources) {
+    let node = order.node ?? sources.node.text
+    guard let drain = sources.drains.first(where: { $0.node == node }) else {
+      self.init(steps: ["nothing changes: \(node) has no drain"])
+      return
+    }
+    self.init(
+      steps: [
+        "the drain of \(node) by \(drain.by) ends" + (drain.reason.isEmpty ? "" : " (\(drain.reason))"),
+        "\(node) gets work again",
+      ], warnings: sources.members.contains { $0.name == node && $0.state == .dead } ? ["\(node) is not heard"] : [])
+  }
+}

@@ -1,0 +1,133 @@
+// The conditions of members, voters and the network between them.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Verdict {
+  /// Reports the voters that are missing for a majority, if anything needs one.
+  mutating func judgeVoters() {
+    guard let elector = sources.view.elector, needsMajority else { return }
+    guard let voters = elector.voters else {
+      return add(
+        .degraded, .votersNotAgreed, .voters,
+        "the voters have not agreed yet whose votes count: all of them must be there once, with the same members in their "
+          + "files and a version that knows quorum")
+    }
+    if let span = voters.missingFor {
+      let names = voters.silent.map(\.text)
+      let needed = voters.missing == 1 ? "one more vote is needed" : "\(voters.missing) more votes are needed"
+      add(
+        .critical, .noMajority, .voters,
+        "no majority of the voters for \(Elapsed.words(APISources.milliseconds(span))): "
+          + (names.isEmpty ? needed : "\(needed), and \(names.joined(separator: ", ")) cannot be heard"), nodes: names)
+    }
+    if !sources.formerVoters.isEmpty {
+      let names = sources.formerVoters.map(\.text)
+      add(
+        .degraded, .formerVoterCounts, .voters,
+        "a majority still counts the vote of \(names.joined(separator: ", ")): that ends once all members run, and have reloaded",
+        nodes: names)
+    }
+    if !voters.uncounted.isEmpty {
+      let names = voters.uncounted.map(\.text)
+      add(
+        .degraded, .voteNotCounted, .voters,
+        "the vote of \(names.joined(separator: ", ")) does not count yet: its state folder is a new one", nodes: names)
+    }
+  }
+
+  /// Some VIPs and all services do.
+  private var needsMajority: Bool {
+    !sources.configuration.services.isEmpty || sources.configuration.vips.contains { $0.lease != nil }
+  }
+
+  /// How many voters may fail before there is no majority; nil where nothing needs one.
+  private var votesToSpare: Int? {
+    guard needsMajority, let voters = sources.view.elector?.voters else { return nil }
+    return voters.voters.count - voters.silent.count - (voters.voters.count / 2 + 1)
+  }
+
+  mutating func judgeMembers() {
+    guard sources.view.elector != nil else { return }
+    let (members, faults) = (sources.members, sources.memberFaults)
+    let missing =
+      faults.map {
+        Condition(.degraded, .memberRefused, .node($0.subject.text), $0.text, nodes: $0.members.map(\.text))
+      }
+      + members.filter { member in !faults.contains { $0.members.contains { $0.text == member.name } } }.compactMap(
+        absence)
+    guard !missing.isEmpty else { return }
+    let mayServe = members.filter { $0.role == "voter" }
+    if !sources.configuration.vips.isEmpty, mayServe.count > 1 {
+      let serving = mayServe.count { $0.state == .alive || $0.state == .suspect }
+      var tolerated = max(0, min(serving - 1, votesToSpare ?? serving))
+      var cause = ""
+      if let (pool, spare) = sources.thinnestPool, spare < tolerated {
+        (tolerated, cause) = (spare, " (by pool \(pool))")
+      }
+      add(.degraded, .failureMargin, .cluster, "tolerates \(tolerated) failure\(tolerated == 1 ? "" : "s")\(cause)")
+    }
+    for one in missing { add(one.severity, one.code, one.subject, one.message, nodes: one.nodes) }
+  }
+
+  private func absence(of member: APIMember) -> Condition? {
+    func condition(_ code: Condition.Code, _ state: String) -> Condition {
+      Condition(.degraded, code, .node(member.name), "\(member.name) \(state)")
+    }
+    switch member.state {
+    case .dead:
+      return condition(.memberDead, "is dead\(member.lastHeardMilliseconds.map { " (\(Elapsed.words($0)))" } ?? "")")
+    case .starting where !member.isSelf && member.lastHeardMilliseconds == nil:
+      return condition(.memberStarting, "has not been heard yet")
+    case .starting where member.isSelf && sources.view.processes.contains { $0.name == "elector" && $0.restarts > 0 }:
+      return condition(.memberStarting, "is rejoining, since its elector has stalled or ended")
+    case .starting:
+      let isRejoining =
+        sources.view.elector?.members.contains { $0.name.text == member.name && $0.isRejoining } ?? false
+      return condition(.memberStarting, isRejoining ? "is rejoining after a stall or a lost link" : "is starting")
+    case .draining: return condition(.memberDrained, "is being drained")
+    case .drained: return condition(.memberDrained, "is drained")
+    case .alive, .suspect: return nil
+    }
+  }
+
+  /// Members that are heard, but not over every interface: the next failure may be that of the last one.
+  mutating func judgePaths() {
+    let heard = sources.members.filter { $0.paths.contains { $0.heard == true } }
+    for interface in heard.first?.paths.map(\.interface) ?? [] {
+      func path(_ member: APIMember) -> APIPath? { member.paths.first { $0.interface == interface } }
+      let lost = heard.filter { path($0)?.heard == false }
+      let isAll = lost.count > 1 && lost.count == heard.count
+      for group in isAll ? [lost] : lost.map({ [$0] }) {
+        let who = isAll ? "no member is" : "\(group[0].name) is not"
+        let since = group.compactMap { path($0)?.lastHeardMilliseconds }.min().map(Elapsed.words) ?? "never was"
+        let left = group.map { member in member.paths.count { $0.heard == true } }.min() ?? 0
+        add(
+          .degraded, .heartbeatPathLost, .node(isAll ? sources.node.text : group[0].name),
+          "\(who) heard on \(interface) (\(since)): heartbeats have \(left == 1 ? "one interface" : "\(left) interfaces") left"
+        )
+      }
+    }
+  }
+
+  mutating func judgeNetwork() {
+    for link in sources.network.links {
+      add(.degraded, .linkBroken, .cluster, link.message, nodes: link.nodes.map(\.text))
+    }
+    for node in sources.network.fallbacks where node != sources.node {
+      add(
+        .degraded, .configurationFallback, .node(node.text),
+        "\(node) has refused its configuration file, and runs on the last accepted one",
+        remedy: "afloat status there says why")
+    }
+    for (member, words) in sources.network.closedPorts.sorted(by: { $0.key < $1.key }) {
+      let holds = sources.vips.contains { $0.holder == member.text && $0.follows == nil }
+      add(
+        holds ? .critical : .degraded, .nodeCannotServe, .node(member.text),
+        holds ? "\(words), and it holds a VIP" : words)
+    }
+  }
+}

@@ -1,0 +1,82 @@
+// The conditions of the pools that clients use, and of their servers.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Verdict {
+  mutating func judgePools() {
+    guard sources.view.balancer != nil else { return }
+    let used = sources.poolsInUse
+    for pool in sources.pools where used.contains(pool.name) {
+      if let shortage = Self.shortage(of: pool, sources) {
+        add(shortage.severity, shortage.code, shortage.subject, shortage.message)
+      } else {
+        // Clients meet the holder's view of the servers, not this node's.
+        for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
+          add(
+            .critical, .poolUnreachable, .pool(pool.name),
+            "\(holder) holds a VIP and reaches no server of pool \(pool.name)",
+            remedy: "drain it, and look at its network", nodes: [holder.text])
+        }
+      }
+      let down = pool.servers.filter { $0.state == .down }
+      if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
+        add(
+          .degraded, .serversDown, .pool(pool.name),
+          "\(down.count) of \(pool.servers.count) servers of pool \(pool.name) are down: \(down.map(\.name).shortList)")
+        continue
+      }
+      for server in down {
+        let why = server.lastCheck.isEmpty ? "" : " (\(server.lastCheck))"
+        add(
+          .degraded, .serverDown, .server(server.name, of: pool.name),
+          "server \(pool.name)/\(server.name) is down\(why)")
+      }
+    }
+  }
+
+  /// Why none of a pool's servers takes new clients; nil while one does.
+  static func shortage(of pool: APIPool, _ sources: APISources) -> Condition? {
+    func condition(_ code: Condition.Code, _ message: String) -> Condition {
+      Condition(code == .poolOutage ? .critical : .degraded, code, .pool(pool.name), message)
+    }
+    if pool.servers.contains(where: \.takesNewClients) { return nil }
+    if sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.isBeingLookedUp == true {
+      return condition(.poolStarting, "pool \(pool.name): names not looked up yet")
+    }
+    if pool.servers.contains(where: { $0.state == .starting }) {
+      return condition(.poolStarting, "pool \(pool.name): no server has passed its checks yet")
+    }
+    let why =
+      if pool.servers.contains(where: { $0.state == .up || $0.state == .backup }) {
+        "takes no new clients: its servers that are up have weight 0"
+      } else if pool.servers.isEmpty, let label = pool.label {
+        "has no server: none has the label \(label) (afloat invite --label \(label))"
+      } else if sources.configuration.pools.contains(where: { $0.name == pool.name && $0.ofService?.role == .replica })
+      {
+        "has no replica that streams within its lag and is not drained"
+      } else if !pool.servers.isEmpty, pool.servers.allSatisfy({ $0.state == .drain || $0.state == .maint }) {
+        "takes no new clients: all its servers are drained or in maintenance"
+      } else {
+        "has no server that is up"
+      }
+    let words = "pool \(pool.name) \(why)"
+    if let site = site(standingInFor: pool.name, sources) {
+      return condition(.poolOnFallback, "\(words); site \(site) stands in")
+    }
+    let standIn = sources.configuration.pools.standIns(behind: pool.name).dropFirst().first { standIn in
+      sources.pools.contains { $0.name == standIn.name && $0.servers.contains(where: \.takesNewClients) }
+    }
+    return standIn.map { condition(.poolOnFallback, "\(words); pool \($0.name) stands in") }
+      ?? condition(.poolOutage, words)
+  }
+
+  /// The site that gets the clients of a pool instead of its servers.
+  private static func site(standingInFor pool: String, _ sources: APISources) -> String? {
+    let names = (sources.configuration.dns?.names ?? []).filter { $0.pools.contains(pool) }.map(\.name)
+    return sources.dns?.names.filter { names.contains($0.name) }.compactMap(\.forwardedTo).first
+  }
+}

@@ -1,0 +1,223 @@
+// Decides about the drains and undrains that operators, servers and rolling runs ask this member for, and records them.
+
+package import APIModel
+package import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+package import Primitives
+
+package actor DrainController: DrainControl, AgentPart, ClusterReading {
+  nonisolated let view: DrainView
+  private let services: (any ServiceControl)?
+  private let tracker: DrainTracker
+  private let startedAt = Clock.monotonic
+  var drainTurn = DrainTurn()
+  /// The drains that wait behind the one being decided here; nil while none is.
+  var drainQueue: [CheckedContinuation<Void, Never>]?
+
+  package nonisolated var cluster: Cluster { view.cluster }
+
+  init(_ view: DrainView, services: (any ServiceControl)?, tracker: DrainTracker) {
+    self.view = view
+    self.services = services
+    self.tracker = tracker
+  }
+
+  package func drains() -> [APIDrain] { view.drains(only: nil) }
+
+  /// `origin`: the node on which it was typed.
+  func decideDrain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
+    let node = try member(request.node)
+    let existing = view.all[node]
+    let intent = try makeIntent(request, node: node, existing: existing, origin: origin)
+    if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
+    var steps = existing == nil ? [] : ["\(node) is being drained already, since \(time(existing))"]
+    if intent == existing, isForeign(intent, to: origin) {
+      steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member changes it")
+    }
+    steps += expectedSteps(of: node, for: origin)
+    if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
+    if intent != existing { steps += recorded(missing: try await record(drain: intent, of: node)) }
+    return APIDrainAnswer(node: node.text, recorded: true, steps: steps, drain: view.drains(only: node).first)
+  }
+
+  func admitDrain(of node: NodeName, from origin: NodeName) throws {
+    if let phase = controls.view.adoption?.phase, phase != .adopted, !view.isServer(node) {
+      throw Refusal(
+        .conflict, "cannot drain \(node): keepalived decides about its VIPs (run afloat adopt keepalived first)")
+    }
+    let refusal =
+      view.isServer(node) ? view.registry?.refusal(ofDrain: node, from: origin) : refusal(ofMember: node, from: origin)
+    if let refusal { throw refusal }
+  }
+
+  private func refusal(ofMember node: NodeName, from origin: NodeName) -> Refusal? {
+    var admission = DrainAdmission(
+      members: members, drains: intents.drains, maximumDraining: plan.maximumDraining,
+      losses: view.losses(of: node, for: origin))
+    admission.strictServices = services?.strictServices ?? [:]
+    if !plan.services.isEmpty || plan.cluster.vips.contains(where: { $0.lease != nil }) {
+      admission.voters = plan.cluster.members.filter { $0.role != .observer }.map(\.name)
+    }
+    return admission.refusal(of: node) ?? blockedSuccessor(of: node)
+  }
+
+  /// A member behind a closed firewall is the last resort of a VIP, and a candidate like any other where the VIP requires nothing.
+  private func blockedSuccessor(of node: NodeName) -> Refusal? {
+    let closedPorts = cluster.state.networkFaults.closedPorts
+    for vip in controls.view.elector?.vips ?? []
+    where vip.holder == node && !plan.services.contains(where: { $0.vip == vip.name }) {
+      let prefer = plan.cluster.vips.first { $0.name == vip.name }?.prefer
+      func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: prefer) }
+      let eligible = vip.eligible.filter { $0 != node }
+      let others = eligible.isEmpty ? closedPorts.keys.filter { $0 != node } : eligible
+      guard let next = others.max(by: { rank($0) < rank($1) }),
+        let words = closedPorts[next]
+      else { continue }
+      return Refusal(
+        ofDrain: node, "VIP \(vip.name) would go to \(next), and \(words)",
+        advice: "fix that or move the VIP first, or override with \(Refusal.drainOverride)")
+    }
+    return nil
+  }
+
+  package func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer {
+    let node = try member(request.node)
+    await awaitReportsOfPeers()
+    guard let drain = view.all[node] else {
+      return APIUndrainAnswer(node: node.text, changed: false, down: serversDown(of: node).words)
+    }
+    await tracker.expectUndrain(of: node, by: request.by.map { "\($0)@\(origin)" })
+    let missing: [Unconfirmed]
+    do { missing = try await record(drain: nil, of: node) } catch {
+      await tracker.expectUndrain(of: node, by: nil)
+      throw error
+    }
+    let down = await serversDownAfterDrain(of: node)
+    await tracker.expectUndrain(of: node, by: nil)
+    return APIUndrainAnswer(
+      node: node.text, changed: true, down: down, unwritten: missing.compactMap(\.words),
+      lifted: isForeign(drain, to: origin) ? Self.author(of: drain) : nil)
+  }
+
+  /// While a server is drained its balancer says nothing of its checks. After the end of the drain it does within milliseconds.
+  private func serversDownAfterDrain(of node: NodeName) async -> [String] {
+    let deadline = Clock.monotonic + .seconds(2)
+    while true {
+      let down = serversDown(of: node)
+      if !down.isPassing || Clock.monotonic >= deadline { return down.words }
+      try? await Task.sleep(for: .milliseconds(50))
+    }
+  }
+
+  /// An agent that has just started may not have heard of its own drain yet.
+  private func awaitReportsOfPeers() async {
+    let deadline = startedAt + .seconds(5)
+    while Clock.monotonic < deadline,
+      members.contains(where: { $0.alive && reports[$0.name]?.report.intentsDigest != intents.digest })
+    {
+      guard (try? await Task.sleep(for: .milliseconds(50))) != nil else { return }
+    }
+  }
+
+  // MARK: parts of these
+
+  private func member(_ name: String?) throws -> NodeName {
+    guard let name else { return plan.node }
+    if let server = NodeName(name), view.isServer(server) { return server }
+    guard let member = plan.cluster.members.first(where: { $0.name.text == name }) else {
+      let known = plan.cluster.members.map(\.name.text).joined(separator: ", ")
+      let servers = view.registry?.hasServers == true ? "; afloat members --all lists the servers" : ""
+      throw Refusal(.notFound, "there is no node \(name) (members are \(known)\(servers))")
+    }
+    return member.name
+  }
+
+  /// True if `origin` is a server, and the drain was asked for elsewhere.
+  private func isForeign(_ drain: DrainIntent, to origin: NodeName) -> Bool {
+    view.isServer(origin) && !drain.by.hasSuffix("@\(origin)")
+  }
+
+  private static func author(of drain: DrainIntent) -> String {
+    drain.reason.isEmpty ? drain.by : "\(drain.by) (\(drain.reason))"
+  }
+
+  /// A repeated request keeps when the drain began, and what it does not name.
+  private func makeIntent(_ request: APIDrainRequest, node: NodeName, existing: DrainIntent?, origin: NodeName) throws
+    -> DrainIntent
+  {
+    let now = Clock.unixNanoseconds
+    var intent =
+      existing
+      ?? DrainIntent(
+        reason: "", sinceUnixNanoseconds: now, deadlineUnixNanoseconds: now + plan.drainTimeout.nanoseconds,
+        by: plan.node.text)
+    // A rolling run lifts its own drains, so an operator who asks for one of them takes it over. A new deadline only hurries the run.
+    let takesOver =
+      intent.by.hasPrefix(DrainIntent.rollingAuthorPrefix)
+      && request.by?.hasPrefix(DrainIntent.rollingAuthorPrefix) == false
+      && request.deadlineMilliseconds == nil && request.onDeadline != .force
+    // A server must not put its words or terms under an operator's name.
+    if let existing, !takesOver, isForeign(existing, to: origin) { return existing }
+    if existing == nil || takesOver, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
+    if let reason = request.reason { intent.reason = reason }
+    if let deadline = request.deadlineMilliseconds {
+      let longest: Int64 = 366 * 24 * 3_600_000
+      guard (0...longest).contains(deadline) else { throw Refusal(.invalid, "a deadline is at most a year away") }
+      // On the clock that `since` is of, which may be another node's.
+      let passed = existing == nil ? 0 : cluster.drainClock.elapsed(of: node, now: Clock.monotonic).nanoseconds
+      intent.deadlineUnixNanoseconds =
+        deadline == 0 ? nil : intent.sinceUnixNanoseconds &+ passed &+ deadline * 1_000_000
+    }
+    if let action = request.onDeadline { intent.onDeadline = action == .force ? .force : .fail }
+    if let untilReboot = request.untilReboot { intent.untilReboot = untilReboot }
+    do {
+      // Says what is wrong with the texts before anything else is done.
+      var trial = Intents()
+      try trial.setDrain(intent, of: node, author: plan.node)
+    } catch { throw Refusal(.invalid, "\(error)") }
+    return intent
+  }
+
+  private func expectedSteps(of node: NodeName, for origin: NodeName) -> [String] {
+    var steps: [String] = []
+    for vip in controls.view.elector?.vips ?? [] where vip.holder == node {
+      steps.append("\(node) hands VIP \(vip.name) over")
+    }
+    steps += plan.services.filter { services?.leader(of: $0.name) == node }.map {
+      "\(node) hands service \($0.name) over"
+    }
+    for pool in plan.balancer?.pools ?? [] {
+      let own = pool.servers.filter { $0.member == node }
+      guard !own.isEmpty else { continue }
+      steps.append(
+        "\(own.map { "\(pool.name)/\($0.name)" }.joined(separator: ", ")) takes no new clients, on every node")
+    }
+    steps += view.losses(of: node, for: origin).compactMap(\.warning)
+    if members.contains(where: { $0.name == node && !$0.alive }) {
+      steps.append("\(node) is dead: it drains itself when it comes back (--detach does not wait for that)")
+    }
+    return steps
+  }
+
+  /// Records a drain, or its end, in the document that keeps it. Returns the members that have not confirmed.
+  private func record(drain intent: DrainIntent?, of node: NodeName) async throws -> [Unconfirmed] {
+    if let registry = view.registry, registry.isServer(node) { return await registry.setDrain(intent, of: node)() }
+    return try await cluster.overrides.record(.drain(of: node)) { [author = plan.node] in
+      try $0.setDrain(intent, of: node, author: author)
+    }
+  }
+
+  private func recorded(missing: [Unconfirmed]) -> [String] {
+    let all = plan.cluster.members.count
+    let text = "recorded on \(all - missing.count) of \(all) nodes"
+    let unreached = missing.filter { $0.fault == nil }.map(\.node.text)
+    return missing.compactMap(\.words)
+      + [unreached.isEmpty ? text : text + " (\(unreached.joined(separator: ", ")): as soon as reached)"]
+  }
+
+  private func time(_ drain: DrainIntent?) -> String {
+    drain.map { APITime(unixNanoseconds: $0.sinceUnixNanoseconds).description } ?? "-"
+  }
+}

@@ -1,0 +1,50 @@
+// The connections that a drained node still serves at the addresses of VIPs, whichever program or kernel path has them.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Primitives
+
+extension DrainTracker {
+  /// A report names only so many ports of other programs; its total has all of them.
+  private static let maximumNamedPortCount = 8
+
+  /// Once an address has left, nothing can arrive on its connections, so only those of VIPs that are held or kept count.
+  func countClients(into report: inout NodeReport, isForced: Bool) {
+    let here = controls.view.keptVIPs.union(report.vipsHeld ?? [])
+    let addresses = Set(plan.cluster.vips.filter { here.contains($0.name) }.flatMap { $0.addresses.map(\.address) })
+    guard !addresses.isEmpty else { return }
+    // Connections that cannot be counted are not known to be gone.
+    guard let all = try? ConnectionTable.open(addresses: addresses) else { return report.clientConnections = 1 }
+    let ports = plan.listenerPorts
+    // A forced drain resets only the balancer's clients, and no longer waits for the others.
+    let open = all.filter { !isForced || ports.contains($0.local.port) }
+    var others: [String: Int] = [:]
+    for connection in open where !ports.contains(connection.local.port) {
+      others["\(connection.local) of another program", default: 0] += 1
+    }
+    guard let forwarded = isForced ? [:] : ForwardedConnections.counts(addresses: scopes(of: here)) else {
+      return report.clientConnections = max(1, open.count)
+    }
+    for (endpoint, count) in forwarded {
+      others[
+        endpoint.port == 0 ? "\(endpoint.address), as the source of NAT," : "\(endpoint), which the kernel forwards,"] =
+        count
+    }
+    report.clientConnections = forwarded.values.reduce(open.count, +)
+    let named = others.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(Self.maximumNamedPortCount)
+    report.otherClients =
+      named.isEmpty ? nil : Dictionary(uniqueKeysWithValues: Array(named).map { ($0.key, $0.value) })
+  }
+
+  /// An address that this node only keeps has no age here, because the elector ends that in time.
+  private func scopes(of vips: Set<String>) -> [IPAddress: ForwardedConnections.Scope] {
+    let held = (controls.view.elector?.vips ?? []).filter { $0.role == .holder && $0.sinceUnixNanoseconds > 0 }
+    return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { scopes, vip in
+      let age = held.first { $0.name == vip.name }.map {
+        TimeSpan(nanoseconds: Clock.unixNanoseconds - $0.sinceUnixNanoseconds)
+      }
+      for prefix in vip.addresses { scopes[prefix.address] = .init(age: age) }
+    }
+  }
+}

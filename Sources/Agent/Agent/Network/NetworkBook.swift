@@ -1,0 +1,145 @@
+// Finds lasting faults of the network in the matrix of links and in the members' reports, so that every node names the same ones.
+
+package import AgentKit
+package import Control
+package import Primitives
+
+package struct NetworkBook: Sendable {
+  /// A large cluster renews its matrix every five seconds, and one picture alone may show a stall or a start.
+  package static let patience = TimeSpan.seconds(6)
+  /// Further broken links are only counted.
+  static let maximumNamedCount = 3
+  /// A VIP's port that has been closed for longer is taken to admit only certain clients.
+  private static let reachedLifetime = TimeSpan.seconds(3_600)
+
+  private struct Way: Hashable {
+    var from: NodeName
+    var to: NodeName
+  }
+
+  private struct Gap: Hashable {
+    var member: NodeName
+    var cause: String
+  }
+
+  package private(set) var faults = NetworkFaults()
+  /// By member: the ports that are closed at its own address. A fault at a VIP would vanish with a move, and move it back.
+  package private(set) var closedPorts: [NodeName: Set<UInt16>] = [:]
+  /// By member: the ports that a probe has ever reached.
+  private(set) var reachedPorts: [NodeName: Set<UInt16>] = [:]
+  /// The members that a probe has ever reached at their own addresses.
+  private var reachedMembers: Set<NodeName> = []
+  /// By member: see `ServingState.gap`.
+  private(set) var gaps: [NodeName: String] = [:]
+  private var brokenSince: [Way: Instant] = [:]
+  private var unicastSince: [Way: Instant] = [:]
+  private var closedSince: [ListenerProbe: Instant] = [:]
+  private var gapSince: [Gap: Instant] = [:]
+  private var reachedAt: [Endpoint: Instant] = [:]
+  private var deadSince: [NetworkFaults.DeadPool: Instant] = [:]
+
+  package init() {}
+
+  /// Returns an event for the first fault of a kind, and for the end of the last.
+  package mutating func note(
+    _ links: [LinkStatus], sights: [NodeName: NetworkSights], now: Instant
+  ) -> [DisputeBook
+    .Event]
+  {
+    let before = faults
+    let broken = links.filter { !$0.isHeard }.map { Way(from: $0.other, to: $0.hearer) }
+    let unicast = sights.flatMap { node, seen in seen.unicastOnly.map { Way(from: $0, to: node) } }
+    faults.links = Self.words(broken: Self.lasting(broken, &brokenSince, now), among: links)
+    faults.multicast = Self.words(unicast: Self.lasting(unicast, &unicastSince, now))
+    faults.claims = sights.values.reduce(into: [:]) { $0.merge($1.claims) { min($0, $1) } }
+    faults.fallbacks = sights.filter { $0.value.isFallback == true }.keys.sorted()
+    let dead = sights.flatMap { node, seen in
+      (seen.deadPools ?? []).map { NetworkFaults.DeadPool(name: $0, holder: node) }
+    }
+    faults.deadPools = Self.lasting(dead, &deadSince, now)
+    let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
+    for probe in probes where probe.isOpen {
+      reachedPorts[probe.member, default: []].insert(probe.port)
+      if probe.vip == nil { reachedMembers.insert(probe.member) }
+      if let vip = probe.vip { reachedAt[Endpoint(address: vip, port: probe.port)] = now }
+    }
+    reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
+    let closed = ListenerProbe.closed(among: probes, reached: Set(reachedAt.keys))
+    let byMember = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member)
+    forgetPorts(clearedBy: probes, closed: closed)
+    for probe in byMember.values.joined() where probe.vip == nil {
+      closedPorts[probe.member, default: []].insert(probe.port)
+    }
+    faults.closedPorts = byMember.mapValues { probes in
+      "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
+        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
+    }
+    for holder in byMember.keys { shareBlame(of: holder, sights) }
+    let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
+    gaps = Self.lasting(told, &gapSince, now).reduce(into: [:]) { $0[$1.member] = $1.cause }
+    for (member, cause) in gaps { faults.closedPorts[member] = "\(member) could not serve clients: \(cause)" }
+    return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
+      + Self.change("links", before.links.first?.message, faults.links.first?.message)
+      + Self.change("multicast", before.multicast, faults.multicast)
+  }
+
+  /// Closed ports, also if they have not lasted yet.
+  var suspicions: [NodeName: String] {
+    Dictionary(grouping: closedSince.keys, by: \.member).mapValues { ListenerProbe.cause(Set($0.map(\.port))) }
+  }
+
+  /// Of two members that reach nothing of each other, either may be the one that is cut off.
+  private mutating func shareBlame(of holder: NodeName, _ sights: [NodeName: NetworkSights]) {
+    guard let probes = sights[holder]?.listeners, let other = probes.first?.member, reachedMembers.contains(other),
+      probes.allSatisfy({ $0.member == other && !$0.isOpen }),
+      sights[other]?.listeners?.contains(where: \.isOpen) == false
+    else { return }
+    for (one, two) in [(holder, other), (other, holder)] {
+      faults.closedPorts[one] = "\(one) may be cut off from clients: it and \(two) do not reach each other's listeners"
+    }
+  }
+
+  /// A round without probes, as during a reload, proves nothing, and a failback would follow it.
+  private mutating func forgetPorts(clearedBy probes: [ListenerProbe], closed: [ListenerProbe]) {
+    for probe in probes where probe.vip == nil && closedPorts[probe.member] != nil && !closed.contains(probe) {
+      if probe.isOpen || probes.contains(where: { $0.port == probe.port && $0.member != probe.member }) {
+        closedPorts[probe.member]?.remove(probe.port)
+      }
+    }
+  }
+
+  private static func lasting<Fault>(_ faults: [Fault], _ since: inout [Fault: Instant], _ now: Instant) -> Set<Fault> {
+    since = Dictionary(faults.map { ($0, since[$0] ?? now) }, uniquingKeysWith: { $1 })
+    return Set(since.filter { now - $0.value >= patience }.keys)
+  }
+
+  private static func change(_ subject: String, _ before: String?, _ after: String?) -> [DisputeBook.Event] {
+    guard (before == nil) != (after == nil) else { return [] }
+    let kind = after == nil ? "network_mended" : "network_fault"
+    return [DisputeBook.Event(kind: kind, subject: subject, cause: after ?? "the fault is no longer seen")]
+  }
+
+  private static func words(broken: Set<Way>, among known: [LinkStatus]) -> [NetworkFaults.BrokenLink] {
+    func isMutual(_ way: Way) -> Bool { broken.contains(Way(from: way.to, to: way.from)) }
+    let links = broken.filter { !isMutual($0) || $0.from < $0.to }.sorted { ($0.to, $0.from) < ($1.to, $1.from) }
+    func message(_ way: Way) -> String {
+      if isMutual(way) {
+        return "\(way.from) and \(way.to) do not hear each other: look at their firewalls and at the switch"
+      }
+      let worksBack = known.contains { $0.hearer == way.from && $0.other == way.to && $0.isHeard }
+      let kind = worksBack ? "a one-way link" : "a one-way or cut link"
+      return "\(way.to) does not hear \(way.from), \(kind): look at the firewall of \(way.to) and at the switch"
+    }
+    let named = links.prefix(maximumNamedCount).map { NetworkFaults.BrokenLink(message($0), nodes: [$0.from, $0.to]) }
+    return links.count > named.count ? named + [.init("\(links.count) links are broken in all")] : named
+  }
+
+  private static func words(unicast: Set<Way>) -> String? {
+    guard !unicast.isEmpty else { return nil }
+    let senders = Set(unicast.map(\.from.text)).sorted().shortList
+    let hearers = Set(unicast.map(\.to.text)).sorted().shortList
+    let place = senders == hearers ? "between \(senders)" : "from \(senders) to \(hearers)"
+    return "multicast is blocked \(place): heartbeats go by unicast instead; "
+      + "look at firewalls and at the switch's IGMP snooping, or set cluster.transport to unicast"
+  }
+}

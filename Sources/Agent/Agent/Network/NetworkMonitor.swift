@@ -1,0 +1,155 @@
+// Finds faults between the members in their reports: split brains, broken links, closed ports, and standbys that could not serve.
+
+internal import AgentKit
+internal import Control
+internal import Dispatch
+internal import Kernel
+internal import Primitives
+
+actor NetworkMonitor: AgentPart, ClusterReading {
+  nonisolated let cluster: Cluster
+  private let isFallback: @Sendable () -> Bool
+  private var disputeBook = DisputeBook()
+  private var networkBook = NetworkBook()
+  private var servingJudge = ServingJudge()
+  private var toldObstacles: [String: ServingObstacle] = [:]
+  /// The VIPs that this node has not served all along since its ports were found closed.
+  private var closedAsStandby: Set<String> = []
+  /// By member and VIP, see `NodeReport.vipAddresses`.
+  private var addressesTold: [NodeName: [String: [String]]] = [:]
+  private(set) var otherAddresses = OtherAddresses()
+  var listenerProbes: [ListenerProbe] = []
+  nonisolated let probing = DispatchQueue(label: "probes")
+
+  init(_ cluster: Cluster, isFallback: @escaping @Sendable () -> Bool) {
+    self.cluster = cluster
+    self.isFallback = isFallback
+  }
+
+  func step(_ step: inout ClusterStep) {
+    noteDisputes(step.now)
+    noteNetwork(step.now)
+    let view = controls.view
+    var sights = NetworkSights(
+      view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
+    sights.add(listenerProbes)
+    sights.serving = serving(view)
+    sights.otherAddresses = otherAddresses.byMember[plan.node]
+    sights.isFallback = isFallback() ? true : nil
+    step.report.network = sights
+    step.report.rivals = rivals(view)
+    step.report.vipAddresses = addressesInQuestion(view)
+  }
+
+  func follow(_ plan: SupervisorPlan) {
+    let members = self.plan.cluster.members.map(\.name)
+    addressesTold = addressesTold.filter { members.contains($0.key) }
+  }
+
+  func contribute(to sources: inout APISources) {
+    sources.disputes = disputeBook.disputes
+    sources.network = networkBook.faults
+    sources.addressDifferences = addressDifferences()
+  }
+
+  private func noteNetwork(_ now: Instant) {
+    let view = controls.view
+    let links = view.elector == nil ? [] : view.links.known(to: plan.node)
+    let sights = freshReports.compactMapValues(\.network)
+    for event in networkBook.note(links, sights: sights, now: now) {
+      controls.record(event.kind, subject: event.subject, cause: event.cause)
+    }
+    let hasOtherAddresses = otherAddresses.note(sights, plan.cluster, now: now)
+    let (faults, suspicions, addresses) = (networkBook.faults, networkBook.suspicions, otherAddresses.byMember)
+    cluster.update { ($0.networkFaults, $0.suspicions, $0.otherAddresses) = (faults, suspicions, addresses) }
+    if hasOtherAddresses {
+      controls.setOtherAddresses(otherAddresses.byMember)
+      cluster.refillPools()
+    }
+    if let own = serving(view), let pools = view.balancer?.pools, view.elector != nil {
+      var judge = servingJudge
+      let others = sights.filter { $0.key != plan.node }.compactMap(\.value.serving)
+      let hearsAll = others.count + 1 == plan.cluster.members.count { $0.role == .voter }
+      judge.note(own, pools: pools, others: others, hearsAll: hearsAll) {
+        sharedPools
+      }
+      servingJudge = judge
+    }
+    tellObstacles(view.elector?.vips ?? [])
+  }
+
+  /// One hidden port must not keep a VIP on a holder that cannot serve at all, so an obstacle counts only beside a better candidate.
+  /// A holder whose port was open keeps its VIP: clients may pass where probes do not, as under a rate limit.
+  private func tellObstacles(_ vips: [VIPStatus]) {
+    let interface = probedInterface
+    let probed = Set(plan.cluster.vips.filter { $0.interface == interface }.map(\.name))
+    let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
+    let wasOpen = closed[plan.node]?.isSubset(of: networkBook.reachedPorts[plan.node] ?? []) ?? true
+    let unproven = vips.filter { $0.holder != plan.node || !wasOpen }.map(\.name)
+    closedAsStandby = closed[plan.node] == nil ? [] : closedAsStandby.union(unproven)
+    let next: [String: ServingObstacle] = vips.reduce(into: [:]) { all, vip in
+      let isProbed = probed.contains(vip.name)
+      let ports = isProbed && closedAsStandby.contains(vip.name) ? closed[plan.node] : nil
+      let gap = networkBook.gaps[plan.node]
+      guard ports != nil || gap != nil, !plan.services.contains(where: { $0.vip == vip.name }),
+        vip.eligible.contains(where: { (!isProbed || closed[$0] == nil) && networkBook.gaps[$0] == nil })
+      else { return }
+      all[vip.name] = ServingObstacle(closedPorts: ports ?? [], gap: gap)
+    }
+    if next != toldObstacles { controls.setObstacles(next) }
+    toldObstacles = next
+  }
+
+  /// Servers at a loopback address may run on the holder alone.
+  private var sharedPools: Set<String> {
+    let binds = Set(bindsOfVIPs ?? [])
+    let used = Set((plan.balancer?.listeners ?? []).filter { !binds.isDisjoint(with: $0.bind) }.flatMap(\.pools))
+    let pools = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
+    return used.intersection(pools.map(\.name))
+  }
+
+  private func serving(_ view: NodeView) -> ServingState? {
+    guard let binds = bindsOfVIPs, plan.cluster.members.contains(where: { $0.name == plan.node && $0.role == .voter })
+    else { return nil }
+    let holdsVIP = (view.elector?.vips ?? []).contains { vip in
+      vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
+    }
+    var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
+    state.gap = servingJudge.gap
+    return state
+  }
+
+  private func noteDisputes(_ now: Instant) {
+    // Kept after the end of a member: what it had is what its clients ask for.
+    for (node, received) in reports { addressesTold[node] = received.report.vipAddresses }
+    for event in disputeBook.note(controls.view, node: plan.node, reports: reports, now: now) {
+      controls.record(event.kind, subject: event.subject, cause: event.cause)
+    }
+  }
+
+  /// For the other nodes, which may not hear them.
+  private func rivals(_ view: NodeView) -> [String: [NodeName]]? {
+    let contested = (view.elector?.vips ?? []).filter { !$0.rivals.isEmpty }.map { ($0.name, $0.rivals) }
+    return contested.isEmpty ? nil : Dictionary(contested, uniquingKeysWith: { $1 })
+  }
+
+  private func addressDifferences() -> [AddressDifference] {
+    guard let elector = controls.view.elector else { return [] }
+    let alive = elector.members.filter { $0.state != .dead }.map(\.name)
+    return elector.vips.filter { !$0.otherAddresses.isEmpty }.map { vip in
+      AddressDifference(
+        vip, node: plan.node, own: addresses(of: vip.name), alive: alive,
+        told: addressesTold.compactMapValues { $0[vip.name] })
+    }
+  }
+
+  private func addresses(of vip: String) -> [String] {
+    plan.cluster.vips.first { $0.name == vip }?.addresses.map(\.description) ?? []
+  }
+
+  /// This node's lists, for those that have others.
+  private func addressesInQuestion(_ view: NodeView) -> [String: [String]]? {
+    let vips = (view.elector?.vips ?? []).filter { !$0.otherAddresses.isEmpty }.prefix(NodeReport.maximumVIPCount)
+    return vips.isEmpty ? nil : Dictionary(vips.map { ($0.name, addresses(of: $0.name)) }, uniquingKeysWith: { $1 })
+  }
+}

@@ -1,0 +1,60 @@
+// Hands everything that comes from other agents to the parts, one event at a time, and answers to the requests that wait for them.
+
+internal import AgentKit
+internal import Kernel
+internal import Primitives
+
+package struct PeerRouter: Sendable {
+  private let cluster: Cluster
+  private let parts: [any AgentPart]
+
+  init(_ cluster: Cluster, parts: [any AgentPart]) {
+    self.cluster = cluster
+    self.parts = parts
+  }
+
+  /// Until the task is cancelled.
+  func run() async {
+    for await event in cluster.peers.events {
+      switch event {
+      case .connected(let peer, let hello): await tell(.connected(hello), from: peer)
+      case .disconnected(let peer, _):
+        cluster.update {
+          $0.reports[peer] = nil
+          $0.clockSkews.forget(peer)
+        }
+        cluster.peers.abandonRequests(of: peer)
+        await tell(.disconnected, from: peer)
+      case .message(let peer, let message): await receive(message, from: peer)
+      }
+    }
+  }
+
+  private func receive(_ message: ChannelMessage, from peer: NodeName) async {
+    switch message {
+    case .hello, .keepAlive: break
+    case .intents(let part): _ = await cluster.overrides.admit(part, from: peer)
+    case .report(let report):
+      // A report speaks for its sender only.
+      guard report.node == peer else { return }
+      let now = Clock.monotonic
+      cluster.update { state in
+        state.reports[peer] = .init(report: report, at: now)
+        guard let clock = report.clock else { return }
+        state.drainClock.hear(clock.drains, now: now)
+        state.clockSkews.note(peer, unixNanoseconds: clock.unixNanoseconds, unixNow: Clock.unixNanoseconds)
+      }
+      await tell(.report(report), from: peer)
+    case .command(let id, let command):
+      await tell(.command(command, PeerReply(to: id, of: peer, by: cluster.peers.link)), from: peer)
+    // An answer passes through here, so that the messages before it have taken effect.
+    case .answer(let id, let answer): cluster.peers.finish(id, of: peer, with: answer)
+    case .other(let value): await tell(.message(value), from: peer)
+    }
+  }
+
+  private func tell(_ kind: PeerEvent.Kind, from peer: NodeName) async {
+    let event = PeerEvent(kind, from: peer)
+    for part in parts { await part.receive(event) }
+  }
+}

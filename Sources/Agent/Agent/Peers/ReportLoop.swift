@@ -1,0 +1,77 @@
+// The steps of a member: all parts act and fill in the report, which then goes to the other members.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Primitives
+
+actor ReportLoop: AgentPart, ClusterReading {
+  /// Between two reports, however much changes.
+  private static let shortestInterval = TimeSpan.milliseconds(100)
+  private static let longestInterval = TimeSpan.seconds(1)
+  private static let idleStep = Duration.milliseconds(500)
+
+  nonisolated let cluster: Cluster
+  private let parts: [any AgentPart]
+  private let tracker: DrainTracker
+  private var keyIDs: [UInt32]
+  private var reported: NodeReport?
+
+  init(_ cluster: Cluster, parts: [any AgentPart], tracker: DrainTracker) {
+    self.cluster = cluster
+    self.parts = parts
+    self.tracker = tracker
+    keyIDs = ReloadKeys.names(of: cluster.plan.cluster.keys)
+  }
+
+  /// Until the task is cancelled.
+  nonisolated func serve() async {
+    let (steps, changes) = (cluster.steps, cluster.controls.changes())
+    await withTaskGroup(of: Void.self) { group in
+      group.addTask { await steps.serve { await self.takeStep() } }
+      group.addTask { for await _ in changes { steps.post() } }
+      group.addTask { repeat { steps.post() } while (try? await Task.sleep(for: Self.idleStep)) != nil }
+    }
+  }
+
+  private func takeStep() async {
+    let node = plan.node
+    var step = ClusterStep(node: node, intents: intents)
+    step.report.vipsHeld = controls.view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
+    for part in parts { await part.step(&step) }
+    (step.report.keyIDs, step.report.reloadsJointly) = (keyIDs, true)
+    let (report, now) = (step.report, step.now)
+    let since = reports[node].map { now - $0.at } ?? Self.longestInterval
+    if reported == nil || since >= (report == reported ? Self.longestInterval : Self.shortestInterval) {
+      send(report, to: nil)
+      reported = report
+      cluster.update { $0.reports[node] = .init(report: report, at: now) }
+    }
+    await tracker.noteDrained()
+  }
+
+  /// Adds the fields that depend on the moment of sending.
+  private func send(_ report: NodeReport, to peer: NodeName?) {
+    var report = report
+    let ages = cluster.drainClock.ages(now: Clock.monotonic).filter { report.draining.contains($0.node) }
+    report.clock = .init(unixNanoseconds: Clock.unixNanoseconds, drains: ages)
+    peers.link.send(.report(report), to: peer)
+  }
+
+  func receive(_ event: PeerEvent) {
+    if case .connected = event.kind, let own = reports[plan.node] { send(own.report, to: event.peer) }
+  }
+
+  func follow(_ plan: SupervisorPlan) {
+    keyIDs = ReloadKeys.names(of: self.plan.cluster.keys)
+    // The next member may be reloaded at once, and asks which keys this one accepts.
+    reported = nil
+  }
+
+  func contribute(to sources: inout APISources) {
+    let (skews, node) = (cluster.state.clockSkews, sources.node)
+    sources.conditions += peers.link.conditions + skews.conditions
+    sources.clocksAhead = skews.ahead
+    sources.electorsRunElsewhere = freshReports.contains { $0.key != node && $0.value.vipsHeld != nil }
+  }
+}

@@ -1,0 +1,38 @@
+// The changes that need a restart of the agent.
+
+internal import AgentKit
+internal import Control
+
+/// What cannot change while the agent runs.
+enum ReloadObstacles {
+  /// In words, and `next` made such that the rest can be taken over.
+  static func between(_ plan: SupervisorPlan, _ next: inout SupervisorPlan, threadsChange: Bool) -> [String] {
+    var found: [String] = []
+    func compare<Value: Equatable>(_ name: String, _ before: Value, _ after: Value) {
+      if before != after { found.append("\(name) changes from \(before) to \(after)") }
+    }
+    compare("the node's name", plan.node, next.node)
+    if let before = plan.elector, let after = next.elector {
+      compare("cluster.name", before.clusterName, after.clusterName)
+      compare("cluster.interface", before.interfaces, after.interfaces)
+      compare("cluster.transport", before.transport, after.transport)
+      compare("cluster.group", before.group, after.group)
+      let own = { (elector: ElectorConfiguration) in elector.members.first { $0.name == elector.node }?.addresses }
+      if let old = own(before), let new = own(after) { compare("this node's address", old, new) }
+    } else if plan.elector != nil || next.elector != nil {
+      found.append(plan.elector == nil ? "a lone balancer becomes a cluster" : "the cluster becomes a lone balancer")
+    }
+    guard let before = plan.balancer else { return found }
+    // It goes on without listeners, so that what is connected can finish.
+    var after = next.balancer ?? before
+    if next.balancer == nil { (after.listeners, after.dns) = ([], nil) }
+    if threadsChange { found.append("balancer.threads changes") }
+    after.threads = before.threads
+    let sockets = after.threads * after.listeners.reduce(0) { $0 + $1.bind.count }
+    if sockets > AgentProgram.maximumSockets {
+      found.append("\(sockets) listening sockets are more than \(AgentProgram.maximumSockets)")
+    }
+    next.balancer = after
+    return found
+  }
+}

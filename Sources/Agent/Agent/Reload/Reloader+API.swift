@@ -1,0 +1,33 @@
+// The reloader's routes and conditions.
+
+internal import APIModel
+internal import AgentKit
+internal import Primitives
+internal import Settings
+
+extension Reloader {
+  nonisolated func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.post(Endpoints.reload) { request, _ in try await self.reload(request) }
+    table.post(Endpoints.rollback) { request, _ in try await self.rollBack(request) }
+    table.get(Endpoints.configurations) { _ in try self.history.accepted() }
+    table.get(Endpoints.configurationText) { call in
+      guard let number = call.parameter("number").flatMap({ Int($0) }) else {
+        throw Refusal(.invalid, "number is missing, or not a number (GET /v1/config lists them)")
+      }
+      return try self.history.text(of: number)
+    }
+  }
+
+  nonisolated func contribute(to sources: inout APISources) {
+    let node = Condition.Subject.node(sources.node.text)
+    if let refusal = board.refusal {
+      sources.conditions.append(
+        board.isFallback
+          ? Condition(.degraded, .configurationFallback, node, refusal)
+          : Condition(.warning, .configurationRefused, node, refusal))
+    }
+    sources.conditions += LoadedConfiguration.faultsOfSecrets(
+      of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
+    ).map { Condition(.degraded, .startWouldFail, node, "the agent would not start again: \($0)") }
+  }
+}

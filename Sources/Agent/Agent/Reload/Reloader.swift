@@ -1,0 +1,356 @@
+// Another configuration for the running agent: read, compared, refused with what to do where it cannot be had without a
+// restart, prepared by the parts, handed to the children, kept. Whatever fails before the children have it changes nothing.
+
+internal import API
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Settings
+
+actor Reloader: AgentPart, PlanControl {
+  nonisolated let options: AgentOptions
+  nonisolated let board: ConfigurationBoard
+  nonisolated let history: ConfigurationHistory
+  private let directories: Directories
+  private let supervisor: Supervisor
+  private let cluster: Cluster?
+  private let events: EventLog
+  private let parts: [any AgentPart]
+  private let overrides: any PoolOverrides
+  private let registry: (any ServerRegistry)?
+  /// The one in force.
+  private var plan: SupervisorPlan
+  private(set) var fileInForce: FileContents?
+  /// The pools as the file in force says them, without the zone's servers.
+  private var written: [PoolConfiguration]
+  var isBusy = false
+  /// A change of the zone's servers that is on its way to the balancer.
+  private var following: Task<Bool, Never>?
+  private var followingFault: String?
+
+  init(
+    _ options: AgentOptions, _ directories: Directories, _ context: FeatureContext, supervisor: Supervisor,
+    written: [PoolConfiguration], parts: [any AgentPart]
+  ) {
+    guard let overrides = parts.first(offering: (any PoolOverrides).self) else {
+      preconditionFailure("every agent has overrides")
+    }
+    self.options = options
+    self.directories = directories
+    self.supervisor = supervisor
+    self.written = written
+    self.parts = parts
+    self.overrides = overrides
+    plan = context.plan
+    board = context.board
+    cluster = context.cluster
+    events = context.events
+    registry = parts.first(offering: (any ServerRegistry).self)
+    history = ConfigurationHistory(directory: directories.state)
+  }
+
+  /// Returns a warning where the disk does not take it.
+  @discardableResult
+  func keep(_ file: FileContents) -> String? {
+    fileInForce = file
+    do {
+      try history.keep(file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds)
+      return nil
+    } catch {
+      let words = "the accepted configuration is not kept, and cannot be rolled back to: \(error)"
+      events.record("warning", subject: plan.node.text, cause: words, level: .warning)
+      return words
+    }
+  }
+
+  // MARK: Reload
+
+  func reload(_ request: APIReloadRequest) async throws -> APIReloadAnswer {
+    try await begin()
+    defer { isBusy = false }
+    if board.configuration.isOfBareServer, !Files.exists(options.configurationFile) {
+      return APIReloadAnswer(
+        applied: request.check != true, changes: [], warnings: [], configuration: APISources.hexadecimal(0))
+    }
+    do {
+      return try await take(
+        try contents(), check: request.check ?? false, guardsPools: request.force != true, by: request.by)
+    } catch let late as LateReload {
+      throw late.complaint
+    } catch let refusal as Refusal {
+      if request.check != true { noteRefusal(refusal) }
+      throw refusal
+    }
+  }
+
+  func begin() async throws {
+    guard !isBusy else { throw Refusal(.unavailable, "another reload is under way") }
+    isBusy = true
+    _ = await following?.value
+  }
+
+  func contents() throws -> FileContents {
+    do throws(FileFault) {
+      return try ConfigurationFiles.read(options.configurationFile)
+    } catch {
+      throw Refusal(.conflict, "cannot read \(options.configurationFile): \(error.cause)")
+    }
+  }
+
+  func noteRefusal(_ refusal: Refusal) {
+    let first = refusal.body.lines?.first ?? refusal.body.error
+    let more = (refusal.body.lines?.count ?? 1) - 1
+    let words = first + (more > 0 ? " (and \(more) more; see afloat check)" : "")
+    let time = APITime(unixNanoseconds: Clock.unixNanoseconds)
+    board.refuse("the configuration was refused at \(time) and the one before is in force: \(words)")
+    events.record("reload_refused", subject: plan.node.text, cause: words, level: .warning)
+  }
+
+  /// - Parameter guardsPools: refuses a file that would stop serving clients.
+  func take(_ file: FileContents, check: Bool, guardsPools: Bool = false, by: String?) async throws -> APIReloadAnswer {
+    var (reload, restart) = try read(file)
+    if let restart = restart.take() { throw restart }
+    (reload.isCheck, reload.isForced) = (check, !guardsPools)
+    try await compare(&reload)
+    let prepared = try await prepareParts(&reload)
+    let (configuration, next) = (reload.configuration, reload.plan)
+    var answer = APIReloadAnswer(
+      applied: false, changes: reload.changes, warnings: reload.warnings,
+      configuration: APISources.hexadecimal(configuration.digest))
+    if check {
+      // A check binds only new addresses.
+      try refusing { try next.balancer.map { try ListeningSockets.checkAreFree($0, before: supervisor.sockets) } }
+      return answer
+    }
+    let complaint = try await handOver(next, pools: configuration.pools, prepared)
+    if configuration.api.group != reload.before.api.group {
+      try? LocalAPI.grant(directories.socketPath, to: configuration.api.group)
+    }
+    written = reload.loaded.configuration.pools
+    board.accept(configuration)
+    for part in prepared { await part.commit() }
+    await follow(next, configuration)
+    if let warning = keep(file) { answer.warnings.append(warning) }
+    let who = by.map { ", asked by \($0)" } ?? ""
+    let what = answer.changes.isEmpty ? "nothing changes" : answer.changes.joined(separator: "; ")
+    events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
+    if let complaint {
+      events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
+      throw LateReload(complaint: complaint)
+    }
+    answer.applied = true
+    return answer
+  }
+
+  /// Throws `Refusal` with every error of the file. The result's refusal names everything that needs a restart.
+  private func read(_ file: FileContents) throws -> (reload: Reload, restart: Refusal?) {
+    try refusing {
+      let path = options.configurationFile
+      let loaded = try ConfigurationFiles.load(path, text: file)
+      let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
+      try loaded.configuration.refuseUnusable(file: path, program: Files.faultOfProgram, group: Files.faultOfGroup)
+      var next = try SupervisorPlan(loaded, node: node, directories: directories)
+      try checkInterfaces(next)
+      let obstacles = ReloadObstacles.between(
+        plan, &next, threadsChange: loaded.configuration.balancer.threads != board.configuration.balancer.threads)
+      let accepted = cluster?.freshReports.compactMapValues(\.keyIDs) ?? [:]
+      if let before = plan.elector, let after = next.elector,
+        let obstacle = ReloadKeys.obstacle(
+          from: before, to: after, members: supervisor.view.elector?.members ?? [], accepted: accepted)
+      {
+        throw Refusal(.conflict, obstacle)
+      }
+      var configuration = next.noted(in: loaded.configuration)
+      configuration.pools = filled(configuration.pools, next.elector)
+      if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
+      var reload = Reload(loaded, path: path, before: board.configuration, configuration: configuration, plan: next)
+      reload.needsRestart = !obstacles.isEmpty
+      let restart = "\(obstacles.joined(separator: "; ")): restart the agent for that, one node after another"
+      return (reload, obstacles.isEmpty ? nil : Refusal(.conflict, restart))
+    }
+  }
+
+  /// Lists the changes, and refuses those that would undo an operator's switch or empty a pool.
+  private func compare(_ reload: inout Reload) async throws {
+    let (before, after, next) = (reload.before, reload.configuration, reload.plan)
+    let (switches, orders) = await (overrides.switches(), overrides.serverOrders())
+    let obstacles = SwitchNotes.obstacles(switches, before, after)
+    guard obstacles.isEmpty else { throw Refusal(.conflict, obstacles.joined(separator: "; ")) }
+    let emptied = EmptiedPools(from: before, to: after, switches: switches, orders: orders)
+    if !reload.isForced, let outage = emptied.refusal { throw outage }
+    var asWritten = before
+    asWritten.pools = written
+    reload.changes = asWritten.changes(to: reload.loaded.configuration)
+    if plan.elector?.keys != next.elector?.keys { reload.changes.append("cluster: other keys") }
+    if plan.siteKeys != next.siteKeys, !plan.siteKeys.isEmpty, !next.siteKeys.isEmpty {
+      reload.changes.append("dns: other keys")
+    }
+    reload.changes += SwitchNotes.changes(switches, orders, before, after)
+    let inUse = Set(switches.applied(to: after.listeners, after.pools).flatMap(\.pools))
+    reload.warnings = after.warnings(besides: inUse) + after.bindWarnings(NetlinkConnection.ownAddresses())
+    reload.warnings += after.networkWarnings(NetlinkConnection.ownNetworks())
+    reload.warnings += SwitchNotes.warnings(switches, after) + emptied.warnings
+  }
+
+  private func prepareParts(_ reload: inout Reload) async throws -> [PreparedReload] {
+    var prepared: [PreparedReload] = []
+    do {
+      for part in parts { if let one = try await part.prepare(&reload) { prepared.append(one) } }
+    } catch { try refusing { throw error } }
+    return prepared
+  }
+
+  /// Returns a refusal where a child has not confirmed the plan, which is in force all the same.
+  private func handOver(_ next: SupervisorPlan, pools: [PoolConfiguration], _ prepared: [PreparedReload]) async throws
+    -> Refusal?
+  {
+    let listening = try refusing { try next.balancer.map { try ListeningSockets(for: $0, before: supervisor.sockets) } }
+    return try await announcing(pools) {
+      for part in prepared { await part.stage() }
+      do { return try await supervisor.reload(next, sockets: listening) } catch {
+        for part in prepared { await part.cancel() }
+        throw error
+      }
+    }
+  }
+
+  private func follow(_ next: SupervisorPlan, _ configuration: Configuration) async {
+    plan = next
+    if let clusterPlan = ClusterPlan(next, configuration) { cluster?.take(clusterPlan) }
+    for part in parts { await part.follow(next) }
+    await cluster?.steps.perform()
+  }
+
+  func replan(_ make: @Sendable () -> SupervisorPlan, done: @Sendable () -> Void) async throws {
+    try await begin()
+    defer { isBusy = false }
+    var next = make()
+    let configuration = board.configuration
+    next.balancer?.pools = configuration.pools
+    let complaint = try await handOver(next, pools: configuration.pools, [])
+    await follow(next, configuration)
+    if let complaint { throw complaint }
+    // Another program may take the VIPs next, perhaps before the gate's own thread has let their addresses go.
+    if next.elector?.vips.isEmpty == true { supervisor.gate?.exempt(Set(configuration.vips.map(\.name))) }
+    done()
+  }
+
+  /// An interface that VIPs name anew must be there: more often than not it is a typing error. One that they have named before
+  /// may be away for a while.
+  private func checkInterfaces(_ next: SupervisorPlan) throws {
+    let before = Set(board.configuration.vips.map(\.interface))
+    let vips = (next.elector?.vips ?? []).filter { !before.contains($0.interface) }
+    guard !vips.isEmpty, let links = try? NetlinkConnection().links() else { return }
+    let known = links.sorted { $0.index < $1.index }.map(\.name)
+    guard let vip = vips.first(where: { !known.contains($0.interface) }) else { return }
+    throw Refusal(
+      .conflict,
+      "interface \(vip.interface) of VIP \(vip.name) does not exist; this machine has \(known.joined(separator: ", "))")
+  }
+
+  /// Makes a refusal of the errors of a file, and of what the system refuses.
+  @discardableResult
+  private func refusing<Value>(_ work: () throws -> Value) throws -> Value {
+    do { return try work() } catch let error as SettingsError {
+      throw Refusal(
+        .conflict, "\(options.configurationFile) has errors, the configuration stays as it was", lines: error.lines)
+    } catch let error as NodeNameFault {
+      throw Refusal(.conflict, "\(options.configurationFile): \(error)")
+    } catch let error as StartFailure {
+      throw Refusal(.conflict, error.description)
+    } catch let error as SystemError {
+      throw Refusal(.conflict, error.explained)
+    }
+  }
+
+  /// Validates before the file is touched; what the children refuse after that puts the file back.
+  func rollBack(_ request: APIRollbackRequest) async throws -> APIReloadAnswer {
+    try await begin()
+    defer { isBusy = false }
+    let rollback = try Rollback(
+      to: request.number, of: options.configurationFile, history, fixesFile: board.refusal != nil)
+    var trial = try read(rollback.text)
+    (trial.reload.isCheck, trial.reload.isForced) = (true, true)
+    _ = try await prepareParts(&trial.reload)
+    if let restart = trial.restart {
+      // The restart reads the file.
+      throw Refusal(
+        .conflict, "\(options.configurationFile) is rolled back, and not in force yet: \(restart)",
+        lines: try rollback.write())
+    }
+    let warnings = try rollback.write()
+    do {
+      var answer = try await take(rollback.text, check: false, by: request.by)
+      answer.warnings += warnings
+      return answer
+    } catch let late as LateReload {
+      throw late.complaint
+    } catch {
+      try rollback.undo()
+      throw error
+    }
+  }
+
+  // MARK: The servers of pools
+
+  /// Has the pools follow the zone and the members' addresses. False if it has to be tried again.
+  func refillPools() async -> Bool {
+    guard !isBusy else { return false }
+    let pools = filled(written, plan.elector)
+    let isFinal = registry?.hasLeavers(in: pools) != true
+    guard pools != board.configuration.pools else { return isFinal }
+    let task = Task { await take(pools: pools) }
+    following = task
+    return await task.value && isFinal
+  }
+
+  private func filled(_ pools: [PoolConfiguration], _ elector: ElectorConfiguration?) -> [PoolConfiguration] {
+    let owned = pools.owned(by: elector?.members ?? [], otherAddresses: cluster?.state.otherAddresses ?? [:])
+    return registry?.fill(owned, elector, inUse: serversInUse) ?? owned
+  }
+
+  /// By pool with a label. A reload that changes the label lets go at once, as it does of a server that leaves the file.
+  private var serversInUse: [LabelledPool: Set<String>] {
+    let seen = supervisor.view.balancer?.pools ?? []
+    return board.configuration.pools.reduce(into: [:]) { all, pool in
+      guard let label = pool.labelled?.label, let status = seen.first(where: { $0.name == pool.name }) else { return }
+      // The status may be older than the server's drain order, so an empty server counts only once it takes no clients.
+      let idle = status.servers.filter { $0.connections == 0 && [.drain, .maint, .down].contains($0.state) }
+      all[.init(pool: pool.name, label: label)] = Set(pool.servers.map(\.name)).subtracting(idle.map(\.name))
+    }
+  }
+
+  /// The orders for these pools reach the balancer before `change` hands it the pools.
+  private func announcing<Value>(_ pools: [PoolConfiguration], _ change: () async throws -> Value) async throws -> Value
+  {
+    await cluster?.expect(pools: pools)
+    do { return try await change() } catch {
+      await cluster?.expect(pools: [])
+      throw error
+    }
+  }
+
+  private func take(pools: [PoolConfiguration]) async -> Bool {
+    var next = plan
+    next.balancer?.pools = pools
+    do { try await announcing(pools) { try await supervisor.changeServers(next) } } catch {
+      if !(error is CancellationError), exchange(&followingFault, with: "\(error)") != "\(error)" {
+        events.record(
+          "warning", subject: "zone", cause: "the pools do not follow the register: \(error)", level: .warning)
+      }
+      return false
+    }
+    (plan, followingFault) = (next, nil)
+    board.take(pools: pools)
+    await cluster?.take(pools: pools)
+    return true
+  }
+}
+
+/// The new configuration is in force, but a child has not said in time that it goes by it.
+struct LateReload: Error {
+  let complaint: Refusal
+}

@@ -1,0 +1,149 @@
+// What the VIPs require at this node and what is known of it: answers come in one by one, standings go out to the elector
+// when they change. A value without any looking of its own.
+
+package import APIModel
+package import AgentKit
+package import Control
+internal import Primitives
+
+package struct RequirementBook: Sendable {
+  private var vips: [VIPConfiguration] = []
+  private var listeners: [ListenerConfiguration] = []
+  /// Nothing for what has not been looked at.
+  private var answers: [Requirement.Kind: RequirementAnswer] = [:]
+  private var told: [String: VIPStanding] = [:]
+  /// VIPs for which this node was eligible before the configuration changed: what they require anew counts from its first
+  /// answer on, so that a reload moves nothing.
+  private var trusted: Set<String> = []
+  /// By VIP: names whose ACME certificates other nodes have and this one lacks.
+  package var lackingCertificates: [String: [String]] = [:]
+  /// The listeners whose paths hold no usable certificate.
+  package var bareListeners: Set<String> = []
+  /// See `NodeControls.setObstacles`.
+  package var obstacles: [String: ServingObstacle] = [:]
+  /// VIPs that pass between keepalived and Afloat on another node.
+  package var withheld: Set<String> = []
+
+  package init() {}
+
+  /// A new configuration: what it does not require any more is forgotten, but for the balancer, who is not asked.
+  package mutating func configure(_ vips: [VIPConfiguration], listeners: [ListenerConfiguration] = []) {
+    trusted = Set(self.vips.filter { standing(of: $0).eligible }.map(\.name))
+    self.vips = vips
+    self.listeners = listeners
+    let kinds = Set(vips.flatMap { $0.requires.map(\.kind) })
+    answers = answers.filter { kinds.contains($0.key) || $0.key == .balancer }
+    let names = Set(vips.map(\.name))
+    told = told.filter { names.contains($0.key) }
+  }
+
+  /// What has to be looked at outside of Afloat's own processes, each once.
+  package var outside: Set<Requirement.Kind> { Set(vips.flatMap { $0.requires.map(\.kind) }.filter(\.isOutside)) }
+
+  /// True if the answer is news. One for what is not required (any more) is not.
+  package mutating func note(_ kind: Requirement.Kind, _ answer: RequirementAnswer) -> Bool {
+    let isRequired = vips.contains { $0.requires.contains { $0.kind == kind } }
+    guard answers[kind] != answer, isRequired || kind == .balancer else { return false }
+    answers[kind] = answer
+    return isRequired
+  }
+
+  /// The pools as the balancer reports them; nil while it does not serve, because of `why`. `destinations`: the pools that
+  /// clients of one are sent to, by switches; each of them has to have the servers. True if that is news.
+  package mutating func note(
+    pools: [PoolStatus]?, why: String = "", destinations: (String) -> Set<String> = { [$0] }
+  ) -> Bool {
+    var isNews = false
+    for case .pool(let name, let atLeast) in Set(vips.flatMap { $0.requires.map(\.kind) }) {
+      let answer: RequirementAnswer
+      if let pools {
+        let names = destinations(name)
+        let found = pools.filter { names.contains($0.name) }
+        guard found.count == names.count else { continue }
+        answer = RequirementAnswer(
+          met: found.allSatisfy { $0.servingCount >= atLeast },
+          cause: found.map { $0.requirementCause(isSwitch: $0.name != name) }.joined(separator: "; "))
+      } else {
+        answer = RequirementAnswer(met: false, cause: why)
+      }
+      if note(.pool(name, atLeast: atLeast), answer) { isNews = true }
+    }
+    return isNews
+  }
+
+  /// A new elector knows nothing.
+  package mutating func forgetTold() { told = [:] }
+
+  /// The standings that the elector has to be told.
+  package mutating func changes() -> [VIPStanding] {
+    var changed: [VIPStanding] = []
+    for vip in vips where !vip.requires.isEmpty || withheld.contains(vip.name) {
+      let standing = standing(of: vip)
+      guard told[vip.name] != standing else { continue }
+      told[vip.name] = standing
+      changed.append(standing)
+    }
+    return changed
+  }
+
+  private func standing(of vip: VIPConfiguration) -> VIPStanding {
+    if withheld.contains(vip.name) {
+      return VIPStanding(vip: vip.name, eligible: false, strict: true, cause: "an adoption keeps it on another node")
+    }
+    let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
+    let causes =
+      missing.map { "\($0.words): \(cause(of: $0))" } + implied(of: vip).map { "\($0.requirement): \($0.cause)" }
+    return VIPStanding(
+      vip: vip.name, eligible: causes.isEmpty, strict: missing.contains(where: \.strict),
+      cause: causes.joined(separator: "; "))
+  }
+
+  /// A VIP that depends on the balancer depends on its certificates and ports too. These appear only while they are unmet.
+  private func implied(of vip: VIPConfiguration) -> [APIRequirement] {
+    let needsBalancer = vip.requires.contains { if case .pool = $0.kind { true } else { $0.kind == .balancer } }
+    return needsBalancer ? certificates(of: vip) + ports(of: vip) : []
+  }
+
+  private func ports(of vip: VIPConfiguration) -> [APIRequirement] {
+    let binds = listeners.flatMap(\.bind).filter { bind in
+      vip.addresses.contains { bind.address.receives(at: $0.address) }
+    }
+    guard let obstacle = obstacles[vip.name] else { return [] }
+    let closed = obstacle.closedPorts.intersection(binds.map(\.port))
+    let causes = [("ports", closed.isEmpty ? nil : ListenerProbe.cause(closed)), ("listeners", obstacle.gap)]
+    return causes.compactMap { name, cause in
+      cause.map { APIRequirement(requirement: name, met: false, strict: false, cause: $0) }
+    }
+  }
+
+  private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
+    let bare = listeners.filter { listener in
+      bareListeners.contains(listener.name)
+        && listener.bind.contains { bind in vip.addresses.contains { bind.address.receives(at: $0.address) } }
+    }
+    let names = bare.map { "listener \($0.name)" } + (lackingCertificates[vip.name] ?? [])
+    guard let first = names.first else { return [] }
+    let cause = "this node lacks the certificate of \(first)" + (names.count > 1 ? " and \(names.count - 1) more" : "")
+    return [APIRequirement(requirement: "certificates", met: false, strict: false, cause: cause)]
+  }
+
+  /// Why it does not serve, or that it does.
+  package var balancerCause: String { answers[.balancer]?.cause ?? "not known yet" }
+
+  private func cause(of requirement: Requirement) -> String {
+    answers[requirement.kind]?.cause ?? "not known yet"
+  }
+
+  /// For `vips`: by name of the VIP.
+  package var shown: [String: [APIRequirement]] {
+    var shown: [String: [APIRequirement]] = [:]
+    for vip in vips {
+      shown[vip.name] = vip.requires.map {
+        APIRequirement(
+          requirement: $0.words, met: answers[$0.kind]?.met ?? false, strict: $0.strict, cause: cause(of: $0))
+      }
+      shown[vip.name]? += implied(of: vip)
+    }
+    return shown
+  }
+}

@@ -1,0 +1,59 @@
+// Tracks the VIPs that this node holds by the elector's events, and has their `on_change` programs run.
+
+internal import AgentKit
+internal import Control
+internal import Logging
+internal import Primitives
+
+struct VIPHooks {
+  /// As they were configured last. A VIP that a reload has removed is known from here.
+  private(set) var held: [String: VIPConfiguration] = [:]
+  /// Made when the first hook is to be run.
+  private var runner: HookRunner?
+  private let environment: [String]
+  private let events: EventLog
+  private let logger: Logger
+
+  init(environment: [String], events: EventLog, logger: Logger) {
+    self.environment = environment
+    self.events = events
+    self.logger = logger
+  }
+
+  /// `vip` is the event's subject in the present plan.
+  mutating func note(_ event: ElectorEvent, _ vip: VIPConfiguration?) {
+    switch event.kind {
+    case .vipGained:
+      held[event.subject] = vip
+      run(vip, .gained, event.cause)
+    case .vipLost:
+      let known = held.removeValue(forKey: event.subject)
+      run(vip ?? known, .lost, event.cause)
+    case .vipAddressFailed: run(vip, .failed, event.cause)
+    case .memberAlive, .memberSuspect, .memberDead, .pathLost, .pathBack, .handoverDone, .warning: break
+    }
+  }
+
+  /// Call with the present VIPs before the plan changes, and before `loseAll`.
+  mutating func remember(_ vips: [VIPConfiguration]) {
+    for vip in vips where held[vip.name] != nil { held[vip.name] = vip }
+  }
+
+  /// The elector could not say itself what it lost.
+  mutating func loseAll(cause: String) {
+    for (_, vip) in exchange(&held, with: [:]).sorted(by: { $0.key < $1.key }) { run(vip, .lost, cause) }
+  }
+
+  func stop() { runner?.stop() }
+
+  private mutating func run(_ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String) {
+    guard let vip, let path = vip.onChange else { return }
+    do {
+      if runner == nil { runner = try HookRunner(environment: environment, events: events, logger: logger) }
+      runner?.post(
+        HookEvent(
+          vip: vip.name, kind: kind, cause: cause, path: path,
+          addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface))
+    } catch { logger.error("the hook of VIP \(vip.name) is not run: \(error)") }
+  }
+}

@@ -1,0 +1,64 @@
+// From a configuration file to the children's plan.
+
+internal import AgentKit
+internal import Control
+internal import Cryptography
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+extension SupervisorPlan {
+  init(_ loaded: LoadedConfiguration, node: NodeName, directories: Directories) throws {
+    let configuration = loaded.configuration
+    let cookieKeys =
+      loaded.keys.isEmpty
+      ? [try directories.loneCookieKey()]
+      : loaded.keys.map { KeyDerivation.derive(.cookie, from: $0, byteCount: 16) }
+    var balancer: BalancerConfiguration?
+    if configuration.needsBalancer {
+      var settings = configuration.balancer(
+        node: node, cores: Threads.allowedCores().count, cookieKeys: cookieKeys)
+      let binds = configuration.listeners.reduce(0) { $0 + $1.bind.count }
+      guard binds <= AgentProgram.maximumSockets else {
+        throw StartFailure(
+          "\(binds) addresses to listen on are more than \(AgentProgram.maximumSockets)", exitStatus: 2)
+      }
+      settings.threads = min(settings.threads, AgentProgram.maximumSockets / max(1, binds))
+      balancer = settings
+    }
+    var plan = SupervisorPlan(
+      node: node, elector: configuration.elector(node: node, keys: loaded.keys), balancer: balancer,
+      electorPath: try Self.helper("afloat-elector"), balancerPath: try Self.helper("afloat-balancer"),
+      user: Privileges.serviceUser(), drainOnStop: configuration.balancer.stopTimeout)
+    if let dns = configuration.dns, !dns.isWitness { plan.farewellToSites = min(dns.deadAfter * 3 / 10, .seconds(1)) }
+    plan.siteKeys = loaded.siteKeys
+    plan.programEnvironment = [
+      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AFLOAT_NODE=\(node)",
+      "AFLOAT_SOCKET=\(directories.socketPath)",
+    ]
+    self = plan
+  }
+
+  /// A helper executable: beside our own in a build folder, in ../libexec/afloat when installed.
+  private static func helper(_ name: String) throws -> String {
+    let own = try Files.ownExecutable()
+    let folder = own.lastIndex(of: "/").map { String(own[..<$0]) } ?? "."
+    let places = ["\(folder)/\(name)", "\(folder)/../libexec/afloat/\(name)"]
+    guard let found = places.first(where: Files.isExecutable) else {
+      throw StartFailure("\(name) is missing: it is neither \(places[0]) nor \(places[1])")
+    }
+    return found
+  }
+
+  /// The configuration with what should be known of the
+  func noted(in configuration: Configuration) -> Configuration {
+    var configuration = configuration
+    configuration.warnings += configuration.machineWarnings(
+      program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
+    configuration.warningSubjects = configuration.subjectsOfProgramWarnings(Files.faultOfProgram)
+    if user == Privileges.standInUser, elector != nil || balancer != nil {
+      configuration.warnings.append("there is no user afloat: elector and balancer run as \(user)")
+    }
+    return configuration
+  }
+}

@@ -1,0 +1,211 @@
+// The supervisor's face to the rest of the agent. Its work is done on a thread of its own (`SupervisorLoop`), which waits for
+// the children's sockets, so that a planned handover never waits for a queue of tasks; everybody else leaves a command and
+// wakes it.
+
+package import APIModel
+package import AgentKit
+package import Control
+internal import Kernel
+package import Logging
+package import Primitives
+package import Quorum
+internal import ServiceLifecycle
+internal import Synchronization
+
+package final class Supervisor: ChildControls {
+  enum Command: Sendable {
+    case orders([ServerOrder])
+    case switches([RouteSwitch])
+    case draining(Bool)
+    case intentsDigest(UInt64)
+    case voters(VoterStanding)
+    case service(ServiceWish)
+    case move(APIMoveRequest, CheckedContinuation<APIMoveAnswer, any Error>)
+    case reload(SupervisorPlan, ListeningSockets?, CheckedContinuation<Refusal?, any Error>)
+    case servers(SupervisorPlan, CheckedContinuation<Refusal?, any Error>)
+    case gateChanged(GateView)
+    case electorGone(GuardianReport)
+    case warning(String)
+    case figures(CheckedContinuation<BalancerFigures, any Error>)
+    case accessLog(OpenedLog?)
+    case nameServer((any SharedSockets)?)
+    case names([NameOrder])
+    /// The running balancer gets `changes`; a later one starts with `whole`.
+    case tls(changes: [TLSUpdate], whole: [TLSUpdate])
+    case requirement(Requirement.Kind, RequirementAnswer)
+    /// By VIP: names whose certificates other nodes have and this one lacks.
+    case lackingCertificates([String: [String]])
+    /// The listeners whose paths hold no usable certificate.
+    case bareListeners(Set<String>)
+    case obstacles([String: ServingObstacle])
+    case otherAddresses([NodeName: [IPAddress]])
+    case stop
+  }
+
+  /// What it starts with.
+  let plan: SupervisorPlan
+  /// Of the configuration in force. Held here alone, so that the sockets of a removed address close.
+  private let listening: Mutex<ListeningSockets?>
+  let board = StateBoard()
+  let events: EventLog
+  let logger: Logger
+  let manager: ServiceManager
+  let wakeUp: WakeUp
+  let packetSocketDescriptor: Int32?
+  /// Nil for a lone balancer.
+  let gate: GateWarden?
+  private let mailbox = Mutex<[Command]>([])
+  private let keepsPorts = Mutex(false)
+  private let isStopping = Mutex(false)
+  /// On the boot clock: the first orders about names that the balancer has not confirmed.
+  let unconfirmedNames = Mutex<Instant?>(nil)
+  /// For announcements. Kept open here, since closing the last descriptor of one would delay the end of a dead elector,
+  /// and with it the guardian, by 5 to 15 ms.
+  private let packets: PacketSocket?
+  private let ended: AsyncStream<Void>
+  private let end: AsyncStream<Void>.Continuation
+
+  package init(
+    plan: SupervisorPlan, sockets: ListeningSockets?, events: EventLog, manager: ServiceManager, logger: Logger,
+    gate: GateWarden? = nil
+  ) throws {
+    self.plan = plan
+    listening = Mutex(sockets)
+    self.events = events
+    self.manager = manager
+    self.logger = logger
+    self.gate = gate
+    wakeUp = try WakeUp()
+    // The elector can open its own, where the agent cannot.
+    if plan.elector != nil, let socket = try? PacketSocket() {
+      packetSocketDescriptor = socket.descriptor.raw
+      packets = consume socket
+    } else {
+      packetSocketDescriptor = nil
+      packets = nil
+    }
+    (ended, end) = AsyncStream.makeStream(of: Void.self)
+  }
+
+  /// Starts the children and looks after them until a graceful shutdown; then has the elector part with its VIPs, the balancer
+  /// finish, the elector end, and returns.
+  /// `prepareStop` comes first, while everything still runs. See `AgentPart.prepareStop` for its result.
+  func run(listeners: [any AgentPart], prepareStop: @escaping @Sendable () async -> Bool) async throws {
+    let guardian = plan.elector == nil ? nil : try Guardian(plan: plan, gate: gate) { [weak self] in self?.post($0) }
+    try gate?.watch(
+      news: { [self] in events.record("gate_restored", subject: plan.node.text, cause: "\($0): attached again") },
+      changed: { [self] view in post(.gateChanged(view)) })
+    try Threads.start("supervisor") { [self] in
+      do {
+        try SupervisorLoop(supervisor: self, guardian: guardian, listeners: listeners).run()
+      } catch {
+        logger.critical("the supervisor ended: \(error)")
+      }
+      end.finish()
+    }
+    await withGracefulShutdownHandler {
+      for await _ in ended {}
+    } onGracefulShutdown: {
+      Task {
+        if await !prepareStop() { self.keepsPorts.withLock { $0 = true } }
+        self.isStopping.withLock { $0 = true }
+        self.post(.stop)
+      }
+    }
+    gate?.end(keepsPorts: keepsPorts.withLock { $0 })
+  }
+
+  package var sockets: ListeningSockets? {
+    get { listening.withLock { $0 } }
+    set { listening.withLock { $0 = newValue } }
+  }
+
+  /// These are in force from now on, also over a restart of the service.
+  func listen(on sockets: ListeningSockets?) {
+    self.sockets = sockets
+    manager.keep(sockets?.raws ?? [])
+  }
+
+  func post(_ command: Command) {
+    mailbox.withLock { $0.append(command) }
+    wakeUp.signal()
+  }
+
+  var waitingCommands: [Command] { mailbox.withLock { $0 } }
+
+  func takeCommands() -> [Command] {
+    wakeUp.clear()
+    return mailbox.withLock { commands in
+      let taken = commands
+      commands = []
+      return taken
+    }
+  }
+
+  // MARK: NodeControls
+
+  package var view: NodeView { board.view }
+  package func changes() -> AsyncStream<Void> { board.changes() }
+  package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
+  package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
+  package func setDraining(_ draining: Bool) { post(.draining(draining)) }
+  package func setObstacles(_ obstacles: [String: ServingObstacle]) { post(.obstacles(obstacles)) }
+  package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) { post(.otherAddresses(addresses)) }
+  package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
+  package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }
+  package func resetClients(of service: String, outgoing: Bool) {
+    guard let clients = gate?.clients(of: service), let deadlines = gate?.deadlines else { return }
+    do { if outgoing { try clients.resetOutgoing() } else { try clients.reset(behind: deadlines) } } catch {
+      record(
+        "warning", subject: service, cause: "its clients were not reset, and wait for their own timeouts: \(error)")
+    }
+  }
+  package func setService(_ wish: ServiceWish) { post(.service(wish)) }
+  package func record(_ kind: String, subject: String, cause: String) {
+    events.record(kind, subject: subject, cause: cause)
+  }
+
+  // MARK: ChildControls
+
+  package func setTLS(changes: [TLSUpdate], whole: [TLSUpdate]) { post(.tls(changes: changes, whole: whole)) }
+  package func setLackingCertificates(_ names: [String: [String]]) { post(.lackingCertificates(names)) }
+  package func setBareListeners(_ names: Set<String>) { post(.bareListeners(names)) }
+  package func setNameServer(_ sockets: (any SharedSockets)?) { post(.nameServer(sockets)) }
+  package func setNames(_ orders: [NameOrder]) {
+    unconfirmedNames.withLock { $0 = $0 ?? Clock.boot }
+    post(.names(orders))
+  }
+  package var namesWaitSince: Instant? { unconfirmedNames.withLock { $0 } }
+  package func showAdoption(_ adoption: APIAdoption?) { board.update { $0.adoption = adoption } }
+  package func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws
+    -> any RequirementWatching
+  { try RequirementWatch(environment: plan.programEnvironment, answer: answer) }
+
+  // MARK: Other plans, and moves
+
+  /// Has the children take over another plan, whose new addresses are open already, and returns when they have. Throws
+  /// `Refusal`; then everything is as it was. Returns one where a child has not said in time that it goes by the plan, which is
+  /// in force all the same.
+  package func reload(_ plan: SupervisorPlan, sockets: ListeningSockets?) async throws -> Refusal? {
+    gate?.exempt(plan.ungatedVIPs)
+    if let elector = plan.elector { gate?.guardVIPs(of: elector) }
+    return try await withCheckedThrowingContinuation { continuation in post(.reload(plan, sockets, continuation)) }
+  }
+
+  /// As `reload`, for a plan that differs in the servers of its pools alone. The elector and the gate hear nothing of it.
+  func changeServers(_ plan: SupervisorPlan) async throws {
+    _ = try await withCheckedThrowingContinuation { continuation in
+      // Nobody reads the mailbox after the stop.
+      let isOpen = mailbox.withLock { commands in
+        guard !isStopping.withLock({ $0 }) else { return false }
+        commands.append(.servers(plan, continuation))
+        return true
+      }
+      if isOpen { wakeUp.signal() } else { continuation.resume(throwing: CancellationError()) }
+    }
+  }
+
+  package func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    try await withCheckedThrowingContinuation { continuation in post(.move(request, continuation)) }
+  }
+}

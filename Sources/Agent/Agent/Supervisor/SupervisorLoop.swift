@@ -1,0 +1,378 @@
+// The supervisor's thread: one epoll loop over both children's control sockets, the balancer's pidfd, commands and one timer.
+// It makes no call that can block: log lines and events are written elsewhere, a dead elector's addresses are the guardian's.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Glibc
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Quorum
+
+final class SupervisorLoop {
+  enum Phase: Equatable {
+    case running
+    /// VIPs go to other nodes, as for a drain: what is connected through them goes on here. Until the instant at the latest;
+    /// there may be nobody to take them.
+    case partingWithVIPs(Instant)
+    /// The balancer finishes what is in flight, until the instant at the latest; then it is killed.
+    case draining(Instant)
+    /// The kernel delivers what the balancer has left to it, until the first instant at the latest. See SupervisorStop.swift.
+    case delivering(Instant, nextLook: Instant)
+    /// The elector gives up what is left, until the instant at the latest; then it is killed and the guardian cleans up.
+    case ending(Instant, killed: Bool)
+    case stopped
+  }
+  static let socketsPerMessage = 190
+  private static let timeToReset = TimeSpan.seconds(2)
+  private static let timeToPart = TimeSpan.seconds(1)
+  private enum Token: UInt64 { case commands, timer, electorSocket, balancerSocket, balancerProcess }
+
+  let supervisor: Supervisor
+  let guardian: Guardian?
+  /// They hear the children's notices.
+  let listeners: [any AgentPart]
+  let poller: Poller
+  let timer: Timer
+  var plan: SupervisorPlan
+  var events: EventLog { supervisor.events }
+  var logger: Logger { supervisor.logger }
+
+  var elector: Child
+  var balancer: Child
+  var phase = Phase.running
+  var orders: [ServerOrder] = []
+  var switches: [RouteSwitch] = []
+  /// As the balancer has reported them last, this one or the one before it.
+  var knownPools: [PoolStatus] = []
+  /// Of the servers in pools by label.
+  var serverEvents = EventSummary<ServerEvent>()
+  var draining = false
+  /// 0 until it is known.
+  var intentsDigest: UInt64 = 0
+  var otherAddresses: [NodeName: [IPAddress]]?
+  /// Nil until the voters have agreed on a document.
+  var voters: VoterStanding?
+  /// The last wishes that the elector was told, by service.
+  var serviceWishes: [String: ServiceWish] = [:]
+  var handovers = Handovers()
+  var moves = PendingMoves()
+  var requirements = RequirementBook()
+  var hooks: VIPHooks
+  /// What the elector was last told of the kernel gate, and under which revision.
+  var gateSlotsTold: (slots: [String: Int], revision: UInt64)?
+  /// None where nothing is required that others than the children know of.
+  var requirementWatch: RequirementWatch?
+  var reload: PendingReload?
+  var lastRevision: UInt64 = 0
+  var figures = PendingFigures()
+  /// What every balancer gets.
+  var accessLog: OpenedLog?
+  var siteSockets: (any SharedSockets)?
+  var nameOrders: [NameOrder] = []
+  /// Every balancer gets these before its `start`.
+  var tls: [TLSUpdate] = []
+  private var earliestEnd = Instant(nanoseconds: 0)
+  private var saidReady = false
+  private let readyAtLatest: Instant
+  private var nextKeepAlive: Instant
+
+  init(supervisor: Supervisor, guardian: Guardian?, listeners: [any AgentPart]) throws {
+    self.supervisor = supervisor
+    self.guardian = guardian
+    plan = supervisor.plan
+    self.listeners = listeners
+    hooks = VIPHooks(
+      environment: supervisor.plan.programEnvironment, events: supervisor.events, logger: supervisor.logger)
+    poller = try Poller(capacity: 64)
+    timer = try Timer()
+    elector = Child(name: "elector", path: supervisor.plan.electorPath)
+    balancer = Child(name: "balancer", path: supervisor.plan.balancerPath)
+    let now = Clock.monotonic
+    readyAtLatest = now + .seconds(10)
+    nextKeepAlive = supervisor.manager.watchdogInterval == nil ? .distantFuture : now
+  }
+
+  func run() throws {
+    // A handover must not wait behind busy processes; whoever refuses is named by the guardian's own warning.
+    _ = Privileges.becomeRealTime(priority: 1)
+    try poller.add(supervisor.wakeUp.descriptor.raw, .read, token: Token.commands.rawValue)
+    try poller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
+    supervisor.listen(on: supervisor.sockets)
+    // The first balancer must know the stored orders before its first client.
+    for command in supervisor.waitingCommands {
+      if case .orders(let stored) = command { orders = stored }
+      if case .switches(let stored) = command { switches = stored }
+      if case .tls(let changes, let whole) = command, changes.isEmpty { tls = whole }
+    }
+    supervisor.board.update { $0.switches = switches }
+    configureRequirements()
+    startBalancer()
+    startElector()
+    publishProcesses()
+    while phase != .stopped {
+      timer.arm(at: nextDeadline)
+      let count = poller.wait(timeout: nil)
+      for index in 0..<count { handle(Token(rawValue: poller.token(index))) }
+      handleTime(Clock.monotonic)
+    }
+    requirementWatch?.stop()
+    hooks.stop()
+    moves.refuseAll("the agent is stopping")
+    if let reload { refuse(reload, "the agent is stopping", kind: .unavailable) }
+    figures.refuseAll("the agent is stopping")
+    for command in supervisor.takeCommands() {
+      switch command {
+      case .move(let request, let reply):
+        PendingMove(request: request, reply: reply).refuse("the agent is stopping", kind: .unavailable)
+      case .reload(_, _, let reply), .servers(_, let reply):
+        reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+      case .figures(let reply): reply.resume(throwing: Refusal(.unavailable, "the agent is stopping"))
+      default: break
+      }
+    }
+  }
+
+  private func handle(_ token: Token?) {
+    switch token {
+    case .commands: for command in supervisor.takeCommands() { handle(command) }
+    case .timer: timer.clear()
+    case .electorSocket:
+      settle(elector.flush(), ofElector: true)
+      readElector()
+    case .balancerSocket:
+      settle(balancer.flush(), ofElector: false)
+      readBalancer()
+    case .balancerProcess: balancerEnded()
+    case nil: break
+    }
+  }
+
+  private func handle(_ command: Supervisor.Command) {
+    switch command {
+    case .orders(let new):
+      guard new != orders else { return }
+      orders = new
+      tellBalancer(.orders(new))
+    case .switches(let new):
+      guard new != switches else { return }
+      switches = new
+      tellBalancer(.switches(new))
+      supervisor.board.update { $0.switches = new }
+      // VIPs may require the pool that is left, or the one that is gone to.
+      if balancer.isReady, let status = supervisor.board.view.balancer { poolsAre(status.pools) }
+    case .draining(let new):
+      guard new != draining else { return }
+      draining = new
+      // A stop drains the node whatever operators say.
+      if phase == .running { tellElector(.draining(new)) }
+      if phase == .running, new { partWithKeptConnections() }
+    case .otherAddresses(let addresses):
+      otherAddresses = addresses
+      tellElector(.otherAddresses(addresses))
+    case .intentsDigest(let new):
+      guard new != intentsDigest else { return }
+      intentsDigest = new
+      tellElector(.intentsDigest(new))
+    case .voters(let new):
+      guard new != voters else { return }
+      voters = new
+      tellElector(.voters(new))
+    case .service(let wish):
+      serviceWishes[wish.service] = wish
+      tellElector(.service(wish))
+    case .move(let request, let reply): startMove(PendingMove(request: request, reply: reply))
+    case .reload(let plan, let sockets, let reply): startReload(plan, sockets, reply)
+    case .servers(let plan, let reply): startReload(plan, supervisor.sockets, reply, onlyServers: true)
+    case .figures(let reply): askForFigures(reply)
+    case .accessLog(let opened):
+      accessLog = opened
+      handAccessLog()
+    case .nameServer(let sockets):
+      siteSockets = sockets
+      handNameServer()
+    case .names(let orders):
+      nameOrders = orders
+      // Orders are repeated, so a slow balancer is spared a backlog of old ones.
+      if balancer.isReady, !balancer.hasWaiting { tellBalancer(.names(orders)) }
+    case .tls(let changes, let whole):
+      Privileges.atNormalPriority { tls = whole }
+      for update in changes { balancer.queue(large: BalancerCommand.tls(update)) }
+      settle(balancer.flush(), ofElector: false)
+    case .gateChanged(let view):
+      supervisor.board.update { $0.gate = view }
+      tellGateSlots()
+    case .electorGone(let report): electorEnded(report)
+    case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
+    case .lackingCertificates(let names): certificatesLack(names)
+    case .bareListeners(let names): listenersAreBare(names)
+    case .obstacles(let obstacles): take(obstacles: obstacles)
+    case .requirement(let kind, let answer): requirementAnswered(kind, answer)
+    case .stop: beginStop()
+    }
+  }
+
+  // MARK: Time
+
+  private var nextDeadline: Instant {
+    var next = min(nextKeepAlive, handovers.nextExpiry, elector.restartAt ?? .distantFuture)
+    next = min(next, balancer.restartAt ?? .distantFuture)
+    next = min(next, elector.killAt ?? .distantFuture, balancer.killAt ?? .distantFuture)
+    next = min(next, elector.silentAt, balancer.silentAt)
+    if !saidReady { next = min(next, readyAtLatest) }
+    next = min(next, moves.nextDeadline, figures.nextDeadline)
+    if let reload { next = min(next, reload.deadline) }
+    switch phase {
+    case .partingWithVIPs(let deadline), .draining(let deadline), .delivering(_, nextLook: let deadline),
+      .ending(let deadline, _):
+      next = min(next, deadline)
+    case .running, .stopped: break
+    }
+    return next
+  }
+
+  private func handleTime(_ now: Instant) {
+    if now >= nextKeepAlive, let interval = supervisor.manager.watchdogInterval {
+      supervisor.manager.keepAlive()
+      nextKeepAlive = now + interval
+    }
+    if let killAt = elector.killAt, now >= killAt { elector.kill() }
+    if let killAt = balancer.killAt, now >= killAt { balancer.kill() }
+    if now >= elector.silentAt { elector.giveUp(now) }
+    if now >= balancer.silentAt { balancer.giveUp(now) }
+    if let restartAt = balancer.restartAt, now >= restartAt { startBalancer() }
+    if let restartAt = elector.restartAt, now >= restartAt { startElector() }
+    for vip in handovers.expire(now) { resume(vip) }
+    moves.expire(now)
+    expireReload(now)
+    figures.expire(now)
+    sayReadyIfSo(now)
+    advanceStop(now)
+  }
+
+  /// READY=1 once every child that should run is ready, or after ten seconds: the API is there to say what is wrong.
+  private func sayReadyIfSo(_ now: Instant) {
+    guard !saidReady, phase == .running else { return }
+    let complete = (plan.elector == nil || elector.isReady) && (plan.balancer == nil || balancer.isReady)
+    guard complete || now >= readyAtLatest else { return }
+    saidReady = true
+    supervisor.manager.ready(complete ? "serving as \(plan.node)" : "serving as \(plan.node), not everything is up")
+  }
+
+  // MARK: Stopping
+
+  private func beginStop() {
+    guard phase == .running else { return }
+    let steps = Self.timeToPart + plan.drainOnStop + Self.timeToReset + plan.handoverOnStop
+    supervisor.manager.stopping(within: steps + .seconds(10))
+    events.record("agent_stopping", subject: plan.node.text, cause: "asked to stop")
+    if let reload { refuse(reload, "the agent is stopping", kind: .unavailable) }
+    elector.restartAt = nil
+    balancer.restartAt = nil
+    phase = .partingWithVIPs(Clock.monotonic + Self.timeToPart)
+    tellElector(.draining(true))
+  }
+
+  private func advanceStop(_ now: Instant) {
+    if case .partingWithVIPs(let deadline) = phase, hooks.held.isEmpty || !elector.isRunning || now >= deadline {
+      // The balancer resets what is left by then, and says so in the log: only one that hangs is killed.
+      phase = .draining(now + plan.drainOnStop + Self.timeToReset)
+      supervisor.board.update { $0.isStopping = true }
+      earliestEnd = plan.elector == nil || !hooks.held.isEmpty ? now + plan.farewellToSites : now
+      tellBalancer(.shutdown(within: plan.drainOnStop))
+      // It closes its own: nobody is to wait at a door that nobody opens any more.
+      supervisor.sockets = nil
+    }
+    if case .draining(let deadline) = phase {
+      if balancer.isRunning && now >= deadline {
+        logger.warning("the balancer did not finish in time and is killed: what is open is cut")
+        balancer.kill()
+      }
+      if !balancer.isRunning || now >= deadline {
+        phase = .delivering(deadline - Self.timeToReset, nextLook: max(now, earliestEnd))
+      }
+    }
+    if case .delivering(let deadline, let nextLook) = phase, now >= nextLook {
+      if let next = nextLookAtDeliveries(now, deadline: deadline) {
+        phase = .delivering(deadline, nextLook: next)
+      } else {
+        phase = .ending(now + plan.handoverOnStop, killed: false)
+        tellElector(.shutdown)
+      }
+    }
+    if case .ending(let deadline, let killed) = phase {
+      if !elector.isRunning || killed && now >= deadline {
+        phase = .stopped
+      } else if now >= deadline {
+        logger.warning("the elector did not finish in time and is killed")
+        elector.kill()
+        phase = .ending(now + .seconds(1), killed: true)
+      }
+    }
+  }
+
+  // MARK: Children's descriptors
+
+  func watch(_ raw: Int32?, electorSocket: Bool) { add(raw, electorSocket ? .electorSocket : .balancerSocket) }
+  func watchBalancerProcess() { add(balancer.processDescriptor, .balancerProcess) }
+
+  private func add(_ raw: Int32?, _ token: Token) {
+    guard let raw else { return }
+    do { try poller.add(raw, .read, token: token.rawValue) } catch { logger.critical("\(error)") }
+  }
+
+  /// Takes care of what a send left: wait until the child reads, or kill one that does not.
+  func settle(_ result: Child.SendResult, ofElector: Bool) {
+    let (raw, waits) =
+      ofElector
+      ? (elector.socketDescriptor, elector.hasWaiting) : (balancer.socketDescriptor, balancer.hasWaiting)
+    if result == .hung {
+      logger.error("the \(ofElector ? "elector" : "balancer") does not read its messages and is killed")
+      if ofElector { elector.kill() } else { balancer.kill() }
+    }
+    guard let raw else { return }
+    let token: Token = ofElector ? .electorSocket : .balancerSocket
+    try? poller.modify(raw, waits ? [.read, .write] : .read, token: token.rawValue)
+  }
+
+  func tellElector(_ command: ElectorCommand) { settle(elector.send(command), ofElector: true) }
+  func tellBalancer(
+    _ command: BalancerCommand, descriptors: [Int32] = [], owner: (any AnyObject & Sendable)? = nil
+  ) {
+    settle(balancer.send(command, descriptors: descriptors, owner: owner), ofElector: false)
+  }
+
+  /// Sends all but the last of many listening sockets. Returns those that go with the message itself.
+  func sendAhead(_ raws: [Int32], of sockets: ListeningSockets) -> [Int32] {
+    var rest = raws[...]
+    while rest.count > Self.socketsPerMessage {
+      tellBalancer(.sockets, descriptors: Array(rest.prefix(Self.socketsPerMessage)), owner: sockets)
+      rest = rest.dropFirst(Self.socketsPerMessage)
+    }
+    return Array(rest)
+  }
+
+  func handAccessLog() {
+    guard let accessLog else { return }
+    tellBalancer(.accessLog, descriptors: [accessLog.file.raw], owner: accessLog)
+  }
+
+  func handNameServer() { tellBalancer(.nameServer, descriptors: siteSockets?.raws ?? [], owner: siteSockets) }
+
+  func publishProcesses() {
+    var processes = [APIProcess(name: "agent", pid: getpid(), state: "running", restarts: 0)]
+    if plan.elector != nil { processes.append(elector.shown) }
+    if plan.balancer != nil { processes.append(balancer.shown) }
+    supervisor.board.update { view in
+      view.processes = processes
+      view.balancerReady = processes.contains { $0.name == "balancer" && $0.state == "running" }
+      if !processes.contains(where: { $0.name == "elector" && $0.state == "running" }) {
+        view.elector = nil
+        view.links = []
+        view.keptVIPs = []
+      }
+      if !view.balancerReady { view.balancer = nil }
+    }
+  }
+}

@@ -1,0 +1,80 @@
+// What VIPs require at this node: the supervisor's side. Balancer and pools are known here, the rest comes from
+// `RequirementWatch`; the elector hears of each VIP whether this node may hold it.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Logging
+internal import Primitives
+
+extension SupervisorLoop {
+  /// At the start, and when the configuration has changed.
+  func configureRequirements() {
+    requirements.configure(plan.judgedVIPs ?? plan.elector?.vips ?? [], listeners: plan.balancer?.listeners ?? [])
+    requirements.withheld = plan.withheldVIPs
+    // The elector forgets the standings of VIPs that it does not have.
+    if plan.judgedVIPs != nil { requirements.forgetTold() }
+    let outside = requirements.outside
+    if requirementWatch == nil, !outside.isEmpty {
+      do {
+        requirementWatch = try RequirementWatch(environment: plan.programEnvironment) { [supervisor] kind, answer in
+          supervisor.post(.requirement(kind, answer))
+        }
+      } catch {
+        for kind in outside { _ = requirements.note(kind, RequirementAnswer(met: false, cause: "\(error)")) }
+      }
+    }
+    requirementWatch?.watch(outside)
+    // What the balancer reports of pools comes by itself.
+    if !balancer.isReady { _ = requirements.note(pools: nil, why: requirements.balancerCause) }
+    tellStandings(isNews: true)
+  }
+
+  func requirementAnswered(_ kind: Requirement.Kind, _ answer: RequirementAnswer) {
+    tellStandings(isNews: requirements.note(kind, answer))
+  }
+
+  func certificatesLack(_ names: [String: [String]]) {
+    requirements.lackingCertificates = names
+    tellStandings(isNews: true)
+  }
+
+  func listenersAreBare(_ names: Set<String>) {
+    requirements.bareListeners = names
+    tellStandings(isNews: true)
+  }
+
+  func take(obstacles: [String: ServingObstacle]) {
+    requirements.obstacles = obstacles
+    tellStandings(isNews: true)
+  }
+
+  /// The balancer serves, or why it does not.
+  func balancerServes(_ serves: Bool, _ cause: String) {
+    var isNews = requirements.note(.balancer, RequirementAnswer(met: serves, cause: cause))
+    if !serves, requirements.note(pools: nil, why: cause) { isNews = true }
+    tellStandings(isNews: isNews)
+  }
+
+  func poolsAre(_ pools: [PoolStatus]) {
+    let isNews = requirements.note(pools: pools) { name in
+      guard let balancer = plan.balancer else { return [name] }
+      return switches.destinations(of: name, balancer.listeners, balancer.pools)
+    }
+    tellStandings(isNews: isNews)
+  }
+
+  /// A new elector knows nothing.
+  func tellEveryStanding() {
+    requirements.forgetTold()
+    tellStandings(isNews: true)
+  }
+
+  private func tellStandings(isNews: Bool) {
+    guard isNews else { return }
+    let changes = requirements.changes()
+    if !changes.isEmpty { tellElector(.standings(changes)) }
+    let shown = requirements.shown
+    supervisor.board.update { $0.requirements = shown }
+  }
+}

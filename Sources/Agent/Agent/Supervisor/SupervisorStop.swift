@@ -1,0 +1,55 @@
+// The last bytes of a stop. A balancer that has ended leaves the kernel with answers that slow clients have still to get; those
+// that go through a VIP need its address, which the elector takes away when it ends.
+
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Logging
+internal import Primitives
+
+extension SupervisorLoop {
+  private static let deliveryLookInterval = TimeSpan.milliseconds(50)
+  /// Looks read a table of all connections: they take at most one part of so many of the time.
+  private static let shareOfDeliveryLooks: Int64 = 10
+
+  /// When to look again whether the elector may end; nil: now. What is not delivered by the deadline is reset, so that nobody
+  /// waits for the rest of it.
+  func nextLookAtDeliveries(_ now: Instant, deadline: Instant) -> Instant? {
+    guard elector.isRunning else { return nil }
+    let listeners = plan.balancer?.listeners ?? []
+    let here = supervisor.board.view.keptVIPs.union(hooks.held.keys)
+    let addresses = Set(here.flatMap { plan.addresses(of: $0) })
+    guard !addresses.isEmpty else { return nil }
+    let ports = Set(listeners.flatMap { $0.bind.map(\.port) })
+    // A count that fails holds nothing up.
+    let count = (try? ConnectionTable.deliveringCount(addresses: addresses, ports: ports)) ?? 0
+    let others = otherProgramsConnections(besides: ports)
+    if now < deadline, count + others > 0 {
+      return min(
+        deadline, now + max(Self.deliveryLookInterval, (Clock.monotonic - now) * Self.shareOfDeliveryLooks))
+    }
+    if others > 0 {
+      logger.warning("\(others) connections of other programs end with their VIP: a drain waits longer than a stop")
+    }
+    guard count > 0 else { return nil }
+    // Clients that have come since then wait for the next start, where the service manager keeps the listening sockets.
+    let ends = addresses.flatMap { address in
+      ports.map { ConnectionReset.End(address, port: $0, isDelivering: true) }
+    }
+    do {
+      let reset = try ConnectionReset.reset(ends)
+      logger.warning("\(reset) connections had not got all of their answers in time and were reset")
+    } catch { logger.warning("\(count) connections have not got all of their answers, and get no reset: \(error)") }
+    return nil
+  }
+
+  /// At VIPs that another node serves by now, so that waiting for them costs no new client anything.
+  private func otherProgramsConnections(besides ports: Set<UInt16>) -> Int {
+    let addresses = Set(supervisor.board.view.keptVIPs.flatMap { plan.addresses(of: $0) })
+    guard !addresses.isEmpty else { return 0 }
+    let open = (try? ConnectionTable.open(addresses: addresses))?.count { !ports.contains($0.local.port) } ?? 0
+    let forwarded = ForwardedConnections.counts(
+      addresses: Dictionary(uniqueKeysWithValues: addresses.map { ($0, .init()) }))
+    return forwarded?.values.reduce(open, +) ?? open
+  }
+}

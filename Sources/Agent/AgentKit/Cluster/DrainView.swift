@@ -1,0 +1,76 @@
+// The drains of members and of the zone's servers, and how far each has come.
+
+package import APIModel
+package import Intents
+internal import Kernel
+package import Primitives
+
+package struct DrainView: ClusterReading, Sendable {
+  /// After its deadline, a forced drain has this long to become empty before it counts as failed.
+  private static let timeToEmpty = TimeSpan.seconds(10)
+
+  package let cluster: Cluster
+  package let registry: (any ServerRegistry)?
+
+  package init(_ cluster: Cluster, registry: (any ServerRegistry)?) {
+    self.cluster = cluster
+    self.registry = registry
+  }
+
+  package func isServer(_ node: NodeName) -> Bool { registry?.isServer(node) ?? false }
+
+  package var all: [NodeName: DrainIntent] { all(by: intents) }
+
+  /// A former member's drain does not hold for a server of its name.
+  package func all(by intents: Intents) -> [NodeName: DrainIntent] {
+    intents.drains.filter { !isServer($0.key) }.merging(registry?.drains ?? [:]) { $1 }
+  }
+
+  package func progress(of node: NodeName) -> DrainProgress {
+    if let registry, registry.isServer(node) { return registry.progress(of: node) }
+    return DrainProgress(members: members, reports: reports, now: Clock.monotonic)
+  }
+
+  package func drains(only: NodeName?) -> [APIDrain] {
+    let now = Clock.monotonic
+    return all.filter { $0.key == only ?? $0.key }.sorted { $0.key < $1.key }.map { node, intent in
+      let progress = progress(of: node)
+      let blockers = progress.blockers(of: node)
+      // A forced drain ends the remaining connections a moment after its deadline.
+      let late = cluster.drainClock.isOver(
+        node, intent, for: intent.onDeadline == .force ? Self.timeToEmpty : .zero, now: now)
+      let since = localTime(of: node, intent, now)
+      let ended = progress.reports.values.reduce(0) { $0 + ($1.report.ended?[node.text] ?? 0) }
+      return APIDrain(
+        node: node.text, phase: blockers.isEmpty ? .drained : late ? .deadlinePassed : .draining, by: intent.by,
+        reason: intent.reason, since: APITime(unixNanoseconds: since),
+        deadline: intent.span.map {
+          APITime(unixNanoseconds: since.addingReportingOverflow($0.nanoseconds).partialValue)
+        },
+        untilReboot: intent.untilReboot, blocking: blockers, ended: ended == 0 ? nil : ended)
+    }
+  }
+
+  /// When the drain began by this node's clock: as it is recorded, unless the clock of the node that was asked is another one.
+  private func localTime(of node: NodeName, _ intent: DrainIntent, _ now: Instant) -> Int64 {
+    let here = Clock.unixNanoseconds - cluster.drainClock.elapsed(of: node, now: now).nanoseconds
+    let (difference, overflow) = here.subtractingReportingOverflow(intent.sinceUnixNanoseconds)
+    return overflow || abs(difference) >= ClockSkews.limit.nanoseconds ? here : intent.sinceUnixNanoseconds
+  }
+
+  /// Empty where this node has no balancer that could tell.
+  package func losses(of node: NodeName, for origin: NodeName) -> [PoolLoss] {
+    guard let balancer = plan.balancer, let status = controls.view.balancer else { return [] }
+    return PoolLoss.losses(of: node, balancer, status, intents: intents, drains: all).map { loss in
+      var loss = loss
+      // A server learns nothing of other servers.
+      if origin != plan.node, !loss.missing.isEmpty { loss.missing = ["\(loss.missing.count) down or drained"] }
+      return loss
+    }
+  }
+}
+
+extension DrainIntent {
+  /// The author of a rolling run's drains is this, and the run's id.
+  package static let rollingAuthorPrefix = "rolling-"
+}

@@ -1,0 +1,143 @@
+// The report that each member sends to the others.
+
+package import APIModel
+package import Control
+internal import Kernel
+package import Primitives
+
+/// What one node knows of itself that drains elsewhere wait for.
+package struct NodeReport: Codable, Equatable, Sendable {
+  /// A server whose member is being drained, as this node's balancer sees it.
+  package struct Server: Codable, Equatable, Sendable {
+    package var pool: String
+    package var server: String
+    package var member: NodeName
+    package var state: ServerState
+    package var connections: Int
+    /// How long neither a connection nor a new request has been seen on it.
+    package var quiet: TimeSpan
+    /// Its checks call it up, and the last one passed at most this long ago. Nil otherwise, and from versions that do not tell.
+    package var passedAgo: TimeSpan?
+
+    package init(
+      pool: String, server: String, member: NodeName, state: ServerState, connections: Int,
+      quiet: TimeSpan = .seconds(60)
+    ) {
+      self.quiet = quiet
+      self.pool = pool
+      self.server = server
+      self.member = member
+      self.state = state
+      self.connections = connections
+    }
+  }
+
+  /// A report lists at most this many servers, those with connections first.
+  package static let maximumServerCount = 256
+  package static let maximumVIPCount = 32
+
+  package var node: NodeName
+  package var intentsDigest: UInt64
+  /// Nodes whose drain this node has acted upon.
+  package var draining: [NodeName]
+  /// Nil while the elector does not report.
+  package var vipsHeld: [String]?
+  /// Nil while the balancer does not serve.
+  package var servers: [Server]?
+  /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees. Nil from versions that do not
+  /// tell.
+  package var rivals: [String: [NodeName]]?
+  /// Nil from versions that do not know the command `tellActivity`.
+  package var network: NetworkSights?
+  /// By VIP: the addresses of this node's configuration, where another member has others, of `maximumVIPCount` at most.
+  package var vipAddresses: [String: [String]]?
+  /// Nodes with a drain that this node's configuration does not list as members. Nil where there are none, and from versions that
+  /// do not tell.
+  package var formerMembers: [NodeName]?
+  /// Its part in each service. Nil from versions that know none.
+  package var services: [ServiceView]?
+  /// The cluster's keys that this node accepts, as heartbeats call them. Nil from versions that do not tell.
+  package var keyIDs: [UInt32]?
+  /// Of its register of servers. Nil from versions that know no zone.
+  package var zoneDigest: UInt64?
+  /// The kernel's boot id. Nil from versions that do not know the command `reboot`.
+  package var boot: String?
+  /// Nil from versions that do not know the command `reload`.
+  package var reloadsJointly: Bool?
+  /// Clients on the addresses of VIPs that this node holds or keeps.
+  package var clientConnections: Int
+  /// Those among them that the balancer does not serve, by endpoint in words.
+  package var otherClients: [String: Int]?
+  /// By draining node: connections that this node has reset because the deadline had passed. Nil: none, or an older version.
+  package var ended: [String: Int]?
+  /// Set when it is sent; older versions say nothing.
+  package var clock: Clock?
+
+  package struct Clock: Codable, Equatable, Sendable {
+    /// The time of day.
+    package var unixNanoseconds: Int64
+    package var drains: [DrainClock.Age]
+
+    package init(unixNanoseconds: Int64, drains: [DrainClock.Age]) {
+      self.unixNanoseconds = unixNanoseconds
+      self.drains = drains
+    }
+  }
+
+  package init(
+    node: NodeName, intentsDigest: UInt64, draining: [NodeName] = [], vipsHeld: [String]? = nil,
+    servers: [Server]? = nil,
+    clientConnections: Int = 0
+  ) {
+    self.node = node
+    self.intentsDigest = intentsDigest
+    self.draining = draining
+    self.vipsHeld = vipsHeld
+    self.servers = servers
+    self.clientConnections = clientConnections
+  }
+}
+
+/// The part of a report that other members cannot observe themselves.
+package struct NetworkSights: Codable, Equatable, Sendable {
+  /// A report leaves further dead pools out.
+  package static let maximumPoolCount = 16
+
+  /// Members that are heard on some interface only by unicast, although they send multicasts.
+  package var unicastOnly: [NodeName]
+  /// By VIP: the hardware address of a stranger that claims it. At most `NodeReport.maximumVIPCount` are told.
+  package var claims: [String: String]
+  /// The holder of a VIP names the pools in which it finds every server down.
+  package var deadPools: [String]?
+  package var listeners: [ListenerProbe]?
+  /// Older members would take these for probes at a member's own address.
+  package var vipListeners: [ListenerProbe]?
+  package var serving: ServingState?
+  /// See `OtherAddresses`.
+  package var otherAddresses: [IPAddress]?
+  /// The node has refused its file at the start, and runs on the last accepted one.
+  package var isFallback: Bool?
+
+  package init(unicastOnly: [NodeName] = [], claims: [String: String] = [:]) {
+    self.unicastOnly = unicastOnly
+    self.claims = claims
+  }
+
+  package mutating func add(_ probes: [ListenerProbe]) {
+    let (own, ofVIPs) = (probes.filter { $0.vip == nil }, probes.filter { $0.vip != nil })
+    (listeners, vipListeners) = (own.isEmpty ? nil : own, ofVIPs.isEmpty ? nil : ofVIPs)
+  }
+
+  package init(_ elector: ElectorStatus?, pools: [PoolStatus], usesMulticast: Bool) {
+    let dead = pools.filter { !$0.servers.isEmpty && $0.servers.allSatisfy { $0.state == .down } }
+    if !dead.isEmpty, elector?.vips.contains(where: { $0.role == .holder }) == true {
+      deadPools = dead.prefix(Self.maximumPoolCount).map(\.name)
+    }
+    let members = usesMulticast ? elector?.members ?? [] : []
+    unicastOnly = members.filter { $0.state != .dead && $0.paths.contains { $0.isMulticast == false } }.map(\.name)
+    claims = [:]
+    for vip in elector?.vips ?? [] where vip.rivals.isEmpty && claims.count < NodeReport.maximumVIPCount {
+      claims[vip.name] = vip.claimedBy
+    }
+  }
+}

@@ -1,0 +1,94 @@
+// Servers that pools lose by the drain of a node. A pure judgement of the states that this node's balancer reports.
+
+package import Control
+package import Intents
+package import Primitives
+
+package struct PoolLoss: Equatable, Sendable {
+  package var pool: String
+  /// All servers of the pool.
+  package var total: Int
+  /// Servers of other members, or of none, that take new clients.
+  package var left: Int
+  /// Why each of the others takes none: `n1 is down (connection refused)`.
+  package var missing: [String]
+  /// The pool that takes its clients when it has no server, if one can.
+  package var standIn: String?
+
+  package init(pool: String, total: Int, left: Int, missing: [String] = [], standIn: String? = nil) {
+    self.pool = pool
+    self.total = total
+    self.left = left
+    self.missing = missing
+    self.standIn = standIn
+  }
+
+  /// The node has all its servers that work.
+  package var isOutage: Bool { left == 0 && standIn == nil }
+
+  /// By pool in the order of the configuration; only pools in use that the node has a working server of.
+  /// `isDrained`: the node has its drain already, so its servers work if their checks pass.
+  package static func losses(
+    of node: NodeName, _ balancer: BalancerConfiguration, _ status: BalancerStatus, intents: Intents,
+    drains: [NodeName: DrainIntent]? = nil, isDrained: Bool = false
+  ) -> [PoolLoss] {
+    let drains = drains ?? intents.drains
+    let listeners = DrainOrders.switches(intents).applied(to: balancer.listeners, balancer.pools)
+    let used = Set(listeners.flatMap(\.pools))
+    let seen = Dictionary(status.pools.map { ($0.name, $0.byName) }, uniquingKeysWith: { first, _ in first })
+    /// Nil while it takes new clients, else why not. One of a node that is drained takes none soon.
+    func obstacle(_ server: ServerConfiguration, in pool: String) -> String? {
+      if let member = server.member, drains[member] != nil { return "\(server.name) is drained" }
+      guard let known = seen[pool]?[server.name] else {
+        return "\(server.name) is not known yet"
+      }
+      if known.state.takesNewClients(weight: known.weight) { return nil }
+      switch known.state {
+      case .down: return "\(server.name) is down" + (known.lastCheck.isEmpty ? "" : " (\(known.lastCheck))")
+      case .drain: return "\(server.name) is drained"
+      case .maint: return "\(server.name) is in maintenance"
+      case .starting: return "\(server.name) has not passed a check yet"
+      case .up, .backup: return "\(server.name) has weight 0"
+      }
+    }
+    func wouldWork(_ server: ServerConfiguration, in pool: String) -> Bool {
+      guard let known = seen[pool]?[server.name], known.passedAt != nil, known.weight > 0 else { return false }
+      return intents.servers[ServerName(pool: pool, server: server.name)] ?? .ready == .ready
+    }
+    return balancer.pools.filter { used.contains($0.name) }.compactMap { pool in
+      let own = pool.servers.filter { $0.member == node }
+      guard
+        own.contains(where: {
+          isDrained ? wouldWork($0, in: pool.name) : obstacle($0, in: pool.name) == nil
+        })
+      else { return nil }
+      let others = pool.servers.filter { $0.member != node }
+      let missing = others.compactMap { obstacle($0, in: pool.name) }
+      let standIn = balancer.pools.standIns(behind: pool.name).dropFirst().first { standIn in
+        standIn.servers.contains { $0.member != node && obstacle($0, in: standIn.name) == nil }
+      }
+      return PoolLoss(
+        pool: pool.name, total: pool.servers.count, left: others.count - missing.count, missing: missing,
+        standIn: standIn?.name)
+    }
+  }
+
+  /// With a single server a pool has no better moment to wait for, so that is no reason.
+  package static func refusal(ofDrain node: NodeName, _ losses: [PoolLoss], remedy: String) -> Refusal? {
+    losses.first { $0.isOutage && !$0.missing.isEmpty }.map { outage in
+      Refusal(
+        ofDrain: node, "pool \(outage.pool) has no other server that works: \(outage.missing.shortList)",
+        advice: "repair one first, or \(remedy): the clients of pool \(outage.pool) are then not served")
+    }
+  }
+
+  /// For the steps of a drain; nil while enough is left.
+  package var warning: String? {
+    guard left == 0 else { return nil }
+    let what = missing.isEmpty ? "has no other server" : "has no other server that works (\(missing.shortList))"
+    return "warning: pool \(pool) \(what): " + (standIn.map { "pool \($0) stands in" } ?? "its clients are not served")
+  }
+
+  /// `pool app would have 1 of 3 servers`.
+  package var price: String { "pool \(pool) would have \(left) of \(total) servers" }
+}

@@ -1,0 +1,35 @@
+// Words for the operator who gives a node work again: the servers of that node that are down.
+
+internal import Control
+internal import Intents
+internal import Kernel
+package import Primitives
+
+package struct ServersDown {
+  package var words: [String] = []
+  /// The balancer has not followed the end of the drain yet.
+  package var isPassing = false
+}
+
+extension ClusterReading {
+  package func serversDown(of node: NodeName) -> ServersDown {
+    var down = ServersDown()
+    let ordered = intents.servers
+    // The roles of a service decide about the servers of its pools.
+    for pool in plan.balancer?.pools ?? [] where pool.ofService == nil {
+      let seen = controls.view.balancer?.pools.first { $0.name == pool.name }?.servers ?? []
+      for server in pool.servers where server.member == node {
+        guard let state = seen.first(where: { $0.name == server.name }) else { continue }
+        switch state.state {
+        case .down:
+          let cause = state.lastCheck.isEmpty ? "" : " (\(state.lastCheck))"
+          down.words.append("\(pool.name)/\(server.name) is down\(cause)")
+        case .drain, .maint:
+          if ordered[ServerName(pool: pool.name, server: server.name)] == nil { down.isPassing = true }
+        case .up, .starting, .backup: break
+        }
+      }
+    }
+    return down
+  }
+}

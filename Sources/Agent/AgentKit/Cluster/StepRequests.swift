@@ -1,0 +1,29 @@
+// Requests for a step of the report loop, in which all parts act on the overrides and the plan.
+
+internal import Synchronization
+
+package final class StepRequests: Sendable {
+  private let signals = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+  /// Nil after the last step.
+  private let waiting = Mutex<[CheckedContinuation<Void, Never>]?>([])
+
+  /// A step follows soon. Requests that come close together share one.
+  package func post() { signals.continuation.yield() }
+
+  /// Returns after a step that began after this call, or at once if the agent stops.
+  package func perform() async {
+    await withCheckedContinuation { continuation in
+      if waiting.withLock({ $0?.append(continuation) }) == nil { continuation.resume() } else { post() }
+    }
+  }
+
+  /// Runs one step at a time, until the task is cancelled.
+  package func serve(_ step: @Sendable () async -> Void) async {
+    for await _ in signals.stream {
+      let served = waiting.withLock { exchange(&$0, with: []) }
+      await step()
+      for continuation in served ?? [] { continuation.resume() }
+    }
+    for continuation in waiting.withLock({ $0.take() }) ?? [] { continuation.resume() }
+  }
+}

@@ -1,0 +1,59 @@
+// The orders that features give to the supervisor. Each is kept over restarts of the children, and none blocks.
+
+package import APIModel
+package import Control
+package import Primitives
+
+package protocol ChildControls: NodeControls {
+  /// The running balancer gets `changes`, and a later one starts with `whole`.
+  func setTLS(changes: [TLSUpdate], whole: [TLSUpdate])
+  /// By VIP: the names whose certificates other nodes have and this one lacks.
+  func setLackingCertificates(_ names: [String: [String]])
+  /// The listeners whose paths hold no usable certificate.
+  func setBareListeners(_ names: Set<String>)
+
+  func setNameServer(_ sockets: (any SharedSockets)?)
+  func setNames(_ orders: [NameOrder])
+  /// On the boot clock: the first orders about names that the balancer has not confirmed.
+  var namesWaitSince: Instant? { get }
+
+  func showAdoption(_ adoption: APIAdoption?)
+
+  /// Starts a watch of scripts, files, processes and interfaces, which is the caller's own.
+  func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws
+    -> any RequirementWatching
+}
+
+/// Sockets that the balancer gets copies of. They stay open as long as the object lives.
+package protocol SharedSockets: AnyObject, Sendable {
+  var raws: [Int32] { get }
+}
+
+package protocol RequirementWatching: Sendable {
+  func watch(_ wanted: Set<Requirement.Kind>)
+  func stop()
+}
+
+/// What was found when something required was looked at.
+package struct RequirementAnswer: Equatable, Sendable {
+  package var met: Bool
+  /// What was seen, in words.
+  package var cause: String
+
+  package init(met: Bool, cause: String) {
+    self.met = met
+    self.cause = cause
+  }
+}
+
+extension PoolStatus {
+  /// The servers that count for a requirement.
+  package var servingCount: Int { servers.count { $0.state == .up && $0.weight > 0 } }
+
+  package func requirementCause(isSwitch: Bool) -> String {
+    let weightless = servers.count { $0.state == .up && $0.weight == 0 }
+    return (isSwitch ? "its clients are switched to pool \(name): " : "")
+      + "\(servingCount) of \(servers.count) servers are up"
+      + (weightless == 0 ? "" : " (not counting \(weightless) with weight 0)")
+  }
+}

@@ -1,0 +1,73 @@
+// The port to this node's supervision: the reports of its children, and orders to them.
+
+package import APIModel
+package import Control
+package import Primitives
+package import Quorum
+
+/// This node as its children report it, at one moment.
+package struct NodeView: Sendable {
+  /// Nil while the elector has not reported, or is down.
+  package var elector: ElectorStatus?
+  /// Nil while the balancer has not reported, or is down.
+  package var balancer: BalancerStatus?
+  /// The arrival of that status.
+  package var balancerAt: Instant?
+  package var balancerReady = false
+  package var processes: [APIProcess] = []
+  /// VIPs that this node has handed over, and whose connections go on here.
+  package var keptVIPs: Set<String> = []
+  /// Who hears whom, among the members that are alive.
+  package var links: [LinkStatus] = []
+  /// By VIP: what it requires of this node, and what of it is there.
+  package var requirements: [String: [APIRequirement]] = [:]
+  /// From the agent itself and from the guardian.
+  package var warnings: [String] = []
+  /// Nil for a lone balancer.
+  package var gate: GateView?
+  /// Nil without `cluster.adopt`.
+  package var adoption: APIAdoption?
+  package var switches: [RouteSwitch] = []
+  /// The balancer has been told to close its listeners.
+  package var isStopping = false
+
+  package init() {}
+}
+
+/// What the operators' side may see of this node and have it do. None of it blocks.
+package protocol NodeControls: AnyObject, Sendable {
+  var view: NodeView { get }
+  /// Yields after each change of `view`; bursts are merged.
+  func changes() -> AsyncStream<Void>
+  /// The whole list of orders that differ from `ready`, drains of members included. Kept over restarts of the balancer.
+  func setOrders(_ orders: [ServerOrder])
+  /// The whole list of routes that operators sent elsewhere. Kept over restarts of the balancer.
+  func setSwitches(_ switches: [RouteSwitch])
+  /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
+  func setDraining(_ draining: Bool)
+  /// By VIP that a better node could hold.
+  func setObstacles(_ obstacles: [String: ServingObstacle])
+  /// See `ElectorCommand.otherAddresses`. Kept over restarts of the elector.
+  func setOtherAddresses(_ addresses: [NodeName: [IPAddress]])
+  /// The digest of the intents that heartbeats carry, so that nodes notice a difference. Kept over restarts of the elector.
+  func setIntentsDigest(_ digest: UInt64)
+  /// This node's standing as a voter, from its disk. Kept over restarts of the elector.
+  func setVoters(_ standing: VoterStanding)
+  /// This node's wishes about a service's lease. Kept over restarts of the elector.
+  func setService(_ wish: ServiceWish)
+  /// Resets the clients of a service that this node no longer serves; with `outgoing`, this node's connections to its VIP. Blocks.
+  func resetClients(of service: String, outgoing: Bool)
+  /// Moves a VIP that this node holds and waits for the result.
+  func move(_ request: APIMoveRequest) async throws -> APIMoveAnswer
+  /// Writes to the durable log; the time is now.
+  func record(_ kind: String, subject: String, cause: String)
+  /// All that the balancer has counted. Throws `Refusal` where it does not answer.
+  func figures() async throws -> BalancerFigures
+}
+
+extension NodeControls {
+  package func setObstacles(_ obstacles: [String: ServingObstacle]) {}
+  package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}
+  /// A node without a gate leads no service.
+  package func resetClients(of service: String, outgoing: Bool) {}
+}

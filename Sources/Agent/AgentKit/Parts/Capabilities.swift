@@ -1,0 +1,93 @@
+// The narrow protocols between the core and the features. The core finds a feature's one among the parts, and works without it.
+
+package import APIModel
+package import Control
+package import Intents
+package import Primitives
+package import Quorum
+
+/// Drains, on a member or on a server of a zone. Each call returns once it is recorded, or throws `Refusal`.
+package protocol DrainControl: Sendable {
+  /// `origin` is the node on which the command was typed.
+  func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer
+  func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer
+  func drains() async -> [APIDrain]
+}
+
+/// The drains of a node that is neither a member nor a server.
+package struct NoDrains: DrainControl {
+  package init() {}
+
+  package func drain(_ request: APIDrainRequest, from origin: NodeName) throws -> APIDrainAnswer {
+    throw Refusal(
+      .conflict, "this is a lone balancer: there is no node to drain to (take servers out with afloat server)")
+  }
+
+  package func undrain(_ request: APIUndrainRequest, from origin: NodeName) throws -> APIUndrainAnswer {
+    throw Refusal(.conflict, "this is a lone balancer: it is not drained")
+  }
+
+  package func drains() -> [APIDrain] { [] }
+}
+
+package protocol PlanControl: Sendable {
+  /// Hands the children a plan from memory, as a reload does. No reload comes between `make` and `done`. Throws `Refusal`.
+  func replan(_ make: @Sendable () -> SupervisorPlan, done: @Sendable () -> Void) async throws
+}
+
+/// The servers that have joined this cluster's zone.
+package protocol ServerRegistry: Sendable {
+  /// Changes whenever `drains` or `orders` may have.
+  var revision: UInt64 { get }
+  var hasServers: Bool { get }
+  func isServer(_ node: NodeName) -> Bool
+
+  /// Puts the servers into the file's pools. A server that has lost its label stays while it is `inUse`.
+  func fill(_ pools: [PoolConfiguration], _ cluster: ElectorConfiguration?, inUse: [LabelledPool: Set<String>])
+    -> [PoolConfiguration]
+  /// True while a pool holds a server only for its connections.
+  func hasLeavers(in pools: [PoolConfiguration]) -> Bool
+  /// Adds the balancer's orders that follow from the zone alone.
+  func orders(besides given: [ServerOrder], pools: [PoolConfiguration]) -> [ServerOrder]
+
+  var drains: [NodeName: DrainIntent] { get }
+  /// Nil if the drain is admitted.
+  func refusal(ofDrain node: NodeName, from origin: NodeName) -> Refusal?
+  /// The change is in force here on return. The result spreads it, and returns the members that have not recorded it.
+  func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed]
+  func progress(of node: NodeName) -> DrainProgress
+  func shareDrains(with peer: NodeName)
+  /// Tells the other members how the servers of the `followed` drains are used here. `uses` is nil without the balancer's report.
+  func report(
+    _ uses: [NodeReport.Server]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant)
+}
+
+package struct LabelledPool: Hashable, Sendable {
+  package var pool: String
+  package var label: String
+
+  package init(pool: String, label: String) {
+    self.pool = pool
+    self.label = label
+  }
+}
+
+/// The stateful services of this cluster.
+package protocol ServiceControl: Sendable {
+  func leader(of service: String) -> NodeName?
+  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest, _ sources: APISources) async throws
+    -> APIMoveAnswer
+  func preflight(moving service: APIService, to target: String) throws -> Preflight
+
+  /// The servers that are out of their pool's role now.
+  func exclusions(in pools: [PoolConfiguration]) -> [ServerName: RoleExclusion]
+  /// For each service in strict mode: the members with a healthy database that could acknowledge writes.
+  var strictServices: [String: [NodeName]] { get }
+
+  /// The voters have agreed on another document.
+  func take(_ standing: VoterStanding)
+  /// Whether the new voters know the leaders that the old ones have registered. Asked again until they do.
+  func isHandedOver(_ document: AcceptedDocument) -> Bool
+}
+
+package enum RoleExclusion: Sendable { case outOfRole, dead }

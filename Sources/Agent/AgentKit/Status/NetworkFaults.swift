@@ -1,0 +1,54 @@
+// Faults of the network that the cluster survives, so that nothing else would show them before the next failure.
+
+package import Control
+package import Primitives
+
+package struct NetworkFaults: Equatable, Sendable {
+  /// Another member holds a VIP, and finds every server of this pool down.
+  package struct DeadPool: Hashable, Sendable {
+    package let name: String
+    package let holder: NodeName
+
+    package init(name: String, holder: NodeName) {
+      self.name = name
+      self.holder = holder
+    }
+  }
+
+  package struct BrokenLink: Equatable, Sendable {
+    package let message: String
+    package let nodes: [NodeName]
+
+    package init(_ message: String, nodes: [NodeName] = []) {
+      self.message = message
+      self.nodes = nodes
+    }
+  }
+
+  package var deadPools: Set<DeadPool> = []
+  /// Links between living members that work in one direction or in none. They make the verdict DEGRADED.
+  package var links: [BrokenLink] = []
+  /// By member that could not serve a VIP's clients: the reason.
+  package var closedPorts: [NodeName: String] = [:]
+  /// Members that run on their last accepted file.
+  package var fallbacks: [NodeName] = []
+  /// A warning about multicasts that do not arrive.
+  package var multicast: String?
+  /// By VIP: the hardware address of a stranger that claims it, as another member reports.
+  package var claims: [String: String] = [:]
+
+  package init() {}
+}
+
+extension [LinkStatus] {
+  /// A member tells of its links in its heartbeats. If `node` does not hear those, the links are unknown rather than broken.
+  /// The elector also ignores the reports of a member that does not hear `node`, so its other links are unknown too.
+  package func known(to node: NodeName) -> [LinkStatus] {
+    let unheard = Set(filter { $0.hearer == node && !$0.isHeard }.map(\.other))
+    let deaf = Set(filter { $0.other == node && !$0.isHeard }.map(\.hearer))
+    return filter { (link: LinkStatus) -> Bool in
+      if link.isHeard { return true }
+      return !unheard.contains(link.hearer) && (link.other == node || !deaf.contains(link.hearer))
+    }
+  }
+}

@@ -1,0 +1,92 @@
+// The agent's handle on ACME. It passes configurations, channel events and time to `ACMELoop` on a queue of its own, since that
+// waits for the disk. The loop is made when the configuration first has a name.
+
+internal import ACME
+internal import APIModel
+internal import AgentKit
+internal import Dispatch
+internal import Primitives
+internal import Synchronization
+
+final class ACMEKeeper: AgentPart {
+  enum Message: Codable {
+    /// About certificates by ACME.
+    case acme(ACMEMessage)
+  }
+
+  /// The loop's ways to the rest of the agent.
+  struct Outlets: Sendable {
+    /// Nil for a lone balancer.
+    var peers: PeerChannel?
+    var certificates: CertificateKeeper
+    var controls: any ChildControls
+    var events: EventLog
+  }
+
+  /// Further messages of peers are dropped; the peers repeat them.
+  private static let mostWaiting = 4096
+
+  private let outlets: Outlets
+  private let store: ACMEStore
+  private let queue = DispatchQueue(label: "acme")
+  private let loop = Mutex<ACMELoop?>(nil)
+  private let isActive = Atomic(false)
+  private let waiting = Atomic(0)
+  private let troubles = Mutex<[String]>([])
+
+  /// Call before the supervisor runs, so that the node takes no VIP whose certificates it lacks.
+  init(_ plan: SupervisorPlan, stateDirectory: String, _ outlets: Outlets) {
+    self.outlets = outlets
+    store = ACMEStore(stateDirectory: stateDirectory)
+    configure(ACMEPlan(plan), isStarting: true)
+  }
+
+  /// For `status`.
+  var warnings: [String] {
+    get { troubles.withLock { $0 } }
+    set { troubles.withLock { $0 = newValue } }
+  }
+
+  func contribute(to sources: inout APISources) { sources.warn(.acmeFailing, .certificates, warnings) }
+
+  func follow(_ plan: SupervisorPlan) {
+    let plan = ACMEPlan(plan)
+    if !plan.names.isEmpty { isActive.store(true, ordering: .relaxed) }
+    if isActive.load(ordering: .relaxed) { queue.async { self.configure(plan, isStarting: false) } }
+  }
+
+  func receive(_ event: PeerEvent) {
+    switch event.kind {
+    // A new peer gets all reports, as if it had asked.
+    case .connected: receive(.ask, from: event.peer)
+    // Any message makes the loop look at the connections.
+    case .disconnected: receive(.reports([]), from: event.peer)
+    default: if case .acme(let message)? = event.message(Message.self) { receive(message, from: event.peer) }
+    }
+  }
+
+  private func receive(_ message: ACMEMessage, from peer: NodeName) {
+    guard isActive.load(ordering: .relaxed), waiting.load(ordering: .relaxed) < Self.mostWaiting else { return }
+    waiting.add(1, ordering: .relaxed)
+    post { [self] in
+      waiting.subtract(1, ordering: .relaxed)
+      $0.receive(message, from: peer)
+    }
+  }
+
+  func post(after delay: TimeSpan = .zero, _ work: @escaping @Sendable (inout ACMELoop) -> Void) {
+    let run: @Sendable () -> Void = { [self] in loop.withLock { if $0 != nil { work(&$0!) } } }
+    if delay == .zero { return queue.async(execute: run) }
+    queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanoseconds)), execute: run)
+  }
+
+  private func configure(_ plan: ACMEPlan, isStarting: Bool) {
+    loop.withLock { loop in
+      if loop == nil, !plan.names.isEmpty {
+        loop = ACMELoop(plan, isStarting: isStarting, keeper: self, store: store, outlets: outlets)
+        isActive.store(true, ordering: .relaxed)
+      }
+      loop?.configure(plan)
+    }
+  }
+}

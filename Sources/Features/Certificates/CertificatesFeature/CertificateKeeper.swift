@@ -1,0 +1,236 @@
+// Keeps the balancer supplied with certificates, trust files and ticket keys. All reading happens on a queue of its own, which rests
+// while the configuration has no TLS. Files are polled, because that also sees turned symbolic links and network file systems.
+
+internal import APIModel
+internal import AgentKit
+internal import Certificates
+internal import Control
+internal import Cryptography
+internal import Dispatch
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Settings
+internal import Synchronization
+
+final class CertificateKeeper: AgentPart {
+  typealias Renewal = (renewer: String?, note: String?, isTrouble: Bool)
+
+  /// The pause between two looks is this many times the length of an idle look, within `pauses`.
+  private static let pauseFactor: Int64 = 50
+  private static let pauses = TimeSpan.seconds(1) ... .seconds(10)
+  /// While keys wait for their check, the keeper works and pauses for this long in turn.
+  private static let checkingTime = TimeSpan.milliseconds(500)
+  /// Further events of one kind in one look are only counted.
+  private static let maximumEvents = 10
+
+  private struct Work {
+    var plan: CertificatePlan
+    /// The plan of a reload that the children have not answered yet.
+    var staged: CertificatePlan?
+    var sent = TLSMaterial()
+    var sentEpoch: Int64 = 0
+    var thumbprints: [String: String] = [:]
+    var told: Set<CertificateFinding> = []
+    var bareListeners: Set<String> = []
+    var isLookPlanned = false
+    lazy var loneSecret = SecureRandom.bytes(32)
+  }
+
+  private let queue = DispatchQueue(label: "certificates")
+  /// Locked for as long as files are read, so only `queue` takes it.
+  private let work: Mutex<Work>
+  private let shown = Mutex(CertificateView())
+  private let renewals = Mutex<[String: Renewal]>([:])
+  private let context: FeatureContext
+
+  /// The supervisor must not run yet: its first balancer starts with the material of `plan`.
+  init(plan: CertificatePlan, _ context: FeatureContext) {
+    work = Mutex(Work(plan: plan))
+    self.context = context
+    work.withLock { work in
+      work.sent = material(&work)
+      context.controls.setTLS(changes: [], whole: work.sent.updates(since: TLSMaterial()))
+      show(&work)
+      planLook(&work, after: Self.pauses.lowerBound)
+    }
+  }
+
+  func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.get(Endpoints.certificates) { _ in self.rows }
+  }
+
+  func contribute(to sources: inout APISources) {
+    let view = view
+    (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
+    sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }
+    sources.warn(.certificateWarning, .certificates, view.warnings)
+  }
+
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.certificates(sources.certificates) }
+
+  private var view: CertificateView {
+    var view = shown.withLock { $0 }
+    let renewals = renewals.withLock { $0 }
+    view.addReasons(failingNames: Set(renewals.filter { $0.value.isTrouble }.keys))
+    return view
+  }
+
+  /// The answer to GET /v1/certificates.
+  private var rows: [APICertificate] {
+    let renewals = renewals.withLock { $0 }
+    return view.rows.map { row in
+      guard let renewal = row.acmeName.flatMap({ renewals[$0] }) else { return row }
+      var row = row
+      (row.renewer, row.note) = (renewal.renewer, renewal.note)
+      return row
+    }
+  }
+
+  // MARK: ACME
+
+  /// Reads changed files now instead of at the next look, and calls `done` when they are on their way to the balancer.
+  func rescan(done: @escaping @Sendable () -> Void) {
+    begin {
+      _ = self.look(&$0, isPatient: false)
+      done()
+    }
+  }
+
+  /// The thumbprint is kept for a listener that a reload has yet to bring.
+  func setThumbprint(_ thumbprint: String, listener: String) {
+    begin { if $0.thumbprints.updateValue(thumbprint, forKey: listener) != thumbprint { self.send(&$0) } }
+  }
+
+  /// Replaces the whole table, whose keys are the entries of `acme.names`.
+  func setRenewals(_ new: [String: Renewal]) { renewals.withLock { $0 = new } }
+
+  // MARK: Reloads
+
+  /// The balancer holds the material of both plans while the children reload, and afterwards that of the plan in force.
+  func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
+    let (loaded, file) = (reload.loaded, reload.path)
+    let next = try await perform { work in
+      Result {
+        try CertificatePlan(
+          reloading: loaded, file: file, stateDirectory: self.context.stateDirectory, after: work.plan)
+      }
+    }.get()
+    reload.warnings += next.warnings
+    return PreparedReload {
+      await self.perform { work in
+        work.staged = next
+        self.send(&work)
+      }
+    } commit: {
+      await self.perform { self.settle(&$0, on: next) }
+    } cancel: {
+      await self.perform { self.settle(&$0, on: $0.plan) }
+    }
+  }
+
+  private func settle(_ work: inout Work, on plan: CertificatePlan) {
+    work.plan = plan
+    work.staged = nil
+    // Files may have changed since the plan was read.
+    _ = look(&work, isPatient: false)
+    send(&work)
+    show(&work)
+    planLook(&work, after: Self.pauses.lowerBound)
+  }
+
+  // MARK: Watching
+
+  private func begin(_ job: @escaping @Sendable (inout Work) -> Void) {
+    queue.async { self.work.withLock { job(&$0) } }
+  }
+
+  private func perform<Value: Sendable>(_ job: @escaping @Sendable (inout Work) -> Value) async -> Value {
+    await withCheckedContinuation { continuation in
+      begin { continuation.resume(returning: job(&$0)) }
+    }
+  }
+
+  private func planLook(_ work: inout Work, after pause: TimeSpan) {
+    guard !work.isLookPlanned, !work.plan.stock.uses.isEmpty else { return }
+    work.isLookPlanned = true
+    queue.asyncAfter(deadline: .now() + .nanoseconds(Int(pause.nanoseconds))) { [weak self] in
+      guard let self else { return }
+      self.work.withLock { work in
+        work.isLookPlanned = false
+        let pause = work.staged == nil ? look(&work, isPatient: true) : Self.pauses.lowerBound
+        planLook(&work, after: pause)
+      }
+    }
+  }
+
+  /// Returns the pause before the next look.
+  private func look(_ work: inout Work, isPatient: Bool) -> TimeSpan {
+    let (start, now) = (Clock.monotonic, CertificatePlan.now)
+    let news = work.plan.stock.look(now: now, budget: Self.checkingTime, isPatient: isPatient)
+    if news.hasChanges || !work.plan.survey.holds(at: now) || work.sentEpoch != now / TicketKeys.epochSeconds {
+      work.plan.survey = CertificateSurvey(work.plan.stock, now: now)
+      send(&work)
+      record("certificate_loaded", news.loaded.map { ($0, "its content is in use") }, .info)
+      record("certificate_removed", news.removed.map { ($0, "the file is gone") }, .info)
+      show(&work)
+    }
+    if news.isBehind { return Self.checkingTime }
+    let pause = news.hasChanges ? .zero : TimeSpan.nanoseconds((Clock.monotonic - start).nanoseconds * Self.pauseFactor)
+    return min(max(pause, Self.pauses.lowerBound), Self.pauses.upperBound)
+  }
+
+  // MARK: Telling
+
+  private func material(_ work: inout Work) -> TLSMaterial {
+    let now = CertificatePlan.now
+    var material = work.plan.survey.material
+    if let staged = work.staged { material.include(staged.survey.material) }
+    // The balancer must not hold the API's keys.
+    context.serveAPI(material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:])
+    for name in material.listeners.keys {
+      let secrets = work.plan.secrets.isEmpty ? [work.loneSecret] : work.plan.secrets
+      material.listeners[name]?.ticketKeys = TicketKeys.derive(from: secrets, listener: name, unixSeconds: now)
+      material.listeners[name]?.thumbprint = work.thumbprints[name]
+    }
+    work.sentEpoch = now / TicketKeys.epochSeconds
+    return material
+  }
+
+  private func send(_ work: inout Work) {
+    let material = material(&work)
+    let changes = material.updates(since: work.sent)
+    work.sent = material
+    if !changes.isEmpty { context.controls.setTLS(changes: changes, whole: material.updates(since: TLSMaterial())) }
+  }
+
+  private func show(_ work: inout Work) {
+    let survey = work.plan.survey
+    if survey.bareListeners != work.bareListeners { context.controls.setBareListeners(survey.bareListeners) }
+    work.bareListeners = survey.bareListeners
+    let new = survey.findings.filter { !work.told.contains($0) }
+    work.told = Set(survey.findings)
+    for (kind, findings) in Dictionary(grouping: new, by: \.kind).sorted(by: { $0.key < $1.key }) {
+      let name =
+        switch kind {
+        case .refused: "certificate_refused"
+        case .doubt: "certificate_warning"
+        case .lacking, .bare: "certificate_missing"
+        case .ending: "certificate_ending"
+        case .expired: "certificate_expired"
+        }
+      record(name, findings.map { ($0.subject, $0.fault.description) }, .warning)
+    }
+    let view = CertificateView(survey)
+    shown.withLock { $0 = view }
+  }
+
+  private func record(_ kind: String, _ events: [(subject: String, cause: String)], _ level: Logger.Level) {
+    for event in events.prefix(Self.maximumEvents) {
+      context.events.record(kind, subject: event.subject, cause: event.cause, level: level)
+    }
+    guard events.count > Self.maximumEvents else { return }
+    context.events.record(
+      kind, subject: "\(events.count - Self.maximumEvents) more", cause: "see afloat certificates", level: level)
+  }
+}

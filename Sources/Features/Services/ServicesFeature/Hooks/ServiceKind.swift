@@ -1,0 +1,144 @@
+// Everything in which the kinds of services differ on the agent's side. Each kind has one type in this file.
+
+internal import AgentKit
+package import Control
+internal import FoundationEssentials
+internal import Kernel
+internal import PostgreSQL
+package import Services
+
+protocol ServiceKind: Sendable {
+  /// Each start of the leader leaves a mark in the data.
+  var marksEachStart: Bool { get }
+  /// `afloat service NAME restart` works.
+  var canRestart: Bool { get }
+  /// Positions are bytes, so their difference is a lag.
+  var countsBytes: Bool { get }
+
+  func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
+    -> any ServiceHooks
+}
+
+extension ServiceConfiguration.Kind {
+  var traits: any ServiceKind {
+    switch self {
+    case .postgresql: PostgreSQLKind()
+    case .unit: UnitKind()
+    case .run: ProgramKind()
+    }
+  }
+}
+
+/// The programs behind `ProgramHooks`.
+package protocol HookProgram: Sendable {
+  /// One process takes all calls, and so keeps its connections.
+  var staysRunning: Bool { get }
+  /// Nil for a hook that the service does not have.
+  func path(of hook: String) -> String?
+  /// Besides those that every hook gets.
+  func variables(_ context: HookContext) -> [String]
+  func findings(in output: [UInt8]) -> DatabaseFindings?
+}
+
+extension ProgramHooks.Surroundings {
+  fileprivate init(_ members: [MemberConfiguration], _ context: FeatureContext) {
+    self.init(
+      environment: context.plan.programEnvironment,
+      members: Dictionary(uniqueKeysWithValues: members.map { ($0.name, "\($0.address)") }),
+      runFolder: context.runDirectory)
+  }
+}
+
+// MARK: kind: unit
+
+private struct UnitKind: ServiceKind {
+  let marksEachStart = false
+  let canRestart = false
+  let countsBytes = false
+
+  func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
+    -> any ServiceHooks
+  { try UnitHooks(service, runFolder: context.runDirectory) }
+}
+
+// MARK: kind: run
+
+private struct ProgramKind: ServiceKind {
+  let marksEachStart = false
+  let canRestart = false
+  let countsBytes = false
+
+  func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
+    -> any ServiceHooks
+  { try ProgramHooks(service, OperatorPrograms(service), .init(members, context)) }
+}
+
+package struct OperatorPrograms: HookProgram {
+  package let staysRunning = false
+  private let service: ServiceConfiguration
+
+  package init(_ service: ServiceConfiguration) { self.service = service }
+
+  package func path(of hook: String) -> String? {
+    switch hook {
+    case "check": service.programs?.check
+    case "promote": service.programs?.promote
+    case "demote": service.programs?.demote
+    case "follow": service.programs?.follow
+    case "sync": service.programs?.sync
+    case "rebuild": service.programs?.rebuild
+    default: nil
+    }
+  }
+
+  package func variables(_ context: HookContext) -> [String] { [] }
+  package func findings(in output: [UInt8]) -> DatabaseFindings? { nil }
+}
+
+// MARK: kind: postgresql
+
+private struct PostgreSQLKind: ServiceKind {
+  let marksEachStart = true
+  let canRestart = true
+  let countsBytes = true
+
+  func makeHooks(_ service: ServiceConfiguration, _ members: [MemberConfiguration], _ context: FeatureContext) throws
+    -> any ServiceHooks
+  {
+    // Under this name the agent's own program is the hooks.
+    let path = "\(context.runDirectory)/\(PostgreSQLHooks.programName)"
+    try Files.link(path, to: try Files.ownExecutable())
+    // PostgreSQL keeps its log for each member that it knows.
+    return try ProgramHooks(
+      service, PostgreSQLProgram(service, path: path), .init(members.filter { $0.role == .voter }, context))
+  }
+}
+
+package struct PostgreSQLProgram: HookProgram {
+  package let staysRunning = true
+  private let service: ServiceConfiguration
+  private let path: String
+
+  package init(_ service: ServiceConfiguration, path: String) {
+    self.service = service
+    self.path = path
+  }
+
+  package func path(of hook: String) -> String? { path }
+  package func findings(in output: [UInt8]) -> DatabaseFindings? {
+    try? JSONDecoder().decode(DatabaseFindings.self, from: Data(output))
+  }
+
+  package func variables(_ context: HookContext) -> [String] {
+    let flags = [("PAUSED", context.isPaused), ("LEADING", context.isLeading), ("REINIT", context.isReinit)]
+    var all = flags.map { "AFLOAT_\($0)=\($1 ? "yes" : "no")" }
+    all += [
+      "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",
+      "AFLOAT_LOSS_ACCEPTED=\(context.lossAccepted?.description ?? "")",
+      "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
+      "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
+      "AFLOAT_HBA=\(service.postgresql.hba.joined(separator: "\n"))",
+    ]
+    return all
+  }
+}

@@ -1,0 +1,193 @@
+// Operators' requests about stateful services. Pauses are intents; the leader does a move.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Services
+
+extension ServiceCoordinator {
+  /// Longer than a leader tries.
+  private static let moveLimit = Duration.seconds(70)
+  /// A new leader serves clients when it has started, and its copies have all that the old one had.
+  private static let openingLimit = TimeSpan.seconds(60)
+  /// A pause waits this long after the last leader has gone.
+  private static let changeLimit = TimeSpan.seconds(5)
+  private static let takeOverLimit = TimeSpan.seconds(60)
+  private static let lookInterval = Duration.milliseconds(5)
+
+  // MARK: Moves
+
+  func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    let name = request.vip
+    if let to = NodeName(request.to), views.leader(of: name) != to {
+      if intents.drain(of: to) != nil { throw Refusal(.conflict, "\(to) is drained (afloat undrain \(to) ends that)") }
+      if let view = views[to, name], !view.isFit, !view.reason.isEmpty {
+        throw Refusal(.conflict, "\(to) cannot lead \(name) now: \(view.reason)")
+      }
+    }
+    guard let leader = views.leader(of: name) else {
+      if let to = NodeName(request.to), plan.services.contains(where: { $0.name == name && !$0.isAutomatic }) {
+        return try await takeOver(name, by: to)
+      }
+      throw Refusal(.conflict, "no node leads \(name), so there is nothing to move (afloat services \(name) says why)")
+    }
+    if leader.text == request.to { throw Refusal(.conflict, "\(leader) leads \(name) already") }
+    if intents.pauses[name] != nil {
+      throw Refusal(.conflict, "\(name) is paused, so it stays on \(leader) (afloat resume \(name) ends that)")
+    }
+    if leader == plan.node { return try await moveFromHere(request) }
+    let answer = await peers.request(ServicePeerCommand.moveService(request), of: leader, timeout: Self.moveLimit)
+    if case .moved(let moved) = answer { return moved }
+    throw answer?.refusal
+      ?? Refusal(
+        .unavailable, "\(leader) leads \(name) and gave no answer: it may still move (afloat services \(name))")
+  }
+
+  /// With `failover: manual` this is what the service waits for.
+  private func takeOver(_ name: String, by node: NodeName) async throws -> APIMoveAnswer {
+    _ = try await choose(node, for: name)
+    let deadline = Clock.monotonic + Self.takeOverLimit
+    while Clock.monotonic < deadline {
+      if views.leader(of: name) == node {
+        return APIMoveAnswer(vip: name, from: nil, to: node.text, gapMilliseconds: nil)
+      }
+      try await Task.sleep(for: Self.lookInterval)
+    }
+    throw notTaken(name, by: node)
+  }
+
+  func moveFromHere(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
+    let name = request.vip
+    guard let to = NodeName(request.to) else { throw Refusal(.notFound, "there is no member \(request.to)") }
+    try await waitUntilReachable(to, name)
+    let services = services
+    let shut = Task {
+      while !Task.isCancelled {
+        if services.views.first(where: { $0.name == name })?.phase != .leading { return Clock.unixNanoseconds }
+        try await Task.sleep(for: Self.lookInterval)
+      }
+      throw CancellationError()
+    }
+    defer { shut.cancel() }
+    try await services.move(name, to: to)
+    let deadline = Clock.monotonic + Self.openingLimit
+    while Clock.monotonic < deadline {
+      if let view = views[to, name], view.phase == .leading {
+        let opened = view.sinceUnixNanoseconds - (cluster.state.clockSkews.ahead[to] ?? .zero).nanoseconds
+        let gap = Double(opened - (try await shut.value)) / 1e6
+        return APIMoveAnswer(
+          vip: name, from: plan.node.text, to: request.to, gapMilliseconds: gap > 0 ? gap.rounded() : nil)
+      }
+      if intents.pauses[name] != nil {
+        throw Refusal(.conflict, "\(name) was paused during the move (afloat resume \(name) ends that)")
+      }
+      // Another node has been registered since.
+      if views[plan.node, name]?.leader != to { break }
+      try await Task.sleep(for: Self.lookInterval)
+    }
+    throw notTaken(name, by: to)
+  }
+
+  /// The leader's last probe may be from before a restart of the replica, so the next one decides.
+  private func waitUntilReachable(_ node: NodeName, _ name: String) async throws {
+    let deadline = Clock.monotonic + Self.changeLimit
+    func isReached(by member: NodeName) -> Bool {
+      member != node && views[member, name]?.database.map { $0.signInErrors[node.text] == nil } == true
+    }
+    while let error = views[plan.node, name]?.database?.signInErrors[node.text],
+      !views.byNode.keys.contains(where: isReached)
+    {
+      guard Clock.monotonic < deadline else {
+        throw Refusal(.conflict, "\(node) cannot lead \(name) now: \(plan.node) cannot sign in at it: \(error)")
+      }
+      try await Task.sleep(for: Self.lookInterval * 10)
+    }
+  }
+
+  private func notTaken(_ name: String, by node: NodeName) -> Refusal {
+    let reason = views[node, name]?.reason ?? "its agent is not heard"
+    return Refusal(
+      .timedOut, "\(node) has not taken \(name)\(reason.isEmpty ? "" : ": \(reason)") (afloat services \(name))")
+  }
+
+  // MARK: Pauses and first starts
+
+  func pauseService(_ request: APIPauseRequest, isPaused: Bool) async throws -> APIPauseAnswer {
+    let name = request.service
+    guard (intents.pauses[name] != nil) != isPaused else {
+      guard isPaused || plan.services.contains(where: { $0.name == name }) else {
+        throw Refusal(.notFound, "there is no service \(name)")
+      }
+      return APIPauseAnswer(service: name, paused: isPaused, changed: false)
+    }
+    if isPaused { try await waitForChangeOfLeader(name) }
+    let by = (request.by ?? "an operator") + "@\(plan.node)"
+    let intent = isPaused ? PauseIntent(sinceUnixNanoseconds: Clock.unixNanoseconds, by: by) : nil
+    let key: IntentKey
+    do throws(IntentsFault) { key = try .pause(of: name) } catch { throw Refusal(.invalid, "\(error)") }
+    let missing = try await cluster.overrides.record(key) { [author = plan.node] in
+      try $0.setPause(intent, of: name, author: author)
+    }
+    controls.record(isPaused ? "service_paused" : "service_resumed", subject: name, cause: "asked by \(by)")
+    var answer = APIPauseAnswer(
+      service: name, paused: isPaused, changed: true, pending: Unconfirmed.unreached(missing),
+      unwritten: Unconfirmed.unwritten(missing))
+    answer.leaderless = isPaused && views.leader(of: name) == nil ? true : nil
+    return answer
+  }
+
+  /// A pause in the middle of a move or a failover would leave the service without a leader.
+  private func waitForChangeOfLeader(_ name: String) async throws {
+    let deadline = (leaderlessSince(name) ?? Clock.monotonic) + Self.changeLimit
+    while views.leader(of: name) == nil, Clock.monotonic < deadline { try await Task.sleep(for: Self.lookInterval) }
+  }
+
+  /// Told to everybody at once and kept nowhere: an old choice must not decide about other data later.
+  func chooseCopy(_ request: APIPauseRequest) async throws -> [String] {
+    guard let from = request.from.flatMap({ NodeName($0) }) else { throw Refusal(.invalid, "from which node?") }
+    let acceptsLoss = request.acceptLoss ?? false
+    let doubt = acceptsLoss ? ", though writes may be missing" : ""
+    controls.record(
+      "service_copy_chosen", subject: request.service,
+      cause: "the data of \(from) counts\(doubt), says \(request.by ?? "an operator")")
+    return try await choose(from, for: request.service, acceptsLoss: acceptsLoss)
+  }
+
+  func commandMember(_ request: APIServiceCommand) async throws {
+    guard let node = NodeName(request.node), let command = MemberCommand(rawValue: request.command.rawValue) else {
+      throw Refusal(.notFound, "there is no member \(request.node)")
+    }
+    controls.record(
+      "service_command", subject: request.service,
+      cause: "\(command.rawValue) of \(node), asked by \(request.by ?? "an operator")")
+    if node == plan.node { return services.command(command, for: request.service) }
+    guard await isRecorded(.commandMember(service: request.service, command), by: node) else {
+      throw Refusal(.unavailable, "\(node) gave no answer; see afloat members")
+    }
+  }
+
+  /// Returns the members that were not reached.
+  private func choose(_ from: NodeName, for name: String, acceptsLoss: Bool = false) async throws -> [String] {
+    let command = ServicePeerCommand.chooseCopy(service: name, from: from, acceptsLoss: acceptsLoss)
+    // A choice that is refused must not be in force anywhere.
+    if from != plan.node, await !isRecorded(command, by: from) {
+      throw Refusal(.unavailable, "\(from) cannot be reached, so it cannot lead now; see afloat members")
+    }
+    services.choose(from, for: name, acceptsLoss: acceptsLoss)
+    var unreached: [String] = []
+    await withTaskGroup(of: String?.self) { group in
+      for peer in plan.cluster.members.map(\.name) where peer != plan.node && peer != from {
+        group.addTask { await self.isRecorded(command, by: peer) ? nil : peer.text }
+      }
+      for await one in group { if let one { unreached.append(one) } }
+    }
+    return unreached.sorted()
+  }
+
+  private func isRecorded(_ command: ServicePeerCommand, by peer: NodeName) async -> Bool {
+    if case .recorded = await peers.request(command, of: peer, timeout: .seconds(5)) { true } else { false }
+  }
+}

@@ -1,0 +1,189 @@
+// Joins this member's services with the cluster: messages, leases, drains and pauses come in, and the members' reports go out.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Quorum
+internal import Synchronization
+
+final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
+  private struct Seen {
+    /// Services without a leader, and when that was noticed.
+    var leaderlessSince: [String: Instant] = [:]
+    /// By service that this node leads: since then no replica has reached its port.
+    var closedSince: [String: Instant] = [:]
+    /// The last leader of each service, on an observer.
+    var leaders: [String: NodeName] = [:]
+    var isDrained: Bool?
+  }
+
+  /// Within this time the leader's own probes find a replica that is closed too.
+  private static let closedGracePeriod = TimeSpan.seconds(15)
+
+  let cluster: Cluster
+  let services: ServicesKeeper
+  private let seen = Mutex(Seen())
+
+  init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
+    let (controls, peers) = (cluster.controls, cluster.peers)
+    let surroundings = ServiceSurroundings(
+      send: { peers.send(ServicePeerMessage.service($0, $1, $3), to: $2) }, wish: { controls.setService($0) },
+      record: { controls.record($0, subject: $1, cause: $2) },
+      isFenced: { controls.view.gate?.fenced.contains(LeasedService.slotName(of: $0)) ?? false },
+      changed: cluster.steps.post, resetClients: { controls.resetClients(of: $0, outgoing: $1) })
+    services = ServicesKeeper(.init(cluster.plan), directory: directory, hooks: hooks, surroundings)
+    self.cluster = cluster
+  }
+
+  var views: ServiceViews {
+    let plan = plan
+    if plan.services.isEmpty { return ServiceViews() }
+    var byNode = freshReports.compactMapValues(\.services)
+    byNode[plan.node] = services.views
+    let now = Clock.monotonic
+    return ServiceViews(byNode, leaderless: seen.withLock { $0.leaderlessSince }.mapValues { now - $0 })
+  }
+
+  func leaderlessSince(_ service: String) -> Instant? { seen.withLock { $0.leaderlessSince[service] } }
+
+  // MARK: The life cycle
+
+  func start(_ agent: any RunningAgent) {
+    act(on: intents)
+    services.start()
+  }
+
+  func prepareStop() async -> Bool { await services.handOver() }
+  func stop() { services.stop() }
+  func follow(_ plan: SupervisorPlan) { services.take(.init(self.plan)) }
+  func hear(_ notice: ChildNotice) {
+    if case .lease(let service, let number) = notice { services.leaseIs(number, of: service) }
+  }
+
+  func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    let unreachable = controls.view.elector?.members.filter { $0.state == .dead }.map(\.name) ?? []
+    if !reload.isForced,
+      let outage = RenamedServices.refusal(from: reload.before, to: reload.configuration, unreachable: unreachable)
+    {
+      throw outage
+    }
+    return nil
+  }
+
+  func receive(_ event: PeerEvent) {
+    if case .service(let service, let message, let mark)? = event.message(ServicePeerMessage.self) {
+      return services.receive(message, of: service, from: event.peer, mark)
+    }
+    guard let (command, reply) = event.command(ServicePeerCommand.self) else { return }
+    switch command {
+    case .moveService(let request): return reply.send(after: { .moved(try await self.moveFromHere(request)) })
+    case .chooseCopy(let service, let node, let acceptsLoss):
+      services.choose(node, for: service, acceptsLoss: acceptsLoss)
+    case .commandMember(let service, let command): services.command(command, for: service)
+    }
+    reply.send(.recorded(digest: 0))
+  }
+
+  // MARK: Steps
+
+  func step(_ step: inout ClusterStep) {
+    act(on: step.intents)
+    guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
+    let views = views
+    leaveIfClosed(views, step.now)
+    noteLeaders(views, step.now)
+    let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
+    let unheard = members.filter { $0.alive && voting.contains($0.name) && views.byNode[$0.name] == nil }.map(\.name)
+    step.report.services = (views.byNode[plan.node] ?? []).map { view in
+      var view = view
+      view.unheard = unheard.isEmpty ? nil : unheard
+      return view
+    }
+  }
+
+  private func act(on intents: Intents) {
+    services.setPaused(Set(intents.pauses.keys))
+    // A stop drains the services too, so only a change is passed on.
+    let isDrained = intents.drain(of: plan.node) != nil
+    if seen.withLock({ exchange(&$0.isDrained, with: isDrained) }) != isDrained { services.setDraining(isDrained) }
+  }
+
+  /// Notes when a service has lost its leader: later, nobody could say.
+  private func noteLeaders(_ views: ServiceViews, _ now: Instant) {
+    let plan = plan
+    let vacant = plan.services.map(\.name).filter { views.leader(of: $0) == nil }
+    seen.withLock { seen in
+      seen.leaderlessSince = Dictionary(uniqueKeysWithValues: vacant.map { ($0, seen.leaderlessSince[$0] ?? now) })
+    }
+    // An observer has no part in a service, so only the reports tell it to reset its connections to a former leader.
+    guard plan.cluster.members.contains(where: { $0.name == plan.node && $0.role == .observer }) else { return }
+    for name in plan.services.map(\.name) {
+      guard let leader = views.leader(of: name),
+        seen.withLock({ $0.leaders.updateValue(leader, forKey: name) }) ?? leader != leader
+      else { continue }
+      controls.resetClients(of: name, outgoing: true)
+    }
+  }
+
+  /// A leader whose firewall has closed its port passes its own checks, and serves no new client. It hands over.
+  private func leaveIfClosed(_ views: ServiceViews, _ now: Instant) {
+    for service in plan.services where service.isAutomatic {
+      let name = service.name
+      let replicas = views.leader(of: name) == plan.node ? views.replicasShutOut(in: name) : []
+      let since = seen.withLock {
+        $0.closedSince[name] = replicas.isEmpty ? nil : $0.closedSince[name] ?? now
+        return $0.closedSince[name]
+      }
+      guard let since, now >= since + Self.closedGracePeriod, let own = views[plan.node, name], !own.isPaused else {
+        continue
+      }
+      let successor = replicas.first { node in
+        own.copies.contains(node) && intents.drain(of: node) == nil
+          && views[node, name].map { $0.isFit && $0.isStreaming && $0.isDelayed != true } == true
+      }
+      guard let successor else { continue }
+      seen.withLock { $0.closedSince[name] = now }
+      controls.record(
+        "service_notice", subject: name, cause: "no replica reaches the port here, so \(successor) takes over")
+      services.leave(name, to: successor)
+    }
+  }
+
+  // MARK: ServiceControl
+
+  func leader(of service: String) -> NodeName? { views.leader(of: service) }
+  func take(_ standing: VoterStanding) { services.take(standing) }
+  func isHandedOver(_ document: AcceptedDocument) -> Bool { services.isHandedOver(document) }
+  func preflight(moving service: APIService, to target: String) throws -> Preflight { try .moving(service, to: target) }
+
+  func move(_ service: ServiceConfiguration, _ request: APIMoveRequest, _ sources: APISources) async throws
+    -> APIMoveAnswer
+  {
+    let leaders = sources.configuration.leaders(of: service)
+    guard leaders.contains(where: { $0.text == request.to }) else {
+      throw Refusal(
+        .conflict, "\(request.to) cannot lead \(service.name) (\(leaders.map(\.text).joined(separator: ", ")) can)")
+    }
+    let lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
+    var answer = try await moveService(APIMoveRequest(vip: service.name, to: request.to))
+    (answer.vip, answer.service, answer.warnings) = (request.vip, service.name, lost.isEmpty ? nil : lost)
+    return answer
+  }
+
+  func exclusions(in pools: [PoolConfiguration]) -> [ServerName: RoleExclusion] {
+    guard pools.contains(where: { $0.ofService != nil }) else { return [:] }
+    return ServicePools.excluded(from: pools, views, dead: Set(members.filter { !$0.alive }.map(\.name)))
+  }
+
+  var strictServices: [String: [NodeName]] {
+    let views = views
+    return plan.services.filter(\.postgresql.strict).reduce(into: [:]) { all, service in
+      all[service.name] = views.byNode.keys.filter {
+        views[$0, service.name]?.isFit == true && !service.postgresql.neverPromoted.contains($0)
+      }
+    }
+  }
+}

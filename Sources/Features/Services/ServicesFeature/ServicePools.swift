@@ -1,0 +1,25 @@
+// Pools of replicas follow the roles: a member that is not a streaming replica, or lags too far, gets no new clients.
+
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Primitives
+
+enum ServicePools {
+  /// The servers that are out of their pool's role now.
+  static func excluded(from pools: [PoolConfiguration], _ views: ServiceViews, dead: Set<NodeName>) -> [ServerName:
+    RoleExclusion]
+  {
+    var all: [ServerName: RoleExclusion] = [:]
+    for pool in pools {
+      guard let wanted = pool.ofService, wanted.role == .replica else { continue }
+      for server in pool.servers {
+        guard let node = server.member, !views.isReplica(node, as: wanted) else { continue }
+        all[ServerName(pool: pool.name, server: server.name)] =
+          dead.contains(node) && views[node, wanted.service] == nil ? .dead : .outOfRole
+      }
+    }
+    return all
+  }
+
+}

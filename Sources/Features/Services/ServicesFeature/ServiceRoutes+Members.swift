@@ -1,0 +1,65 @@
+// POST /v1/service: restarts one member's database, or makes its replica anew.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension ServiceRoutes {
+  func command(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws -> APIServiceMember {
+    let member = try await check(request, agent)
+    try await requests().commandMember(request)
+    return member
+  }
+
+  func preflight(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws -> Preflight {
+    let member = try await check(request, agent)
+    let action = request.command == .restart ? "restarts" : "is replaced by a copy of the leader's"
+    return Preflight(
+      steps: ["the database of \(request.service) on \(member.name) \(action)"],
+      warnings: member.role == "leader" ? ["clients of \(request.service) have to connect again"] : [])
+  }
+
+  private func check(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws
+    -> APIServiceMember
+  {
+    let (name, node) = (request.service, request.node)
+    let configured = try service(name)
+    guard request.command == .restart ? configured.kind.traits.canRestart : configured.hasCopies else {
+      throw Refusal(
+        .conflict, "\(request.command.rawValue) is for PostgreSQL, and \(name) is of kind \(configured.kind.rawValue)")
+    }
+    let (sources, views) = (await agent.sources(), views)
+    let service = sources.services.first { $0.name == name }
+    let databases = service?.members.filter { $0.role != "witness" } ?? []
+    guard let service, let member = databases.first(where: { $0.name == node }) else {
+      throw Refusal(
+        .notFound, "\(node) has no database of \(name) (\(databases.map(\.name).joined(separator: ", ")) have)")
+    }
+    if service.paused { throw Refusal(.conflict, "\(name) is paused (afloat resume \(name) ends that)") }
+    guard let view = NodeName(node).flatMap({ views[$0, name] }) else {
+      throw Refusal(.unavailable, "\(node) is unreachable; see afloat members")
+    }
+    guard view.commandsDone != nil else { throw Refusal(.conflict, "\(node) runs an older Afloat: upgrade it first") }
+    if view.runsCommand, let hook = view.hook {
+      throw Refusal(.conflict, "\(node) is busy with \(hook); afloat services \(name) shows its progress")
+    }
+    // The hook would refuse too, but only after the clients were reset.
+    if request.command == .restart, member.role == "leader", let error = member.database?.startError {
+      throw Refusal(.conflict, "PostgreSQL on \(node) would not start again: \(error)")
+    }
+    guard request.command == .reinit else { return member }
+    guard let leader = views.primary(of: name)?.text else {
+      throw Refusal(
+        .conflict, "no node leads \(name), so the data on \(node) may be the newest (afloat services \(name) says why)")
+    }
+    if leader == node {
+      throw Refusal(.conflict, "\(node) leads \(name): move the service first (afloat move \(name) NODE)")
+    }
+    if view.knowsLostWrites == true {
+      throw Refusal(.conflict, views.loss(in: name) ?? "\(node) has newer data")
+    }
+    return member
+  }
+}

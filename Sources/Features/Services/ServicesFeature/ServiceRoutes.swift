@@ -1,0 +1,139 @@
+// The API's handlers for stateful services.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Configuration {
+  func leaders(of service: ServiceConfiguration) -> [NodeName] {
+    (cluster?.leaders ?? []).filter { !service.postgresql.neverPromoted.contains($0) }
+  }
+}
+
+struct ServiceRoutes: AgentPart {
+  /// Nil on a node without a cluster, which has no services.
+  let coordinator: ServiceCoordinator?
+  let board: ConfigurationBoard
+
+  func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.get(Endpoints.services) { _ in await agent.sources().services }
+    table.post(
+      Endpoints.pause, { request, _ in try await pause(request) },
+      preflight: { try await preflight($0, isPaused: true, agent) })
+    table.post(
+      Endpoints.resume, { request, _ in try await resume(request) },
+      preflight: { try await preflight($0, isPaused: false, agent) })
+    table.post(
+      Endpoints.commandMember, { request, _ in try await command(request, agent) },
+      preflight: { try await preflight($0, agent) })
+  }
+
+  func contribute(to sources: inout APISources) { ServiceSurvey.add(views, to: &sources) }
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.services(sources.services) }
+
+  var views: ServiceViews { coordinator?.views ?? ServiceViews() }
+
+  func requests() throws -> ServiceCoordinator {
+    guard let coordinator else {
+      throw Refusal(
+        .conflict, "this node has no cluster, so it has no services (add cluster: and services: to its configuration)")
+    }
+    return coordinator
+  }
+
+  func pause(_ request: APIPauseRequest) async throws -> APIPauseAnswer {
+    // A service that is not configured any more may have been paused before: that can be ended, not begun.
+    _ = try service(request.service)
+    return try await requests().pauseService(request, isPaused: true)
+  }
+
+  func resume(_ request: APIPauseRequest) async throws -> APIPauseAnswer {
+    guard let from = request.from else {
+      try checkPlainResume(request.service)
+      return try await requests().pauseService(request, isPaused: false)
+    }
+    try checkChoice(of: from, request)
+    try await waitUntilHealthy(from, request.service)
+    let loss =
+      request.acceptLoss == true ? self.views.cost(of: from, in: request.service) : nil
+    let unreached = try await requests().chooseCopy(request)
+    var answer = try await requests().pauseService(request, isPaused: false)
+    answer.pending = Set(answer.pending + unreached).sorted()
+    answer.lost = loss
+    return answer
+  }
+
+  /// The choice would expire, and a replica with the data that the operator gave up would lead.
+  private func waitUntilHealthy(_ from: String, _ name: String) async throws {
+    guard let node = NodeName(from) else { return }
+    var reason = ""
+    for _ in 0..<50 {
+      guard let view = self.views[node, name], view.role == .follower, !view.isFit else {
+        return
+      }
+      reason = view.reason
+      try await Task.sleep(for: .milliseconds(100))
+    }
+    throw Refusal(
+      .conflict,
+      "\(from) cannot lead \(name) now: \(reason). Let its recovery end first; at a recovery target, pg_wal_replay_resume() does that"
+    )
+  }
+
+  /// A replica would take over and undo the restore, which may have taken hours.
+  private func checkPlainResume(_ name: String) throws {
+    let views = self.views
+    guard let leader = views.rolledBackLeader(of: name), views[leader, name]?.isPaused == true else { return }
+    throw Refusal(
+      .conflict,
+      "the data on \(leader) went back in time. To keep it, add --from \(leader) --accept-loss. "
+        + "To return to the newer data, add --from and a replica's name")
+  }
+
+  func preflight(_ request: APIPauseRequest, isPaused: Bool, _ agent: any RunningAgent) async throws
+    -> Preflight
+  {
+    _ = try service(request.service)
+    if let from = request.from, !isPaused { try checkChoice(of: from, request) }
+    return Preflight(request, isPaused: isPaused, await agent.sources())
+  }
+
+  private func checkChoice(of from: String, _ request: APIPauseRequest) throws {
+    let service = try service(request.service)
+    let leaders = board.configuration.leaders(of: service)
+    guard leaders.contains(where: { $0.text == from }) else {
+      let known = leaders.map(\.text).joined(separator: ", ")
+      throw Refusal(.notFound, "\(from) cannot lead \(service.name) (\(known) can)")
+    }
+    let views = self.views
+    let hasLoss = views.loss(in: service.name) != nil
+    if let leader = views.leader(of: service.name), !hasLoss {
+      throw Refusal(
+        .conflict, "\(leader) leads \(service.name): its data counts (afloat move \(service.name) \(from) hands over)")
+    }
+    // The usual rules then choose among the replicas, and lose nothing.
+    if let restored = views.rolledBackLeader(of: service.name), restored.text != from,
+      views[restored, service.name]?.isPaused == true, views.isSynchronous(from, in: service.name)
+    {
+      return
+    }
+    if let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
+      throw Refusal(
+        .conflict,
+        "\(service.name) was started before, and \(leader) led it last: \(from) may lack writes that were acknowledged. Bring back "
+          + "the nodes that afloat services \(service.name) names; if they are lost for good, accept that loss",
+        override: "--accept-loss")
+    }
+  }
+
+  func service(_ name: String) throws -> ServiceConfiguration {
+    let services = board.configuration.services
+    guard let service = services.first(where: { $0.name == name }) else {
+      let known = services.map(\.name).joined(separator: ", ")
+      throw Refusal(.notFound, "there is no service \(name)\(known.isEmpty ? "" : " (services are \(known))")")
+    }
+    return service
+  }
+}

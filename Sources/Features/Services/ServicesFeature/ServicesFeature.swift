@@ -1,0 +1,28 @@
+// Stateful services with one leader: PostgreSQL, units of systemd, and the operator's own programs.
+
+package import AgentKit
+internal import Control
+internal import Glibc
+internal import PostgreSQL
+
+package enum ServicesFeature: Feature {
+  package static func prepare(_ start: inout PlannedStart) -> Builder {
+    { context in
+      guard let cluster = context.cluster else { return [ServiceRoutes(coordinator: nil, board: context.board)] }
+      let coordinator = ServiceCoordinator(cluster, directory: context.stateDirectory) { service, members in
+        LoggedHooks(
+          service: service.name, hooks: try service.kind.traits.makeHooks(service, members, context),
+          logger: context.logger)
+      }
+      return [coordinator, ServiceRoutes(coordinator: coordinator, board: context.board)]
+    }
+  }
+
+  package static func runIfChild(_ arguments: [String]) {
+    guard arguments.first?.hasSuffix("/\(PostgreSQLHooks.programName)") ?? false else { return }
+    var environment: [String: String] = [:]
+    for name in PostgreSQLHooks.variables { if let value = getenv(name) { environment[name] = String(cString: value) } }
+    // The exit handlers of OpenSSL would free memory that a probe's thread still uses.
+    _exit(PostgreSQLHooks.run(Array(arguments.dropFirst()), environment: environment))
+  }
+}

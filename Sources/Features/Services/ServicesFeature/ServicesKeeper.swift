@@ -1,0 +1,343 @@
+// This node's part in all stateful services of the configuration: a lane for each, and what they have in common, such as the voters and
+// drains.
+
+package import APIModel
+internal import AgentKit
+package import Control
+internal import Kernel
+package import Primitives
+package import Quorum
+package import Services
+internal import Synchronization
+
+package final class ServicesKeeper: Sendable {
+  package typealias MakeHooks = @Sendable (ServiceConfiguration, [MemberConfiguration]) throws -> any ServiceHooks
+
+  package struct Settings: Equatable, Sendable {
+    package var node: NodeName
+    package var members: [MemberConfiguration]
+    package var services: [ServiceConfiguration]
+
+    package init(node: NodeName, members: [MemberConfiguration], services: [ServiceConfiguration]) {
+      self.node = node
+      self.members = members
+      self.services = services
+    }
+
+    init(_ plan: ClusterPlan) {
+      self.init(node: plan.node, members: plan.cluster.members, services: plan.services)
+    }
+  }
+
+  private struct State {
+    var settings: Settings
+    /// Of this node as a voter; nil until the voters have agreed.
+    var standing: VoterStanding?
+    /// From which state folder each of the others votes.
+    var folders: [NodeName: UInt64] = [:]
+    var transfers: [String: RecordTransfer] = [:]
+    var lanes: [String: ServiceLane] = [:]
+    /// By which the lanes' hooks were made.
+    var made: [String: ServiceConfiguration] = [:]
+    var madeFor: [MemberConfiguration] = []
+    /// Why a service has no lane here.
+    var faults: [String: String] = [:]
+    var paused: Set<String> = []
+    var isDraining = false
+    var isRunning = false
+  }
+
+  /// How long a stopping agent waits for other nodes to take its services.
+  private static let patienceAtStop = TimeSpan.seconds(20)
+  /// Beyond `demote_timeout`: until everything that was killed has ended.
+  private static let timeToKill = TimeSpan.seconds(3)
+  private static let patienceToBegin = TimeSpan.seconds(2)
+  private static let lookInterval = TimeSpan.milliseconds(10)
+  /// The limit of a planned move: a large database has to end in order.
+  private static let moveLimit = TimeSpan.seconds(60)
+
+  private let state: Mutex<State>
+  private let directory: String
+  private let makeHooks: MakeHooks
+  private let around: ServiceSurroundings
+
+  package init(
+    _ settings: Settings, directory: String, hooks: @escaping MakeHooks, _ around: ServiceSurroundings
+  ) {
+    state = Mutex(State(settings: settings))
+    self.directory = directory
+    makeHooks = hooks
+    self.around = around
+  }
+
+  // MARK: What changes
+
+  /// Begins with what was told so far.
+  package func start() {
+    state.withLock { state in
+      state.isRunning = true
+      settle(&state)
+    }
+  }
+
+  package func stop() {
+    let lanes = state.withLock { state in
+      state.isRunning = false
+      return state.lanes.values
+    }
+    for lane in lanes { lane.stop() }
+  }
+
+  package func take(_ settings: Settings) {
+    state.withLock { state in
+      state.settings = settings
+      settle(&state)
+    }
+  }
+
+  package func take(_ standing: VoterStanding) {
+    state.withLock { state in
+      guard standing != state.standing else { return }
+      state.standing = standing
+      settle(&state)
+    }
+  }
+
+  package func setDraining(_ isDraining: Bool) {
+    state.withLock { state in
+      guard isDraining != state.isDraining else { return }
+      state.isDraining = isDraining
+      for lane in state.lanes.values { lane.post(.draining(isDraining)) }
+    }
+  }
+
+  /// Nothing of these is started, stopped or promoted.
+  package func setPaused(_ services: Set<String>) {
+    state.withLock { state in
+      for (name, lane) in state.lanes where services.contains(name) != state.paused.contains(name) {
+        lane.post(.paused(services.contains(name)))
+      }
+      state.paused = services
+    }
+  }
+
+  /// Whose data counts on a first start.
+  package func choose(_ node: NodeName, for service: String, acceptsLoss: Bool) {
+    lane(service)?.post(.choose(node, acceptsLoss: acceptsLoss))
+  }
+
+  func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
+
+  func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
+
+  package func receive(_ message: ServiceMessage, of service: String, from peer: NodeName, _ mark: VoteMark) {
+    state.withLock { state in
+      if mark.folder != 0, state.folders[peer] != mark.folder {
+        state.folders[peer] = mark.folder
+        settle(&state)
+      }
+      // By a newer document others vote as well. This node is about to hear of it, and whoever asks asks again.
+      if message.isVote, mark.ballot > state.standing?.accepted.ballot ?? .none { return }
+      if let ballot = state.transfers[service]?.ballot, mark.ballot >= ballot {
+        state.transfers[service]?.hear(message, from: peer)
+      }
+      state.lanes[service]?.post(.message(message, from: peer))
+    }
+  }
+
+  private func send(_ message: ServiceMessage, of service: String, to node: NodeName) {
+    let (me, mark) = state.withLock { state in
+      (
+        state.settings.node,
+        VoteMark(folder: state.standing?.folder ?? 0, ballot: state.standing?.accepted.ballot ?? .none)
+      )
+    }
+    if node == me { receive(message, of: service, from: me, mark) } else { around.send(service, message, node, mark) }
+  }
+
+  /// Between two lists of voters: whether the new ones know what the old ones know of each service. Goes on with it, if not.
+  package func isHandedOver(_ document: AcceptedDocument) -> Bool {
+    let questions = state.withLock { state in
+      state.settings.services.compactMap { service -> (String, ServiceMessage)? in
+        let lists = Self.lists(state)
+        if state.transfers[service.name]?.ballot != document.ballot || state.transfers[service.name]?.lists != lists {
+          state.transfers[service.name] = RecordTransfer(lists, document.ballot)
+        }
+        return state.transfers[service.name]?.question.map { (service.name, $0) }
+      }
+    }
+    for (service, question) in questions {
+      for voter in Set(document.document.old + document.document.new).map(\.name) {
+        send(question, of: service, to: voter)
+      }
+    }
+    return questions.isEmpty
+  }
+
+  /// The voters' lists with those whose votes can be had.
+  private static func lists(_ state: borrowing State) -> VoterLists {
+    guard let standing = state.standing else { return VoterLists([]) }
+    var folders = state.folders
+    folders[state.settings.node] = standing.folder
+    // One that has not been heard says with its first vote from which folder it comes.
+    func heard(_ voters: [Voter]) -> [NodeName] {
+      voters.filter { folders[$0.name] ?? $0.folder == $0.folder }.map(\.name)
+    }
+    let document = standing.accepted.document
+    let (old, new) = (heard(document.old), heard(document.new))
+    return VoterLists(
+      old: old, new: new, oldMissing: document.old.count - old.count, newMissing: document.new.count - new.count)
+  }
+
+  package func leaseIs(_ number: UInt64, of service: String) { lane(service)?.leaseIs(number) }
+
+  private func lane(_ service: String) -> ServiceLane? { state.withLock { $0.lanes[service] } }
+
+  /// One lane for each service that is configured, by what is configured and agreed upon now.
+  private func settle(_ state: inout State) {
+    guard state.isRunning else { return }
+    let settings = state.settings
+    for (name, lane) in state.lanes where !settings.services.contains(where: { $0.name == name }) {
+      lane.stop()
+      state.lanes[name] = nil
+    }
+    state.faults = [:]
+    for service in settings.services {
+      var setup = Self.setup(of: service, settings.members, Self.lists(state))
+      do {
+        if let lane = state.lanes[service.name] {
+          let isSame = state.made[service.name] == service && state.madeFor == settings.members
+          lane.take(setup, hooks: isSame ? nil : try makeHooks(service, settings.members))
+          state.made[service.name] = service
+          continue
+        }
+        setup.secret = Self.drawSecret()
+        state.made[service.name] = service
+        let lane = try ServiceLane(
+          service.name, me: settings.node, setup: setup, hooks: makeHooks(service, settings.members),
+          isPaused: state.paused.contains(service.name), isDraining: state.isDraining, directory: directory, around,
+          send: { [weak self, name = service.name] in self?.send($0, of: name, to: $1) })
+        state.lanes[service.name] = lane
+        lane.start()
+      } catch { state.faults[service.name] = "this node has no part in service \(service.name): \(error)" }
+    }
+    state.madeFor = settings.members
+  }
+
+  /// Letters and digits, as every program takes them.
+  private static func drawSecret() -> String {
+    String((0..<32).compactMap { _ in "abcdefghijklmnopqrstuvwxyz0123456789".randomElement() })
+  }
+
+  static func setup(
+    of service: ServiceConfiguration, _ members: [MemberConfiguration], _ lists: VoterLists
+  ) -> ServiceSetup {
+    let databases = members.filter { $0.role == .voter }.map(\.name).sorted()
+    var setup = ServiceSetup(
+      voters: lists, databases: databases, synchronous: service.synchronousCount(of: databases.count))
+    setup.neverLeading = Set(service.postgresql.neverPromoted)
+    setup.isStrict = service.postgresql.strict
+    setup.marksEachStart = service.kind.traits.marksEachStart
+    setup.isAutomatic = service.isAutomatic
+    setup.stopsWithLease = !service.hasCopies
+    setup.endsWithin = service.demoteTimeout + timeToKill
+    setup.every = service.every
+    func priority(_ node: NodeName) -> UInt16 {
+      Preference.priority(vip: LeasedService.slotName(of: service.name), node: node, prefer: service.prefer)
+    }
+    setup.order = databases.sorted { priority($0) > priority($1) }
+    setup.failback =
+      switch service.failback {
+      case .never: nil
+      case .atOnce: .zero
+      case .after(let span): span
+      }
+    return setup
+  }
+
+  // MARK: What there is to tell
+
+  package var views: [ServiceView] {
+    let (lanes, faults) = state.withLock { ($0.lanes, $0.faults) }
+    let known = lanes.values.map(\.view)
+    let broken = faults.map { name, fault in
+      var view = ServiceView(name: name, reason: fault)
+      view.problems = [fault]
+      return view
+    }
+    return (known + broken).sorted { $0.name < $1.name }
+  }
+
+  // MARK: What is waited for
+
+  /// A service without copies of data ends with the agent: nothing else would keep it from running twice.
+  private func endUnits() async {
+    let lanes = state.withLock { state in
+      state.settings.services.filter { !$0.hasCopies && !state.paused.contains($0.name) }.compactMap {
+        state.lanes[$0.name]
+      }
+    }
+    for lane in lanes { lane.leaseIs(0) }
+    let deadline = Clock.monotonic + Self.patienceAtStop
+    while Clock.monotonic < deadline, lanes.contains(where: { $0.view.role == .leader }) {
+      try? await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
+    }
+  }
+
+  /// Hands over a service that this node leads. Returns when a leader is registered anew or the time is over, or throws `Refusal`.
+  package func move(_ service: String, to node: NodeName) async throws {
+    guard let lane = lane(service) else { throw Refusal(.notFound, "this node knows no service \(service)") }
+    let before = lane.view
+    guard before.phase == .leading else { throw Refusal(.conflict, "\(service) is not led by this node now") }
+    guard before.copies.contains(node) || before.copies.count <= 1 else {
+      throw Refusal(.conflict, "the copy on \(node) does not count now (afloat services says why)")
+    }
+    lane.post(.move(to: node))
+    let deadline = Clock.monotonic + Self.moveLimit
+    var hasBegun = false
+    while Clock.monotonic < deadline {
+      try await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
+      let isPreparing = lane.isHandingOver
+      let view = lane.view
+      if view.leader != before.leader { return }
+      if view.phase != .leading { hasBegun = true } else if hasBegun { break }
+      guard !hasBegun, !isPreparing else { continue }
+      if Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {
+        throw Refusal(.conflict, "\(node) cannot take \(service) now: its copy is not connected to this node")
+      }
+      // The next check may find a replica that has just connected.
+      lane.post(.move(to: node))
+    }
+  }
+
+  /// Gives every service to another node, where one can have it. For a stop of the agent.
+  /// Returns whether nothing runs on here that clients must not reach: a leader, or a copy.
+  package func handOver() async -> Bool {
+    setDraining(true)
+    let began = Clock.monotonic
+    while Clock.monotonic < began + Self.patienceAtStop {
+      let isPreparing = state.withLock { $0.lanes.values.contains(where: \.isHandingOver) }
+      let busy = views.filter { $0.phase != .following }
+      // Where no copy is ready nothing begins.
+      if !isPreparing, busy.allSatisfy({ $0.phase == .leading }),
+        busy.isEmpty || Clock.monotonic >= began + Self.patienceToBegin
+      {
+        break
+      }
+      try? await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
+    }
+    await endUnits()
+    let copied = state.withLock { $0.settings.services.filter(\.hasCopies).map(\.name) }
+    return !views.contains { $0.role == .leader || ($0.role != .witness && copied.contains($0.name)) }
+  }
+}
+
+extension ServiceMessage {
+  /// It counts for a majority.
+  fileprivate var isVote: Bool {
+    switch self {
+    case .sealed, .written, .known, .kept: true
+    default: false
+    }
+  }
+}

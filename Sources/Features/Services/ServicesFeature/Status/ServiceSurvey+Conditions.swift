@@ -1,0 +1,228 @@
+// The verdict on stateful services. OK means that clients reach a leader, and that the configured failover would work.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension ServiceSurvey {
+  var conditions: [Condition] {
+    zip(sources.services, sources.configuration.services).flatMap(conditions) + sources.services.flatMap(warnings)
+  }
+
+  private func conditions(of service: APIService, _ configured: ServiceConfiguration) -> [Condition] {
+    let name = service.name
+    var found: [Condition] = []
+    func add(
+      _ severity: Condition.Severity, _ code: Condition.Code, _ message: String?, remedy: String? = nil,
+      nodes: [String] = []
+    ) {
+      if let message { found.append(Condition(severity, code, .service(name), message, remedy: remedy, nodes: nodes)) }
+    }
+    guard !serviceViews.byNode.isEmpty else {
+      return [Condition(.degraded, .serviceUnknown, .service(name), "nothing is known of service \(name) yet")]
+    }
+    if service.leader == nil { add(.critical, .serviceNoLeader, vacancy(of: service, configured)) }
+    add(
+      .critical, .serviceDataLost, serviceViews.loss(in: name),
+      nodes: serviceViews.registeredLeader(of: name).map { [$0.text] } ?? [])
+    guard let leader = serviceViews.leader(of: name) else { return found }
+    add(.critical, .serviceCommitsBlocked, stalledCommits(service), nodes: [leader.text])
+    // The replicas' probes from before the leader's start are replaced within seconds.
+    if let since = serviceViews[leader, name]?.sinceUnixNanoseconds,
+      abs(sources.now.unixNanoseconds - since) > TimeSpan.seconds(5).nanoseconds,
+      !serviceViews.replicasShutOut(in: name).isEmpty
+    {
+      add(
+        .critical, .servicePortClosed, "service \(name): no replica reaches the port of the leader \(leader)",
+        remedy: "look at its firewall", nodes: [leader.text])
+    }
+    if service.paused {
+      add(
+        .degraded, .servicePaused, "service \(name) is paused: nobody takes over",
+        remedy: "afloat resume \(name) ends that")
+    }
+    for words in copies(of: service, configured) { add(.degraded, .serviceFewReplicas, "service \(name): \(words)") }
+    for member in service.members {
+      for words in agentProblems(of: member, service) + problems(of: member, service, configured) {
+        add(.degraded, .serviceMemberProblem, "service \(name): \(words)", nodes: [member.name])
+      }
+    }
+    return found
+  }
+
+  /// `service db has no leader for 12 s (n1: has to hear 1 more of the copies on n2, n3; n2: not heard)`.
+  private func vacancy(of service: APIService, _ configured: ServiceConfiguration)
+    -> String
+  {
+    let span = serviceViews.leaderless[service.name].map { " for \(Elapsed.words(APISources.milliseconds($0)))" } ?? ""
+    if service.state == "promoting", let node = serviceViews.node(in: .promoting, service.name) {
+      return "service \(service.name) has no leader\(span): \(node) takes over\(aside(node.text, service))"
+    }
+    var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
+    if !configured.isAutomatic { causes.insert("failover is manual: afloat move \(service.name) NODE", at: 0) }
+    if service.paused { causes.insert("paused until afloat resume \(service.name)", at: 0) }
+    return "service \(service.name) has no leader\(span) (\(causes.joined(separator: "; ")))"
+  }
+
+  /// The node's own reason in brackets, if it gives one.
+  private func aside(_ node: String?, _ service: APIService) -> String {
+    let reason = node.flatMap { NodeName($0) }.flatMap { serviceViews[$0, service.name] }?.reason ?? ""
+    return reason.isEmpty ? "" : " (\(reason))"
+  }
+
+  /// Without strict mode this lasts a few seconds, until the leader goes on with fewer replicas.
+  private func stalledCommits(_ service: APIService) -> String? {
+    guard let leader = service.leader.flatMap({ NodeName($0) }), let view = serviceViews[leader, service.name],
+      let connected = view.connected, view.copies.count(where: { connected[$0.text] != nil }) < view.acknowledgements
+    else { return nil }
+    let missing = view.copies.filter { $0 != leader && connected[$0.text] == nil }.map(\.text).joined(separator: ", ")
+    return "service \(service.name): commits wait for a synchronous replica (not connected: \(missing))"
+  }
+
+  private func copies(of service: APIService, _ configured: ServiceConfiguration)
+    -> [String]
+  {
+    let wanted = configured.synchronousCount(of: sources.configuration.cluster?.leaders.count ?? 0)
+    guard configured.hasCopies, let have = service.acknowledgements, have < wanted else { return [] }
+    let copies = have == 0 ? "no other copy" : have == 1 ? "1 other copy" : "\(have) other copies"
+    return [
+      "\(copies) has each write before it is acknowledged, instead of \(wanted)"
+        + aside(service.leader, service)
+    ]
+  }
+
+  /// Votes travel between the agents, on another port than the heartbeats.
+  private func agentProblems(of member: APIServiceMember, _ service: APIService)
+    -> [String]
+  {
+    guard let node = NodeName(member.name) else { return [] }
+    guard let view = serviceViews[node, service.name] else {
+      let isAlive = sources.view.elector?.members.contains { $0.name == node && $0.state != .dead } ?? false
+      return member.role == "witness" && isAlive
+        ? ["the agent on \(node) does not report, so its vote may be missing"] : []
+    }
+    let unheard = (view.unheard ?? []).filter {
+      serviceViews[$0, service.name] != nil && member.role != "witness"
+    }
+    return (view.problems ?? []).filter { member.fit != false || $0 != member.reason }.map { "\(node): \($0)" }
+      + unheard.map { "\(node) gets no reports from the agent on \($0), and would miss its vote" }
+  }
+
+  /// Settings do not replicate, and a replica goes by its own once it leads.
+  private func settingsLacking(on member: APIServiceMember, _ service: APIService) -> [String] {
+    guard let own = member.database, let leaders = service.members.first(where: { $0.role == "leader" })?.database
+    else { return [] }
+    let lacking = [
+      leaders.archiveBacklog != nil && own.archiveBacklog == nil ? "archive_mode" : nil,
+      leaders.walLevel == "logical" && own.walLevel == "replica" ? "wal_level = logical" : nil,
+      leaders.hasTLS == true && own.hasTLS == false ? "ssl = on" : nil,
+      leaders.archiveBacklog != nil && leaders.hasArchiveCommand == true && own.hasArchiveCommand == false
+        ? "archive_command" : nil,
+      leaders.preloadedLibraries?.first { own.preloadedLibraries?.contains($0) == false }.map {
+        "preloaded library \($0)"
+      },
+    ]
+    return lacking.compactMap {
+      $0.map { "\(member.name) lacks the leader's \($0), so a failover would turn that off" }
+    }
+  }
+
+  /// Everything about one member that would matter at the next failure.
+  private func problems(of member: APIServiceMember, _ service: APIService, _ configured: ServiceConfiguration)
+    -> [String]
+  {
+    var found = (member.database?.problems ?? []).filter { !member.reason.contains($0) }.map { "\(member.name): \($0)" }
+    if member.role == "witness" { return found }
+    let mayLead = !configured.postgresql.neverPromoted.contains { $0.text == member.name }
+    if member.role == "leader" {
+      if member.fit == false { found.append("\(member.name) leads, and is not healthy (\(member.reason))") }
+    } else if member.fit == false {
+      found.append("\(member.name) could not lead (\(member.reason))")
+    } else if member.role == "unknown" {
+      // A dead member has its own line.
+      if !isDead(member.name) { found.append("\(member.name): \(member.reason)") }
+    } else if configured.hasCopies {
+      let isReady = member.streaming == true && (member.counts == true || !mayLead)
+      if !isReady || !member.signInErrors(in: service).isEmpty {
+        found.append("\(member.name) is not ready (\(member.reason))")
+      }
+      if mayLead { found += settingsLacking(on: member, service) }
+    }
+    return found
+  }
+
+  /// Facts for operators that do not keep a failover from working.
+  private func warnings(of service: APIService) -> [Condition] {
+    var notes: [(text: String, nodes: [String])] = []
+    for member in service.members {
+      guard let database = member.database else { continue }
+      let restart =
+        "a restart is pending for \(database.pendingRestart.joined(separator: ", ")) (afloat service \(service.name) restart)"
+      for note in database.notes + (database.pendingRestart.isEmpty ? [] : [restart]) + otherRules(database, service)
+        + otherSettings(database, service)
+      {
+        if let index = notes.firstIndex(where: { $0.text == note }) {
+          notes[index].nodes.append(member.name)
+        } else {
+          notes.append((note, [member.name]))
+        }
+      }
+    }
+    return notes.map {
+      Condition(
+        .warning, .serviceWarning, .service(service.name),
+        "service \(service.name) on \($0.nodes.joined(separator: ", ")): \($0.text)", nodes: $0.nodes)
+    }
+  }
+
+  private func otherSettings(_ database: DatabaseDetails, _ service: APIService) -> [String] {
+    guard let leader = service.members.first(where: { $0.role == "leader" }), let own = database.alteredSettings,
+      let lacking = leader.database?.alteredSettings?.filter({ !own.contains($0) }), !lacking.isEmpty
+    else { return [] }
+    return [
+      "ALTER SYSTEM has set \(lacking.shortList) on \(leader.name) and not here (postgresql.settings applies to all nodes)"
+    ]
+  }
+
+  /// pg_hba.conf does not replicate. The difference may be intended, so it is only a warning.
+  private func otherRules(_ database: DatabaseDetails, _ service: APIService) -> [String] {
+    guard let leader = service.members.first(where: { $0.role == "leader" }), let own = database.accessRulesDigest,
+      own != leader.database?.accessRulesDigest ?? own
+    else { return [] }
+    return [
+      "pg_hba.conf differs from that of \(leader.name), so a failover may lock clients out (postgresql.hba sets rules on all nodes)"
+    ]
+  }
+}
+
+extension APIServiceMember {
+  /// The errors of fresh connections to the peers whose databases run. A peer that is down has its own reason.
+  func signInErrors(in service: APIService) -> [String] {
+    guard role != "leader" else { return [] }
+    let own = service.members.filter { $0.fit == true }.compactMap { peer in
+      database?.signInErrors[peer.name].map { "it cannot sign in at \(peer.name): \($0)" }
+    }
+    let ofLeader = service.members.filter { $0.role == "leader" && streaming == true }.compactMap { leader in
+      leader.database?.signInErrors[name].map { "\(leader.name) cannot sign in at it: \($0)" }
+    }
+    return own + ofLeader
+  }
+}
+
+extension APIService {
+  /// A warning for each logical slot of the leader that a move to `target` would lose.
+  package func slotsLost(byMoveTo target: String) -> [String] {
+    guard let there = members.first(where: { $0.name == target }) else { return [] }
+    let slots = members.first { $0.name == leader }?.database?.slots.filter(\.isLogical) ?? []
+    return slots.compactMap { slot in
+      guard let database = there.database else {
+        return "the logical slot \(slot.name) is lost: \(target) runs an older Afloat"
+      }
+      if database.slots.contains(where: { $0.name == slot.name }) { return nil }
+      if let needed = slot.restartPosition, needed >= database.oldestPosition ?? .max { return nil }
+      return "the logical slot \(slot.name) is lost: \(target) no longer has its WAL"
+    }
+  }
+}

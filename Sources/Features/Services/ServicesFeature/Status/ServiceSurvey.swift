@@ -1,0 +1,118 @@
+// Stateful services as operators see them: the nodes' reports, put together with the configuration. Values in, values out.
+
+internal import APIModel
+package import AgentKit
+internal import Control
+internal import Primitives
+internal import Services
+internal import Settings
+
+package struct ServiceSurvey {
+  let sources: APISources
+  let serviceViews: ServiceViews
+
+  /// Adds the services and their conditions.
+  package static func add(_ views: ServiceViews, to sources: inout APISources) {
+    sources.services = sources.configuration.services.map(ServiceSurvey(sources: sources, serviceViews: views).service)
+    sources.conditions += ServiceSurvey(sources: sources, serviceViews: views).conditions
+    sources.handedOverServices = Set(views.byNode.values.joined().filter { $0.hasHandedOver == true }.map(\.name))
+  }
+
+  func isDead(_ node: String) -> Bool {
+    sources.view.elector?.members.contains { $0.name.text == node && $0.state == .dead } ?? false
+  }
+
+  private func service(_ service: ServiceConfiguration) -> APIService {
+    let name = service.name
+    let leader = serviceViews.leader(of: name)
+    let leading = leader.flatMap { serviceViews[$0, name] }
+    // The registered record is the same for all; the newest report of it counts.
+    let registered =
+      leading
+      ?? serviceViews.byNode.values.compactMap { views in views.first { $0.name == name && $0.term != nil } }
+      .max { ($0.term.flatMap { Term($0) }?.counter ?? 0) < ($1.term.flatMap { Term($0) }?.counter ?? 0) }
+    let isPaused = serviceViews.byNode.values.contains { $0.contains { $0.name == name && $0.isPaused } }
+    let state =
+      if leading != nil { isPaused ? "paused" : "leading" } else {
+        serviceViews.node(in: .promoting, name) == nil ? "no leader" : "promoting"
+      }
+    var since = leading?.sinceUnixNanoseconds ?? 0
+    if leading == nil, let span = serviceViews.leaderless[name] {
+      since = sources.now.unixNanoseconds - span.nanoseconds
+    }
+    var shown = APIService(
+      name: name, leader: leader?.text, term: serviceViews.term(of: name)?.counter,
+      leaseMilliseconds: APISources.milliseconds(service.lease), state: state, kind: service.kind.rawValue,
+      vip: service.vip,
+      since: since > 0 ? APITime(unixNanoseconds: since) : nil, paused: isPaused,
+      acknowledgements: service.hasCopies ? registered?.acknowledgements : nil,
+      members: (sources.configuration.cluster?.members ?? []).filter { $0.role != .observer }.map { member in
+        part(of: member, in: service, leader, leading, copies: service.hasCopies ? registered?.copies ?? [] : nil)
+      })
+    for (index, member) in shown.members.enumerated() {
+      guard let view = NodeName(member.name).flatMap({ serviceViews[$0, name] }), member.role != "witness" else {
+        continue
+      }
+      if service.hasCopies, member.role != "leader" {
+        shown.members[index].promptSuccessor = view.isDelayed != true && shown.slotsLost(byMoveTo: member.name).isEmpty
+      }
+      guard member.role != "leader" else { continue }
+      shown.members[index].reason = reason(view, of: member, in: shown, service)
+    }
+    return shown
+  }
+
+  private func part(
+    of member: MemberConfiguration, in service: ServiceConfiguration, _ leader: NodeName?, _ leading: ServiceView?,
+    copies: [NodeName]?
+  ) -> APIServiceMember {
+    let name = member.name
+    if member.role == .witness { return APIServiceMember(name: name.text, role: "witness", reason: "votes only") }
+    let counts = copies?.contains(name)
+    guard let view = serviceViews[name, service.name] else {
+      return APIServiceMember(
+        name: name.text, role: "unknown", counts: counts,
+        reason: isDead(name.text) ? "not heard" : "no word from its agent yet")
+    }
+    let isLeader = name == leader
+    var behind: UInt64?
+    // Both looked at their position at another moment: a follower may seem to be ahead.
+    if service.kind.traits.countsBytes, !isLeader, let first = leading?.position, let own = view.position {
+      behind = first > own ? first - own : 0
+    }
+    var shown = APIServiceMember(
+      name: name.text, role: isLeader ? "leader" : role(view, service),
+      counts: counts, fit: view.isFit, streaming: isLeader ? nil : view.isStreaming,
+      position: service.hasCopies ? view.position : nil,
+      behindBytes: behind, reason: view.reason)
+    (shown.database, shown.commandsDone, shown.commandError) = (view.database, view.commandsDone, view.commandError)
+    shown.commandRuns = view.runsCommand
+    return shown
+  }
+
+  private func role(_ view: ServiceView, _ service: ServiceConfiguration) -> String {
+    switch view.role {
+    case .leader: "fenced"
+    case .follower where !service.hasCopies: "standby"
+    default: view.role.rawValue
+    }
+  }
+
+  private func reason(
+    _ view: ServiceView, of member: APIServiceMember, in service: APIService, _ configured: ServiceConfiguration
+  ) -> String {
+    var reasons = view.reason.isEmpty ? member.signInErrors(in: service) : [view.reason]
+    let percent = service.members.compactMap { $0.database?.copyProgress[member.name] }.first
+    if let hook = view.hook, hook != "check" { reasons.append("\(hook) runs" + (percent.map { ", at \($0) %" } ?? "")) }
+    if !reasons.isEmpty { return reasons.joined(separator: "; ") }
+    if !view.isFit { return "not fit to lead" }
+    if let leader = service.leader, configured.hasCopies, !view.isStreaming {
+      return "it does not stream from \(leader)"
+    }
+    if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) { return "it has promote: no" }
+    guard service.leader != nil else {
+      return member.counts == false ? "its data may lack acknowledged writes" : "waits for the lease"
+    }
+    return member.counts == false ? "its copy does not count yet" : "could take over"
+  }
+}

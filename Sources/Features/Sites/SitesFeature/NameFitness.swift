@@ -1,0 +1,49 @@
+// Whether this node has all that a name requires. Unlike a VIP, a name tells "not known yet" from "missing".
+
+internal import AgentKit
+internal import Control
+internal import Sites
+
+struct NameFitness {
+  let plan: SitePlan
+  let view: NodeView
+  let outside: [Requirement.Kind: RequirementAnswer]
+  /// The balancer has been away for too long to be merely unknown.
+  let lacksBalancer: Bool
+  /// By name: these count as met until their first result.
+  var trusted: [String: Set<Requirement.Kind>] = [:]
+
+  /// The cause is empty for a fit node.
+  func judge(_ name: DNSConfiguration.Name) -> (health: SiteHealth, cause: String) {
+    if view.isStopping { return (.stopping, "its agent is stopping") }
+    var doubt: String?
+    for (place, requirement) in name.requires.enumerated() {
+      guard let answer = answer(to: requirement.kind) else {
+        if trusted[name.name]?.contains(requirement.kind) == true { continue }
+        doubt = doubt ?? "\(requirement.words): not known yet"
+        continue
+      }
+      if !answer.met { return (.lacks(requirement: UInt8(place)), "\(requirement.words): \(answer.cause)") }
+    }
+    return doubt.map { (.unknown, $0) } ?? (.fit, "")
+  }
+
+  /// Nil while it is not known.
+  func answer(to kind: Requirement.Kind) -> RequirementAnswer? {
+    if kind.isOutside { return outside[kind] }
+    if lacksBalancer { return RequirementAnswer(met: false, cause: "the balancer does not run") }
+    guard view.balancerReady, let status = view.balancer else { return nil }
+    guard case .pool(let name, let atLeast) = kind else { return RequirementAnswer(met: true, cause: "") }
+    let names = view.switches.destinations(of: name, plan.listeners, plan.pools)
+    let pools = status.pools.filter { names.contains($0.name) }
+    guard pools.count == names.count else { return nil }
+    let short = pools.filter { $0.servingCount < atLeast }
+    let lacking = short.first { pool in
+      !pool.isBeingLookedUp && pool.servingCount + pool.servers.count { $0.state == .starting } < atLeast
+    }
+    if let lacking {
+      return RequirementAnswer(met: false, cause: lacking.requirementCause(isSwitch: lacking.name != name))
+    }
+    return short.isEmpty ? RequirementAnswer(met: true, cause: "") : nil
+  }
+}

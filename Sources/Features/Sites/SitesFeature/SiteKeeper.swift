@@ -1,0 +1,115 @@
+// The agent's handle on sites. `SiteLoop` works on a thread of its own, which starts with the first plan.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Settings
+internal import Synchronization
+
+final class SiteKeeper: AgentPart {
+  /// A plan with its open sockets.
+  struct Setup: Sendable {
+    let plan: SitePlan
+    let sockets: SiteSockets
+  }
+
+  let controls: any ChildControls
+  let events: EventLog
+  private let board: ConfigurationBoard
+  let wakeUp: WakeUp
+  /// Signalled when the other sites should be asked ahead of time.
+  let hurry: WakeUp
+  let updater: ZoneUpdater
+  let tenures: TenureStore
+  private let setup = Mutex<Setup?>(nil)
+  /// The setup of the start, until the agent runs.
+  private let first: Mutex<Setup?>
+  private let hasThread = Atomic(false)
+  private let answers = Mutex<[Requirement.Kind: RequirementAnswer]>([:])
+  private let failure = Mutex<String?>(nil)
+  private let published = Mutex<APIDNS?>(nil)
+
+  init(_ context: FeatureContext, first: Setup?) throws {
+    tenures = TenureStore(directory: context.stateDirectory)
+    (controls, events, board) = (context.controls, context.events, context.board)
+    wakeUp = try WakeUp()
+    hurry = try WakeUp()
+    updater = ZoneUpdater(user: context.plan.user, events: context.events)
+    self.first = Mutex(first)
+  }
+
+  /// Nil without `dns`.
+  var shown: APIDNS? {
+    get { published.withLock { $0 } }
+    set { published.withLock { $0 = newValue } }
+  }
+
+  var current: Setup? { setup.withLock { $0 } }
+
+  func start(_ agent: any RunningAgent) { take(first.withLock { $0.take() }) }
+  func stop() { take(nil) }
+  func hear(_ notice: ChildNotice) { if case .proofWanted = notice { hurry.signal() } }
+
+  func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    if let after = reload.configuration.dns, let obstacle = reload.before.dns?.obstacle(to: after) {
+      throw Refusal(.conflict, obstacle)
+    }
+    guard !reload.needsRestart else { return nil }
+    let warnings = reload.configuration.updateKeyWarnings
+    reload.configuration.warnings += warnings
+    reload.warnings += warnings
+    let next = try SitePlan(reload.loaded, node: reload.plan.node).map {
+      Setup(plan: $0, sockets: try SiteSockets($0, before: current?.sockets))
+    }
+    return PreparedReload(commit: { self.take(next) })
+  }
+
+  func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.get(Endpoints.dns) { _ in
+      if let shown = self.shown { return shown }
+      guard self.board.configuration.dns != nil else {
+        throw Refusal(.notFound, "the configuration has no sites and dns (see SITES.md)")
+      }
+      throw Refusal(.unavailable, "the link to the other sites does not run (see afloat status)")
+    }
+  }
+
+  func contribute(to sources: inout APISources) {
+    sources.dns = shown
+    sources.conditions += sources.dns?.conditions ?? []
+    sources.warn(.sitesWarning, .dns, failure.withLock { $0 })
+    sources.warn(.stateNotStored, .dns, tenures.warning)
+  }
+
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.sites(sources.dns) }
+
+  private func take(_ next: Setup?) {
+    let before = setup.withLock { exchange(&$0, with: next) }
+    let served = next?.sockets.ofNameServer
+    if before?.sockets.ofNameServer.raws != served?.raws { controls.setNameServer(served) }
+    wakeUp.signal()
+    guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
+    failure.withLock { $0 = nil }
+    let fail: @Sendable (any Error) -> Void = { [self] error in
+      let words = "the link to the other sites has ended: \(error); a reload starts it again"
+      events.record("warning", subject: "sites", cause: words, level: .warning)
+      failure.withLock { $0 = words }
+      shown = nil
+      hasThread.store(false, ordering: .relaxed)
+    }
+    do {
+      try Threads.start("sites") { [self] in
+        do { try SiteLoop(keeper: self).run() } catch { fail(error) }
+      }
+    } catch { fail(error) }
+  }
+
+  /// The latest results of scripts, files, processes and interfaces.
+  var outside: [Requirement.Kind: RequirementAnswer] { answers.withLock { $0 } }
+
+  func note(_ kind: Requirement.Kind, _ answer: RequirementAnswer) { answers.withLock { $0[kind] = answer } }
+  func keepAnswers(of kinds: Set<Requirement.Kind>) { answers.withLock { $0 = $0.filter { kinds.contains($0.key) } } }
+}

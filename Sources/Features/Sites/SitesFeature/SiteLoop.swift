@@ -1,0 +1,206 @@
+// The shell round `SiteNode`: datagrams in and out, this node's health in, and orders for the balancer out.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Cryptography
+internal import Kernel
+internal import Logging
+internal import Primitives
+internal import Sites
+internal import Synchronization
+
+final class SiteLoop {
+  /// Between two asks, however many questions wait for one.
+  static let shortestPause = TimeSpan.milliseconds(20)
+
+  private struct Running {
+    var setup: SiteKeeper.Setup
+    var node: SiteNode
+  }
+
+  private let keeper: SiteKeeper
+  private let poller: Poller
+  private var batch = ReplyBatch()
+  private var running: Running?
+  private var watch: (any RequirementWatching)?
+  private var news = SiteNews()
+  private var faults = LinkFaults()
+  private var patience = HealthPatience()
+  private var fitness: NameFitness?
+  /// A reload may bring another TSIG key under the same path.
+  private var planCount = 0
+  private var updateCount = 0
+  private var lookups: UInt64 = 0
+  private var lastOrders: [NameOrder] = []
+  private var lastAsk = Instant(nanoseconds: 0)
+  private var nextAsk = Instant(nanoseconds: 0)
+  private var nextPicture = Instant(nanoseconds: 0)
+
+  init(keeper: SiteKeeper) throws {
+    self.keeper = keeper
+    poller = try Poller(capacity: 8)
+    for raw in [keeper.wakeUp.descriptor.raw, keeper.hurry.descriptor.raw] {
+      try poller.add(raw, .read, token: UInt64(raw))
+    }
+  }
+
+  /// Runs as long as the process, so the other sites hear of a stop while the balancer finishes.
+  func run() throws {
+    defer { watch.take()?.stop() }
+    while true {
+      let count = poller.wait(timeout: running == nil ? nil : min(nextAsk, nextPicture) - Clock.boot)
+      let view = keeper.controls.view
+      observe(view)
+      var hasPlan = false
+      for raw in (0..<count).map({ Int32(poller.event($0).token) }) {
+        if raw == keeper.wakeUp.descriptor.raw {
+          hasPlan = true
+        } else if raw == keeper.hurry.descriptor.raw {
+          keeper.hurry.clear()
+          nextAsk = min(nextAsk, lastAsk + Self.shortestPause)
+        } else {
+          receive(raw)
+        }
+      }
+      if hasPlan {
+        try reconfigure()
+        observe(view)
+      }
+      if Clock.boot >= nextAsk { step(view) }
+      publish()
+    }
+  }
+
+  private func reconfigure() throws {
+    keeper.wakeUp.clear()
+    planCount += 1
+    func links(_ sockets: SiteSockets?) -> [Int32] { [sockets?.link, sockets?.member].compactMap { $0 } }
+    let (next, now) = (keeper.current, Clock.boot)
+    for raw in links(running?.setup.sockets) { poller.remove(raw) }
+    for raw in links(next?.sockets) { try poller.add(raw, .read, token: UInt64(raw)) }
+    let kinds = Set((next?.plan.dns.names ?? []).flatMap(\.requires).map(\.kind)).filter(\.isOutside)
+    if watch == nil, !kinds.isEmpty {
+      watch = try keeper.controls.watchRequirements { [keeper] in
+        keeper.note($0, $1)
+      }
+    }
+    watch?.watch(kinds)
+    keeper.keepAnswers(of: kinds)
+    patience.reload(from: running?.setup.plan, to: next?.plan)
+    (nextAsk, nextPicture) = (now, now)
+    guard let next else {
+      (running, fitness, news, keeper.shown) = (nil, nil, SiteNews(), nil)
+      return keeper.updater.want([], at: nil, epoch: [], isContested: false)
+    }
+    var random = SecureRandom()
+    var node = running?.node ?? SiteNode(next.plan.terms, boot: random.next() | 1, now: now)
+    node.configure(next.plan.terms, now: now)
+    if planCount == 1 {
+      node.restore(Dictionary(keeper.tenures.stored.map { (NameID($0), $1) }) { first, _ in first }, now: now)
+    }
+    running = Running(setup: next, node: node)
+  }
+
+  private func observe(_ view: NodeView) {
+    guard let plan = running?.setup.plan else { return }
+    let now = Clock.boot
+    var view = view
+    // The supervisor gives a hanging balancer ten seconds. Clients cannot wait that long, but a large reload may take one.
+    let waited = now - (keeper.controls.namesWaitSince ?? now)
+    if waited > max(plan.dns.deadAfter, .seconds(2)) { view.balancerReady = false }
+    let judged = patience.fitness(plan, view, keeper.outside, now: now)
+    fitness = judged
+    for (name, rule) in zip(plan.dns.names, plan.terms.names) {
+      let health = patience.health(of: name, judged, now: now)
+      running?.node.note(health, of: rule.id)
+    }
+    // Scripts must not outlive the agent.
+    if view.isStopping { watch.take()?.stop() }
+    running?.node.setSpeaker(plan.speaker(in: view) == plan.node, now: Clock.boot)
+    // An update that has reached the other name server proves as much as a resolver's question.
+    let (counted, updated) = (view.balancer?.dns?.lookups ?? 0, keeper.updater.shown?.sent ?? 0)
+    if counted > lookups || updated > updateCount { running?.node.noteLookup(now: now) }
+    (lookups, updateCount) = (counted, updated)
+  }
+
+  private func receive(_ raw: Int32) {
+    guard let plan = running?.setup.plan else { return }
+    for index in 0..<batch.receive(from: raw) {
+      let (datagram, source) = batch[index]
+      guard let message = plan.opened(datagram) else {
+        if let site = plan.peers.first(where: { $0.value.address == source.address })?.key {
+          faults.note("its datagrams are not signed with this site's dns.key", of: site, Clock.boot)
+        }
+        continue
+      }
+      // Members are answered on the members' socket, and other sites on the site's.
+      guard (message.from == plan.terms.own) == (raw == running?.setup.sockets.member) else { continue }
+      for reply in running?.node.receive(message, now: Clock.boot) ?? [] {
+        DatagramSocket.send(plan.sealed(reply), from: raw, to: source)
+      }
+    }
+  }
+
+  private func step(_ view: NodeView) {
+    guard let setup = running?.setup else { return }
+    let (plan, now) = (setup.plan, Clock.boot)
+    (lastAsk, nextAsk) = (now, now + plan.terms.interval)
+    for ask in running?.node.step(now: now) ?? [] {
+      if let peer = plan.peers[ask.to] {
+        let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
+        guard let refusal else { continue }
+        let own = plan.dns.localAddresses[0]
+        faults.note("\(own) \(refusal) (check that this machine has \(own), and dns.site)", of: ask.to, now)
+      } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
+        let target = Endpoint(address: speaker, port: plan.dns.linkPort)
+        DatagramSocket.send(plan.sealed(ask), from: raw, to: SocketAddress(target))
+      }
+    }
+  }
+
+  private func publish() {
+    guard let running, let fitness else { return }
+    let (plan, now) = (running.setup.plan, Clock.boot)
+    let standings = plan.terms.names.map { running.node.standing(of: $0, now: now) }
+    let orders = zip(plan.dns.names, standings).map { plan.order(for: $0, $1, fitness) }
+    let isNews = !orders.elementsEqual(lastOrders) {
+      ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo, $0.isWithheld) == (
+        $1.answer, $1.isBrief, $1.servesHere, $1.forwardTo, $1.isWithheld
+      )
+    }
+    let isDue = isNews || now >= nextPicture
+    guard isDue || orders.map(\.provenAt) != lastOrders.map(\.provenAt) else { return }
+    lastOrders = orders
+    if !orders.isEmpty { keeper.controls.setNames(orders) }
+    guard isDue else { return }
+    nextPicture = now + plan.terms.interval
+    let tenures = running.node.tenures
+    keeper.tenures.keep(plan.dns.names.reduce(into: [:]) { $0[$1.fullName] = tenures[NameID($1.fullName)] })
+    var shown = SitePicture(
+      plan: plan, node: running.node, fitness: fitness,
+      faults: faults, now: now
+    ).shown(standings, orders)
+    let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
+    keeper.updater.want(
+      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,
+      epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"],
+      isContested: !silent.isEmpty && plan.dns.whenSplit == .serve)
+    shown.updates = keeper.updater.shown
+    keeper.shown = shown
+    for event in news.take(shown) {
+      keeper.events.record(
+        event.kind, subject: event.subject, cause: event.cause, level: event.isBad ? .warning : .info)
+    }
+  }
+}
+
+/// Recent hints at why a site is silent.
+struct LinkFaults {
+  private var hints: [SiteID: (words: String, at: Instant)] = [:]
+
+  mutating func note(_ words: String, of site: SiteID, _ now: Instant) { hints[site] = (words, now) }
+  func hint(of site: SiteID, _ now: Instant) -> String? {
+    hints[site].flatMap { now - $0.at < .seconds(2) ? $0.words : nil }
+  }
+}

@@ -1,0 +1,145 @@
+// Sites and names in words, with the reason of every answer.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Sites
+
+struct SitePicture {
+  let plan: SitePlan
+  let node: SiteNode
+  let fitness: NameFitness
+  let faults: LinkFaults
+  let now: Instant
+
+  func shown(_ standings: [NameStanding], _ orders: [NameOrder]) -> APIDNS {
+    let dns = plan.dns
+    var shown = APIDNS(zone: dns.zone, site: dns.site, whenSplit: dns.whenSplit.rawValue)
+    shown.speaker = plan.speaker(in: fitness.view)?.text
+    shown.sites = dns.sites.map { site($0.name, $0.addresses) }
+    if let witness = dns.witness { shown.sites.append(site(DNSConfiguration.witnessName, [witness])) }
+    shown.names = zip(dns.names, zip(standings, orders)).map { name($0, $1.0, $1.1) }
+    shown.figures = fitness.view.balancer?.dns
+    return shown
+  }
+
+  private func site(_ name: String, _ addresses: [IPAddress]) -> APIDNS.Site {
+    var shown = APIDNS.Site(name: name, addresses: addresses.map(\.description))
+    shown.isWitness = name == DNSConfiguration.witnessName
+    guard name != plan.dns.site else {
+      shown.state = .here
+      return shown
+    }
+    let link = node.link(to: SiteID(name), now: now)
+    shown.state =
+      switch link.presence {
+      case .unknown: .unknown
+      case .heard: .heard
+      case .suspect: .suspect
+      case .silent: .silent
+      }
+    shown.rttMilliseconds = link.roundTrip.map(APISources.milliseconds)
+    shown.lastHeardMilliseconds = link.silence.map(APISources.milliseconds)
+    if let digest = link.digest {
+      // The low half covers the names, of which a witness has none.
+      if (digest ^ plan.terms.digest) >> 32 != 0 {
+        shown.fault = "its file has other sites, or another zone, when_split, witness or dead_after"
+      } else if digest != plan.terms.digest, !shown.isWitness, !plan.dns.isWitness {
+        shown.fault = "its file has other names, or another prefer, ttl, failback or last_resort for one"
+      }
+    } else if link.presence == .silent {
+      shown.fault =
+        faults.hint(of: SiteID(name), now) ?? "\(addresses[0]) does not answer on UDP port \(plan.dns.linkPort)"
+    }
+    return shown
+  }
+
+  private func name(_ name: DNSConfiguration.Name, _ standing: NameStanding, _ order: NameOrder) -> APIDNS.Name {
+    var shown = APIDNS.Name(name: name.name, fullName: name.fullName)
+    shown.candidates = standing.candidates.map { candidate($0, name, standing) }
+    shown.answer = plan.dns.target(of: order.answer, for: name)?.words ?? []
+    shown.ttlSeconds = shown.answer.isEmpty ? 0 : order.isBrief ? 1 : Int(name.ttl.milliseconds / 1_000)
+    if case .site(let site) = order.answer { shown.site = site }
+    if plan.dns.detours.contains(where: { $0.site == order.forwardTo && name.pools.contains($0.pool) }) {
+      shown.forwardedTo = order.forwardTo
+    }
+    let troubles = shown.candidates.filter { $0.health != .fit }.map(Self.words).joined(separator: "; ")
+    switch standing.answer {
+    case .active(let site):
+      let better = shown.candidates.prefix { $0.site != plan.name(of: site) }.map(Self.words)
+      shown.state = .served
+      let isHeard = standing.candidates.contains { $0.site == site && $0.presence.isHeard }
+      shown.reason =
+        !isHeard
+        ? "the third voter backs \(plan.name(of: site))"
+        : better.isEmpty ? "\(plan.name(of: site)) is preferred and fit" : better.joined(separator: "; ")
+    case .likely(let site):
+      let doubted = standing.candidates.first { $0.report.isActive }.map { plan.name(of: $0.site) }
+      shown.state = .served
+      shown.reason = doubted.map { "\($0) has missed signs of life" } ?? "\(plan.name(of: site)) is taking the name"
+    case .noneFit:
+      (shown.state, shown.reason) = (name.lastResort == nil ? .allDown : .lastResort, "no site is fit: \(troubles)")
+    case .waiting(let doubt): (shown.state, shown.reason) = (.waiting, words(doubt, troubles))
+    case .unknown(let doubt): (shown.state, shown.reason) = (.unknown, words(doubt, troubles))
+    }
+    return shown
+  }
+
+  private func words(_ doubt: NameStanding.Doubt, _ troubles: String) -> String {
+    switch doubt {
+    case .noSpeaker:
+      plan.speaker(in: fitness.view).map {
+        "\($0) speaks for this site, and does not answer on UDP port \(plan.dns.linkPort)"
+      }
+        ?? "no node holds VIP \(plan.dns.vip ?? ""), so none speaks for this site"
+    case .outvoted: "this site hears no other voter"
+    case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
+    case .suspect(let site): "\(plan.name(of: site)) has missed signs of life"
+    case .lease: "no site has the votes of a majority yet"
+    }
+  }
+
+  private func candidate(_ site: Candidate, _ name: DNSConfiguration.Name, _ standing: NameStanding) -> APIDNS.Candidate
+  {
+    var shown = APIDNS.Candidate(site: plan.name(of: site.site), health: .unfit)
+    shown.active = standing.answer == .active(site.site)
+    let own = site.site == plan.terms.own ? fitness.judge(name) : nil
+    switch site.report.health {
+    case _ where site.presence == .silent && own == nil:
+      (shown.health, shown.cause) = (.silent, "it does not answer on the link")
+    case .fit: shown.health = .fit
+    case .unknown:
+      (shown.health, shown.cause) = (
+        .unknown, site.presence.isHeard ? "its checks have not finished" : "there is no news of it"
+      )
+    case .stopping: shown.cause = "its agent is stopping"
+    case .outvoted: shown.cause = "it hears no other voter"
+    case .excluded: shown.cause = "its file does not have this name"
+    case .lacks(let place):
+      shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
+      if let own, own.health == site.report.health {
+        shown.cause = own.cause
+      } else if own != nil, !node.isSpeaker, let speaker = plan.speaker(in: fitness.view) {
+        shown.cause += " at \(speaker)"
+      }
+    }
+    if let waited = site.report.waited {
+      shown.failbackMilliseconds = name.failbackTime.map {
+        site.report.isDue ? 0 : APISources.milliseconds(max($0 - waited, .zero))
+      }
+    }
+    return shown
+  }
+
+  private static func words(_ candidate: APIDNS.Candidate) -> String {
+    switch candidate.health {
+    case .silent: "\(candidate.site) is silent"
+    case .unfit: "\(candidate.site) is unfit (\(candidate.cause))"
+    case .unknown: "the health of \(candidate.site) is not known (\(candidate.cause))"
+    case .fit:
+      candidate.failbackMilliseconds.map { "\(candidate.site) is fit, and takes the name back in \(Elapsed.words($0))" }
+        ?? "\(candidate.site) is fit, and does not take the name back"
+    }
+  }
+}

@@ -1,0 +1,48 @@
+// From the standing of a name to the balancer's order, and to the update of another name server.
+
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Sites
+
+extension SitePlan {
+  /// A lone server speaks for itself.
+  func speaker(in view: NodeView) -> NodeName? {
+    guard let vip = dns.vip else { return node }
+    return view.elector?.vips.first { $0.name == vip }?.holder
+  }
+
+  func order(for name: DNSConfiguration.Name, _ standing: NameStanding, _ fitness: NameFitness) -> NameOrder {
+    var order = NameOrder(name: name.name)
+    switch standing.answer {
+    case .active(let site): order.answer = .site(self.name(of: site))
+    case .likely(let site): (order.answer, order.isBrief) = (.site(self.name(of: site)), true)
+    case .noneFit(let site): order.answer = name.lastResort == nil ? .site(self.name(of: site)) : .lastResort
+    case .waiting: order.answer = .waiting
+    case .unknown: order.answer = .unknown
+    }
+    (order.servesHere, order.forwardTo) = (standing.servesHere, standing.forwardTo.map(self.name))
+    // A pool that is short of servers still does its best. A file or a script is the operator's word that this site must not serve.
+    order.isWithheld =
+      !standing.servesHere && standing.forwardTo == nil
+      && name.requires.contains { $0.kind.isOutside && fitness.answer(to: $0.kind)?.met == false }
+    (order.provenAt, order.until) = (standing.provenAt, standing.until)
+    order.proofTime = (standing.proofTime + SiteLoop.shortestPause) * 2
+    return order
+  }
+
+  /// Each name has one writer: the active site, or else the best site that is not silent.
+  func updates(_ standings: [NameStanding], _ orders: [NameOrder], silent: [String]) -> [ZoneUpdater.Record] {
+    zip(dns.names, zip(standings, orders)).map { name, outcome in
+      let target = dns.target(of: outcome.1.answer, for: name)
+      switch outcome.0.answer {
+      case .active(terms.own): return .init(name: name, target: target, isActive: true)
+      // A silent site may be serving behind a cut, and an error page here is no reason to risk that.
+      case .noneFit where name.lastResort == nil && !silent.isEmpty: return .init(name: name, target: nil)
+      case .noneFit where name.prefer.first(where: { !silent.contains($0) }) == dns.site:
+        return .init(name: name, target: target)
+      default: return .init(name: name, target: nil)
+      }
+    }
+  }
+}

@@ -1,0 +1,30 @@
+// Failover between sites by DNS: the link to the other sites, the name server's orders, and updates of other name servers.
+
+package import AgentKit
+internal import Control
+internal import DNSClient
+internal import Glibc
+internal import Settings
+
+package enum SitesFeature: Feature {
+  package static func prepare(_ start: inout PlannedStart) -> Builder {
+    start.configuration.warnings += start.configuration.updateKeyWarnings
+    let plan = SitePlan(start.loaded, node: start.plan.node)
+    return { context in
+      let first = try await openingPorts(context.logger) {
+        try plan.map { SiteKeeper.Setup(plan: $0, sockets: try SiteSockets($0, before: nil)) }
+      }
+      return [try SiteKeeper(context, first: first)]
+    }
+  }
+
+  package static func runIfChild(_ arguments: [String]) {
+    if arguments.count == 3, arguments[1] == UpdateProgram.command { exit(UpdateProgram.run(user: arguments[2])) }
+  }
+}
+
+extension Configuration {
+  var updateKeyWarnings: [String] {
+    (dns?.update?.keyFile).flatMap(ZoneUpdate.faultOfKey).map { ["dns.update: \($0)"] } ?? []
+  }
+}

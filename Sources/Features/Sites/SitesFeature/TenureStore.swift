@@ -1,0 +1,43 @@
+// The tenures of the site's names on the disk: STATE_DIR/sites.json. Writes happen on a queue, so a slow disk delays no lease.
+
+internal import AgentKit
+internal import Dispatch
+internal import FoundationEssentials
+internal import Kernel
+internal import Sites
+internal import Synchronization
+
+final class TenureStore: Sendable {
+  private struct File: Codable {
+    var format = 1
+    /// By full name.
+    var names: [String: Tenure]
+  }
+
+  let stored: [String: Tenure]
+  private let file: StateFile<File>
+  private let disk = DispatchQueue(label: "sites-file")
+  private let state: Mutex<(wanted: [String: Tenure], error: String?)>
+
+  init(directory: String) {
+    file = StateFile(directory + "/sites.json", onDamage: .reset)
+    let read = try? file.read()
+    stored = read?.value?.names ?? [:]
+    let fault =
+      read?.damage == nil ? nil : "\(file.path) is damaged, so this site has forgotten where its names were active"
+    state = Mutex((stored, fault))
+  }
+
+  var warning: String? { state.withLock { $0.error } }
+
+  func keep(_ names: [String: Tenure]) {
+    guard state.withLock({ exchange(&$0.wanted, with: names) }) != names else { return }
+    disk.async { [self] in
+      var fault: String?
+      do { try file.write(File(names: state.withLock { $0.wanted })) } catch {
+        fault = "a restart may move names, because their active sites are not stored: \(error)"
+      }
+      state.withLock { $0.error = fault }
+    }
+  }
+}

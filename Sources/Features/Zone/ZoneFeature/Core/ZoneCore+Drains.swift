@@ -1,0 +1,141 @@
+// Drains of the zone's servers. They stand in the register, and each core member reports on each of them apart, since one report
+// could not hold a thousand.
+
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+internal import Zone
+
+/// The core members' reports on the servers that have a drain.
+struct ServerReports {
+  /// With more drains than this, reports go out half as often.
+  static let fewCount = 32
+  static let perMessage = 16
+  /// A report names this many of a server's pools, the busy ones first.
+  static let maximumPoolCount = 8
+
+  /// By server and reporting member.
+  var received: [NodeName: [NodeName: DrainProgress.Received]] = [:]
+  var next = Instant(nanoseconds: 0)
+}
+
+extension ZoneCore {
+  func isServer(_ node: NodeName) -> Bool {
+    !plan.cluster.members.contains { $0.name == node } && zone.register[node] != nil
+  }
+
+  /// The servers of pools that name these nodes' addresses in the file.
+  func writtenEntries(of nodes: Set<NodeName>) -> [ServerName] {
+    (plan.balancer?.pools ?? []).filter { $0.labelled == nil }.flatMap { pool in
+      pool.servers.filter { $0.member.map(nodes.contains) ?? false }.map {
+        ServerName(pool: pool.name, server: $0.name)
+      }
+    }
+  }
+
+  /// Members whose agents do not report here. They may be dead, or may serve clients behind a partition.
+  var unheardMembers: [MemberConfiguration] {
+    plan.cluster.members.filter {
+      $0.name != plan.node && reports[$0.name].map({ Clock.monotonic - $0.at > DrainProgress.freshFor }) ?? true
+    }
+  }
+
+  /// Nil while this member hears a majority of the voters, or the core is too small to have one without all.
+  var isolation: String? {
+    let count = plan.cluster.members.count { $0.role != .observer }
+    let unheard = unheardMembers.filter { $0.role != .observer }.map(\.name.text)
+    guard count >= 3, 2 * unheard.count >= count else { return nil }
+    return "\(plan.node) does not hear \(unheard.shortList), which may go on sending it clients"
+  }
+
+  /// Nil if the drain is admitted.
+  func refusal(ofDrain node: NodeName, from origin: NodeName) -> Refusal? {
+    if let isolation {
+      let remedy =
+        origin == node
+        ? "this server reaches no member of a majority; a core member can override"
+        : "ask a member of the majority, or override"
+      return Refusal(ofDrain: node, isolation, advice: "\(remedy) with \(Refusal.drainOverride)")
+    }
+    if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
+      return Refusal(
+        ofDrain: node, "\(older) runs a version without zones, and would go on sending it clients",
+        advice: "upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain")
+    }
+    let core = zone.plan.reserved.names
+    let servers = zone.register.servers.filter {
+      !core.contains($0.name) && ($0.address.value != nil || $0.name == node)
+    }
+    return ServerAdmission(
+      servers: servers, shares: plan.drainShares, usualLimit: plan.maximumDraining, isOwnRequest: origin == node
+    )
+    .refusal(of: node, losses: drainView.losses(of: node, for: origin))
+  }
+
+  func progress(of node: NodeName) -> DrainProgress {
+    let older = membersWithoutZone
+    // A member counts while its agent speaks, even if its heartbeats do not arrive.
+    let members = members.filter { !older.contains($0.name) }.map { member in
+      let speaks = reports[member.name].map { Clock.monotonic - $0.at <= DrainProgress.freshFor } ?? false
+      return DrainProgress.Member(name: member.name, alive: member.alive || speaks, mayHold: member.mayHold)
+    }
+    return DrainProgress(
+      members: members, reports: serverReports.withLock { $0.received[node] } ?? [:], now: Clock.monotonic)
+  }
+
+  var drains: [NodeName: DrainIntent] { zone.state.drains }
+
+  func setDrain(_ intent: DrainIntent?, of node: NodeName) -> @Sendable () async -> [Unconfirmed] {
+    guard var server = zone.register[node] else { return { [] } }
+    server.drain.set(intent, zoneStamp)
+    let spread = record(RegisterPart(records: [server]))
+    return { await spread() + self.membersWithoutZone.map { Unconfirmed(node: $0) } }
+  }
+
+  func shareDrains(with peer: NodeName) {
+    let state = zone.state
+    send(RegisterPart(records: state.drains.keys.compactMap { state.register[$0] }), to: peer)
+  }
+
+  func report(
+    _ uses: [NodeReport.Server]?, of followed: [NodeName: DrainIntent], resetCounts: [String: Int], now: Instant
+  ) {
+    // A drain that has come during the step has no order yet, and would be reported as finished.
+    let (drains, node) = (zone.state.drains.filter { followed[$0.key] == $0.value }, plan.node)
+    let isDue = serverReports.withLock { reports in
+      reports.received = reports.received.filter { drains[$0.key] != nil }
+      guard !drains.isEmpty, now >= reports.next else { return false }
+      reports.next = now + .milliseconds(drains.count > ServerReports.fewCount ? 900 : 400)
+      return true
+    }
+    guard isDue else { return }
+    let byServer = uses.map { Dictionary(grouping: $0, by: \.member) }
+    let ages = Dictionary(grouping: cluster.drainClock.ages(now: now), by: \.node)
+    let all = drains.keys.map { name in
+      var report = NodeReport(node: node, intentsDigest: 0, draining: [name])
+      report.servers = byServer.map { Array($0[name, default: []].prefix(ServerReports.maximumPoolCount)) }
+      report.ended = resetCounts[name.text].map { [name.text: $0] }
+      report.clock = .init(unixNanoseconds: Clock.unixNanoseconds, drains: ages[name] ?? [])
+      serverReports.withLock { [report] in $0.received[name, default: [:]][node] = .init(report: report, at: now) }
+      return report
+    }
+    for start in stride(from: 0, to: all.count, by: ServerReports.perMessage) {
+      peers.send(Message.serverReports(Array(all[start...].prefix(ServerReports.perMessage))), to: nil)
+    }
+  }
+
+  func receive(serverReports all: [NodeReport], from peer: NodeName) {
+    let (now, drains) = (Clock.monotonic, zone.state.drains)
+    for report in all {
+      let ages = report.clock?.drains ?? []
+      guard let name = report.draining.first, let drain = drains[name],
+        ages.allSatisfy({ $0.sinceUnixNanoseconds == drain.sinceUnixNanoseconds })
+      else { continue }
+      cluster.update { $0.drainClock.hear(ages, now: now) }
+      serverReports.withLock { $0.received[name, default: [:]][peer] = .init(report: report, at: now) }
+    }
+  }
+}

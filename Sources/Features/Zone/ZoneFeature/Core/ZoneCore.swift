@@ -1,0 +1,154 @@
+// A core member's share in the zone: the register that all members keep alike, and its part in pools and in the status.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+internal import Zone
+
+final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
+  enum Message: Codable {
+    /// A part of the register of servers, to be merged.
+    case zone(RegisterPart)
+    /// Each report concerns the drain of the one server in its `draining`.
+    case serverReports([NodeReport])
+  }
+
+  enum Command: Codable, Sendable {
+    /// Merge this and put it on the disk.
+    case recordZone(RegisterPart)
+  }
+
+  let cluster: Cluster
+  let zone: ZoneKeeper
+  let serverReports = Mutex(ServerReports())
+  private let repairs = Mutex(RepairSchedule())
+
+  init(_ cluster: Cluster, store: ZoneStore) throws {
+    let (peers, controls) = (cluster.peers, cluster.controls)
+    let ports = ZoneKeeper.Ports(
+      spread: { peers.send(Message.zone($0), to: nil) }, record: { controls.record($0, subject: $1, cause: $2) },
+      registerChanged: cluster.refillPools)
+    zone = ZoneKeeper(ZonePlan(cluster.plan), store: store, wake: try WakeUp(), ports)
+    self.cluster = cluster
+  }
+
+  var drainView: DrainView { DrainView(cluster, registry: self) }
+
+  var zoneStamp: WriteStamp { WriteStamp(time: Clock.unixNanoseconds, author: plan.node) }
+
+  /// Members whose version knows no zone. Nothing of the zone waits for them.
+  var membersWithoutZone: [NodeName] { reports.filter { $0.value.report.zoneDigest == nil }.keys.sorted() }
+
+  /// `only`: the view is for this server's row alone.
+  func zoneView(only: NodeName? = nil) -> ZoneView {
+    let drained = zone.state.drains.keys.filter { $0 == only ?? $0 && progress(of: $0).blockers(of: $0).isEmpty }
+    return ZoneView(
+      desk: zone.desk, keyID: zone.plan.keys.ids[0], drained: Set(drained), pools: plan.balancer?.pools ?? [],
+      status: controls.view.balancer,
+      now: Clock.monotonic)
+  }
+
+  func servers(_ names: [String]) throws -> [ServerRecord] {
+    guard !names.isEmpty else { throw Refusal(.invalid, "name at least one server") }
+    let register = zone.register
+    return try Set(names).sorted().map { name in
+      if let record = NodeName(name).flatMap({ register[$0] }) { return record }
+      guard plan.cluster.members.contains(where: { $0.name.text == name }) else {
+        throw Refusal(.notFound, "there is no server \(name) (afloat members --all lists them)")
+      }
+      throw Refusal(.conflict, "\(name) is a core member: it stands in cluster.members of the configuration")
+    }
+  }
+
+  // MARK: Pools
+
+  var revision: UInt64 { zone.state.revision }
+  var hasServers: Bool { zone.register.count > 0 }
+
+  func fill(_ pools: [PoolConfiguration], _ cluster: ElectorConfiguration?, inUse: [LabelledPool: Set<String>])
+    -> [PoolConfiguration]
+  { ZonePools.fill(pools, from: zone.register, cluster, inUse: inUse) }
+
+  func hasLeavers(in pools: [PoolConfiguration]) -> Bool { ZonePools.haveLeavers(pools, zone.register) }
+
+  func orders(besides given: [ServerOrder], pools: [PoolConfiguration]) -> [ServerOrder] {
+    ZonePools.orders(besides: given, pools: pools, zone.state)
+  }
+
+  // MARK: Between core members
+
+  /// The part is in force here on return. The result spreads it, and returns the members that do not have it on their disk.
+  func record(_ part: RegisterPart) -> @Sendable () async -> [Unconfirmed] {
+    zone.merge(part)
+    return { [self] in
+      await cluster.steps.perform()
+      var pieces = part.pieces
+      let last = pieces.removeLast()
+      for piece in pieces { peers.send(Message.zone(piece), to: nil) }
+      async let fault = zone.write()
+      let missing = await peers.spread(Command.recordZone(last), except: membersWithoutZone)
+      return await (fault.map { [Unconfirmed(node: plan.node, fault: $0)] } ?? []) + missing
+    }
+  }
+
+  func send(_ part: RegisterPart, to peer: NodeName) {
+    guard !part.isEmpty else { return }
+    for piece in part.pieces { peers.send(Message.zone(piece), to: peer) }
+  }
+
+  func receive(_ event: PeerEvent) {
+    let peer = event.peer
+    switch event.kind {
+    case .connected: repairs.withLock { $0.connected(peer) }
+    case .report(let report):
+      guard let digest = report.zoneDigest else { return }
+      let register = zone.register
+      if repairs.withLock({ $0.isDue(peer, digest: digest, own: register.digest, now: Clock.monotonic) }) {
+        send(register.whole, to: peer)
+      }
+    case .message:
+      switch event.message(Message.self) {
+      case .zone(let part): zone.merge(part)
+      case .serverReports(let reports): receive(serverReports: reports, from: peer)
+      case nil: break
+      }
+    case .command:
+      guard case (.recordZone(let part), let reply)? = event.command(Command.self) else { return }
+      zone.merge(part)
+      reply.send(after: { [self] in
+        await cluster.steps.perform()
+        return await zone.write().map { .refusal(Refusal(.notStored, $0)) } ?? .recorded(digest: zone.register.digest)
+      })
+    case .disconnected: break
+    }
+  }
+
+  // MARK: The life cycle
+
+  func stop() async { await zone.stop() }
+  func follow(_ plan: SupervisorPlan) { zone.take(ZonePlan(self.plan)) }
+  func step(_ step: inout ClusterStep) { step.report.zoneDigest = zone.register.digest }
+
+  func prepare(_ reload: inout Reload) -> PreparedReload? {
+    if let elector = reload.plan.elector, let warning = zone.lockOut(by: elector) { reload.warnings.append(warning) }
+    return nil
+  }
+
+  func contribute(to sources: inout APISources) {
+    sources.warn(.zoneWarning, .zone, zone.warnings)
+    guard hasServers else { return }
+    let summary = zoneView().summary
+    sources.zone = summary
+    guard summary.silent > 0 else { return }
+    let names = summary.someSilent.map(\.name)
+    let list = (names + (summary.silent > names.count ? ["…"] : [])).joined(separator: ", ")
+    sources.conditions.append(
+      Condition(
+        .degraded, .serversUnreachable, .zone,
+        "\(summary.silent) of \(summary.total) servers \(summary.silent == 1 ? "is" : "are") silent: \(list)",
+        nodes: names))
+  }
+}

@@ -1,0 +1,266 @@
+// A core member's desk for servers, shared between the zone's thread and the rest of the agent. It carries the desk's effects out.
+// Before the first invitation it has no thread, port or file.
+
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Synchronization
+internal import Zone
+
+/// The zone at one moment, as far as pools and drains depend on it.
+struct ZoneState: Sendable {
+  /// Differs between states that differ.
+  let revision: UInt64
+  let register: ZoneRegister
+  let drains: [NodeName: DrainIntent]
+  /// Servers that pools without checks do without.
+  let out: Set<NodeName>
+
+  fileprivate init(_ desk: ZoneDesk, revision: UInt64) {
+    self.revision = revision
+    register = desk.register
+    let servers = desk.register.servers.filter { $0.drain.value != nil && !desk.reserved.names.contains($0.name) }
+    drains = servers.reduce(into: [:]) { $0[$1.name] = $1.drain.value }
+    out = Set(desk.roster.out.compactMap { desk.register.records[$0]?.name })
+  }
+}
+
+final class ZoneKeeper: Sendable {
+  struct Ports: Sendable {
+    var spread: @Sendable (RegisterPart) -> Void
+    var record: @Sendable (_ kind: String, _ subject: String, _ cause: String) -> Void
+    var registerChanged: @Sendable () -> Void
+  }
+  typealias Answer = @Sendable (Serial, ServerRequest, _ needsMajority: Bool) async -> CoreAnswer
+
+  /// Work for the zone's thread.
+  enum Call: Sendable {
+    case send(LineID, CoreMessage)
+    case inform(LineID)
+    case dismiss(LineID, Dismissal)
+    case reboot(LineID, AsyncStream<String?>.Continuation)
+    case take(ZonePlan)
+    case stop
+  }
+
+  private struct Shared {
+    var desk: ZoneDesk
+    var plan: ZonePlan
+    var revision: UInt64 = 0
+    var state: ZoneState?
+    var summary = EventSummary<ZoneDesk.Event>()
+    var twins: [NodeName: (address: IPAddress, until: Instant)] = [:]
+    var calls: [Call] = []
+    var answer: Answer?
+    var hasThread = false
+    /// The time at which changed verdicts of silence go to the disk.
+    var outDue: Instant?
+    var listenFault: String?
+  }
+
+  private static let outWriteDelay = TimeSpan.seconds(10)
+  private static let twinMemory = TimeSpan.seconds(30)
+
+  let wake: WakeUp
+  private let store: ZoneStore
+  private let ports: Ports
+  private let shared: Mutex<Shared>
+
+  init(_ plan: ZonePlan, store: ZoneStore, wake: consuming WakeUp, _ ports: Ports) {
+    self.wake = wake
+    self.store = store
+    self.ports = ports
+    let desk = ZoneDesk(
+      node: plan.node, register: store.first.register, out: store.first.out, reserved: plan.reserved,
+      now: Clock.monotonic)
+    shared = Mutex(Shared(desk: desk, plan: plan))
+  }
+
+  func start(answer: @escaping Answer) {
+    shared.withLock {
+      $0.answer = answer
+      startThreadIfNeeded(&$0)
+    }
+  }
+
+  func stop() async {
+    post(.stop)
+    _ = await write()
+  }
+
+  func take(_ plan: ZonePlan) {
+    shared.withLock {
+      guard $0.plan != plan else { return }
+      $0.plan = plan
+      $0.desk.reserved = plan.reserved
+      $0.revision += 1
+      post(.take(plan), &$0)
+    }
+  }
+
+  // MARK: Looking
+
+  var plan: ZonePlan { shared.withLock { $0.plan } }
+  var desk: ZoneDesk { shared.withLock { $0.desk } }
+  var register: ZoneRegister { shared.withLock { $0.desk.register } }
+
+  private var content: ZoneStore.Content {
+    shared.withLock { .init(register: $0.desk.register, out: $0.desk.roster.out) }
+  }
+
+  var state: ZoneState {
+    shared.withLock {
+      if let state = $0.state, state.revision == $0.revision { return state }
+      let state = ZoneState($0.desk, revision: $0.revision)
+      $0.state = state
+      return state
+    }
+  }
+
+  var warnings: [String] {
+    store.warnings
+      + shared.withLock { shared in
+        var lines = shared.twins.sorted { $0.key < $1.key }.prefix(5).map { Self.twinWords($0, $1.address) }
+        for name in shared.desk.reserved.names.sorted() where shared.desk.register[name] != nil {
+          lines.append("\(name) is a core member, and is still listed as a server (run afloat forget \(name))")
+        }
+        if let fault = shared.listenFault {
+          lines.append("servers cannot reach this member: \(fault) (see cluster.zone_port)")
+        }
+        if shared.desk.roster.mostAreSilent {
+          lines.append("most servers fell silent together, so the fault may be here: pools without checks keep them")
+        }
+        return lines
+      }
+  }
+
+  /// A warning if the keys of `next` would shut servers out.
+  func lockOut(by next: ElectorConfiguration) -> String? {
+    let ids = ZoneKeys(cluster: next.clusterName, clusterKeys: next.keys).ids
+    let names = register.servers.filter { !$0.facts.value.keyIDs.contains(where: ids.contains) }.map(\.name.text)
+      .sorted()
+    return names.isEmpty
+      ? nil
+      : "these servers need an earlier key of the cluster: \(names.shortList) (list it in cluster.key until they have connected)"
+  }
+
+  // MARK: Changing
+
+  func withDesk<Value, Fault>(_ work: (inout ZoneDesk) throws(Fault) -> Value) throws(Fault) -> Value
+  where Value: Sendable {
+    try shared.withLock { shared throws(Fault) in
+      let (digest, outCount) = (shared.desk.register.digest, shared.desk.roster.out.count)
+      defer {
+        for effect in shared.desk.takeEffects() { carryOut(effect, &shared) }
+        if shared.desk.roster.out.count != outCount {
+          shared.revision += 1
+          shared.outDue = shared.outDue ?? Clock.monotonic + Self.outWriteDelay
+        }
+        if shared.desk.register.digest != digest {
+          shared.revision += 1
+          store.writeSoon { self.content }
+          ports.registerChanged()
+          startThreadIfNeeded(&shared)
+        }
+      }
+      return try work(&shared.desk)
+    }
+  }
+
+  func merge(_ part: RegisterPart) { withDesk { $0.merge(part, now: Clock.monotonic) } }
+
+  /// Returns when the register is on the disk, or with the cause why it is not.
+  func write() async -> String? {
+    await withCheckedContinuation { done in store.write({ self.content }, done: { done.resume(returning: $0) }) }
+  }
+
+  /// Asks a server to restart its machine. Returns its refusal; a connection that ends instead of answering counts as a yes.
+  func reboot(_ name: NodeName) async -> String? {
+    let desk = desk
+    guard let line = desk.register[name].flatMap({ desk.line(of: $0.serial) }) else {
+      return "\(name) is not connected"
+    }
+    let (answers, answer) = AsyncStream.makeStream(of: String?.self)
+    post(.reboot(line, answer))
+    let timer = Task {
+      try await Task.sleep(for: .seconds(20))
+      answer.finish()
+    }
+    defer { timer.cancel() }
+    for await fault in answers { return fault }
+    return nil
+  }
+
+  private func carryOut(_ effect: ZoneDesk.Effect, _ shared: inout Shared) {
+    switch effect {
+    case .spread(let part): ports.spread(part)
+    case .dismiss(let line, let why): post(.dismiss(line, why), &shared)
+    case .inform(let line): post(.inform(line), &shared)
+    case .twin(let line, let name, let address):
+      post(.send(line, .warning(words: Self.twinWords(name, address))), &shared)
+      if shared.twins.updateValue((address, Clock.monotonic + Self.twinMemory), forKey: name) == nil {
+        ports.record("warning", name.text, Self.twinWords(name, address))
+      }
+    case .event(let event, let name):
+      guard shared.summary.tells(event, of: name.text, now: Clock.monotonic) else { return }
+      ports.record("zone_\(event.rawValue)", name.text, Self.cause(of: event, shared.desk.register[name]))
+    }
+  }
+
+  private static func cause(of event: ZoneDesk.Event, _ record: ServerRecord?) -> String {
+    switch event {
+    case .joined:
+      let labels = record?.labels.value.joined(separator: ", ") ?? ""
+      return
+        "at \(record?.address.value?.description ?? "no address"), \(labels.isEmpty ? "without labels" : "labelled \(labels)")"
+    case .moved: return "its address is now \(record?.address.value?.description ?? "unknown")"
+    case .left: return "its key is void"
+    case .silent: return "its reports do not arrive"
+    case .back: return "its reports arrive again"
+    }
+  }
+
+  private static func twinWords(_ name: NodeName, _ address: IPAddress) -> String {
+    "a second machine, at \(address), shows the key of \(name) and is refused (run afloat leave --force there; "
+      + "if the key was stolen, afloat forget \(name); if both are one machine, give it one source address towards the whole core)"
+  }
+
+  // MARK: The thread
+
+  private func startThreadIfNeeded(_ shared: inout Shared) {
+    guard !shared.hasThread, shared.desk.register.round > 0, let answer = shared.answer else { return }
+    do {
+      try Threads.start("zone") { [self, plan = shared.plan] in
+        do { try ZoneLoop(keeper: self, plan: plan, answer: answer).run() } catch { setListenFault("\(error)") }
+        self.shared.withLock { $0.hasThread = false }
+      }
+      shared.hasThread = true
+    } catch { shared.listenFault = "\(error)" }
+  }
+
+  func post(_ call: Call) { shared.withLock { post(call, &$0) } }
+
+  private func post(_ call: Call, _ shared: inout Shared) {
+    if case .stop = call { shared.answer = nil }
+    guard shared.hasThread else { return }
+    shared.calls.append(call)
+    if shared.calls.count == 1 { wake.signal() }
+  }
+
+  func takeCalls() -> [Call] { shared.withLock { exchange(&$0.calls, with: []) } }
+  func setListenFault(_ fault: String?) { shared.withLock { $0.listenFault = fault } }
+
+  func sweep(now: Instant) {
+    withDesk { $0.sweep(now: now) }
+    let summaries = shared.withLock {
+      if let due = $0.outDue, now >= due {
+        $0.outDue = nil
+        store.writeSoon { self.content }
+      }
+      $0.twins = $0.twins.filter { now < $0.value.until }
+      return $0.summary.takeSummaries(now: now)
+    }
+    for (event, words) in summaries { ports.record("zone_\(event.rawValue)", "zone", words) }
+  }
+}

@@ -1,0 +1,197 @@
+// Operators' and servers' requests that change the register. The actor keeps one change from overwriting another.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Cryptography
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+actor ZoneOrders: AgentPart, ClusterReading {
+  private static let longestInvitation = TimeSpan.seconds(366 * 86_400)
+
+  nonisolated let core: ZoneCore
+
+  init(_ core: ZoneCore) { self.core = core }
+
+  nonisolated var cluster: Cluster { core.cluster }
+  private var zone: ZoneKeeper { core.zone }
+
+  nonisolated func start(_ agent: any RunningAgent) {
+    core.zone.start { [drains = agent.drains] in await self.answer($1, of: $0, needsMajority: $2, drains) }
+  }
+
+  func invite(_ request: APIInviteRequest) async throws -> APIInviteAnswer {
+    let valid = request.validMilliseconds ?? 3_600_000
+    guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
+      throw Refusal(.invalid, "an invitation lasts from a second to a year")
+    }
+    let labels = try Self.checked(request.labels)
+    var part = RegisterPart()
+    // A round is a time, so a member that has missed a revocation still revokes above it.
+    let round = zone.register.round
+    part.round = request.revoke == true ? max(round + 1, Int(Clock.unixNanoseconds / 1_000_000_000)) : max(round, 1)
+    let end = (Clock.unixNanoseconds / 1_000_000 + valid + 999) / 1_000
+    let invitation = Invitation(
+      round: part.round, end: end, nonce: Hexadecimal.text(SecureRandom.bytes(6)), labels: labels)
+    var warnings = Self.words(await core.record(part)())
+    warnings += core.membersWithoutZone.map {
+      "\($0) runs a version without zones: it hears no server, and follows no server's drain"
+    }
+    let ends = APITime(unixNanoseconds: end * 1_000_000_000)
+    controls.record(
+      "zone_invited", subject: labels.isEmpty ? "zone" : labels.joined(separator: ","),
+      cause:
+        "until \(ends), by \(request.by ?? "an operator")\(request.revoke == true ? "; earlier invitations are void" : "")"
+    )
+    // This member is known to be up, so it comes first.
+    let core = zone.plan.core.sorted { $0.name == plan.node && $1.name != plan.node }.map(\.endpoint)
+    return APIInviteAnswer(
+      core: core.map { $0.port == ZoneTerms.usualPort ? $0.address.description : $0.description },
+      invitation: zone.plan.keys.token(for: invitation), ends: ends, warnings: warnings)
+  }
+
+  func label(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
+    guard !order.add.isEmpty || !order.remove.isEmpty else {
+      throw Refusal(.invalid, "name a label to add or to remove")
+    }
+    var records = try core.servers(order.names)
+    let before = Set(records.flatMap(\.labels.value))
+    for index in records.indices {
+      let labels = try Self.checked(records[index].labels.value.filter { !order.remove.contains($0) } + order.add)
+      records[index].labels.set(labels, core.zoneStamp)
+    }
+    let missing = await core.record(RegisterPart(records: records))()
+    let change = (order.add.map { "+\($0)" } + order.remove.map { "-\($0)" }).joined(separator: " ")
+    controls.record(
+      "zone_labelled", subject: order.names.shortList, cause: "\(change), by \(order.by ?? "an operator")")
+    var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
+    warnings += emptiedPools(by: before) + Self.words(missing)
+    if missing.contains(where: { $0.fault == nil }) {
+      warnings.append("a later change of these servers' labels on such a member replaces this one")
+    }
+    return APIZoneAnswer(names: records.map(\.name.text), warnings: warnings)
+  }
+
+  func forget(_ order: APIZoneOrder) async throws -> APIZoneAnswer {
+    let records = try core.servers(order.names)
+    let names = records.map(\.name)
+    let ends = zone.register.ending(names, at: Clock.unixNanoseconds)
+    let kept = try await keepOutOfPools(names)
+    let missing = await core.record(ends)()
+    if let by = order.by { controls.record("zone_forgotten", subject: order.names.shortList, cause: "by \(by)") }
+    // A new machine of the same name must not inherit orders.
+    let pools = Set((plan.balancer?.pools ?? []).filter { $0.labelled != nil }.map(\.name))
+    let ordered = DrainOrders.serverOrders(intents).filter {
+      pools.contains($0.pool) && order.names.contains($0.server)
+    }
+    let keys = try ordered.flatMap {
+      [try IntentKey.server($0.server, of: $0.pool), try .weight(of: $0.server, of: $0.pool)]
+    }
+    try await cluster.overrides.update { [author = plan.node] intents in
+      for key in keys where intents.value(of: key) != nil { try intents.set(key, to: nil, author: author) }
+    }
+    return APIZoneAnswer(
+      names: names.map(\.text),
+      warnings: kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))
+  }
+
+  /// Warnings about the pools of these labels that have no server without a drain left.
+  private func emptiedPools(by labels: Set<String>) -> [String] {
+    let unserved = labels.subtracting(zone.register.servers.filter { $0.drain.value == nil }.flatMap(\.labels.value))
+    return (plan.balancer?.pools ?? []).filter { unserved.contains($0.labelled?.label ?? "") }.map {
+      "pool \($0.name) has no server left for its clients"
+    }
+  }
+
+  /// A drain ends with its server's record. Pools that name the machine's address must not send it clients again. Returns warnings.
+  private func keepOutOfPools(_ names: [NodeName]) async throws -> [String] {
+    let entries = core.writtenEntries(of: Set(names).intersection(zone.state.drains.keys))
+    guard !entries.isEmpty else { return [] }
+    let intents = try await cluster.overrides.update { [author = plan.node] intents in
+      for entry in entries { try intents.setServer(.maint, entry.server, of: entry.pool, author: author) }
+    }
+    _ = await cluster.overrides.spread(intents.part(of: try entries.map { try .server($0.server, of: $0.pool) }))
+    return entries.map { entry in
+      let name = "\(entry.pool)/\(entry.server)"
+      controls.record("server_ordered", subject: name, cause: "maint, since its machine has left the zone with a drain")
+      return "\(name) stands in the file, and stays out of its pool until afloat server \(name) ready"
+    }
+  }
+
+  /// `serial` is proved, and nothing else in the request names a node.
+  private func answer(_ request: ServerRequest, of serial: Serial, needsMajority: Bool, _ drains: any DrainControl)
+    async -> CoreAnswer
+  {
+    if needsMajority, core.isolation != nil { return .isolated }
+    do {
+      let register = zone.register
+      guard register.counts(serial), let record = register.records[serial] else {
+        throw Refusal(.notFound, Dismissal.unknown.description)
+      }
+      let name = record.name
+      switch request {
+      case .drain(var request):
+        guard request.node == nil, request.force != true else {
+          throw Refusal(
+            .conflict, "a server can only drain itself, and only within the rules (run this on a core member)")
+        }
+        request.node = name.text
+        request.by = Self.user(request.by)
+        return .drained(answer: try await drains.drain(request, from: name))
+      case .undrain(let by):
+        var answer = try await drains.undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name)
+        if core.isolation != nil {
+          let unheard = core.unheardMembers.map(\.name.text).shortList
+          answer.unwritten.append("warning: \(plan.node) does not hear \(unheard), where \(name) may still be drained")
+        }
+        return .undrained(answer: answer)
+      case .leave:
+        let warnings = try await forget(APIZoneOrder(names: [name.text])).warnings
+        return .left(warnings: warnings.isEmpty ? nil : warnings)
+      case .show:
+        return .shown(
+          server: core.zoneView(only: name).rows([record])[0], drain: core.drainView.drains(only: name).first)
+      }
+    } catch {
+      // A drain that waits for its turn may be the first to notice a partition.
+      if case .drain = request, needsMajority, core.isolation != nil { return .isolated }
+      return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)")
+    }
+  }
+
+  /// A server's word on its user cannot name another node.
+  private static func user(_ claimed: String?) -> String {
+    let text = ServerMessage.printable(claimed ?? "", limit: 64).filter { $0 != "@" }
+    return text.isEmpty ? "an operator" : text
+  }
+
+  private static func checked(_ labels: [String]) throws -> [String] {
+    let labels = Set(labels).sorted()
+    if let bad = labels.first(where: { !NodeName.isValid($0) }) {
+      throw Refusal(
+        .invalid, "\"\(bad)\" cannot be a label (1 to 63 letters, digits and - _ . are allowed, as in app or rack-4)")
+    }
+    guard !labels.contains(ZoneTerms.coreLabel) else {
+      throw Refusal(.invalid, "the label \(ZoneTerms.coreLabel) stands for the members of the file")
+    }
+    guard labels.count <= ServerRecord.maximumLabelCount,
+      labels.joined().utf8.count <= ServerRecord.maximumLabelByteCount
+    else {
+      throw Refusal(
+        .invalid,
+        "a server has at most \(ServerRecord.maximumLabelCount) labels, of \(ServerRecord.maximumLabelByteCount) characters in all"
+      )
+    }
+    return labels
+  }
+
+  private static func words(_ missing: [Unconfirmed]) -> [String] {
+    missing.map { one in
+      one.fault.map { "\(one.node) has it in memory only: \($0)" }
+        ?? "\(one.node) was not reached, and learns of it when it is"
+    }
+  }
+}

@@ -1,0 +1,100 @@
+// The register on the disk (STATE_DIR/zone.json). Writes have a queue of their own, and one write serves all changes before it.
+
+internal import AgentKit
+internal import Dispatch
+internal import FoundationEssentials
+internal import Kernel
+internal import Synchronization
+internal import Zone
+
+final class ZoneStore: Sendable {
+  struct Content: Sendable {
+    var register = ZoneRegister()
+    /// This member's own verdict, so that its restart sends no client to servers that are long dead.
+    var out: Set<Serial> = []
+  }
+
+  private struct Document: Codable {
+    var format = 1
+    var register: RegisterPart
+    var out: [Serial]?
+  }
+  private struct State {
+    var written: (digest: UInt64, out: Set<Serial>)
+    var waiting: [@Sendable (String?) -> Void] = []
+    var fault: String?
+    var isPlanned = false
+  }
+
+  /// As it was read at the start.
+  let first: Content
+  private let file: StateFile<Document>
+  private let readFault: String?
+  /// False while the path holds a file that could be neither read nor put aside.
+  private let mayWrite: Bool
+  private let state: Mutex<State>
+  private let queue = DispatchQueue(label: "zone")
+
+  /// A damaged file is put aside, and the register stays empty until a peer's arrives.
+  init(directory: String) {
+    let file = StateFile<Document>(directory + "/zone.json", onDamage: .setAside(alsoIfUnreadable: true))
+    var content = Content()
+    var damage: StateFileError?
+    do {
+      let document: Document?
+      (document, damage) = try file.read()
+      if let document {
+        content.register.merge(document.register)
+        content.out = Set(document.out ?? [])
+      }
+    } catch { damage = error }
+    mayWrite = damage?.renameError == nil
+    readFault = damage.map {
+      "the register of servers could not be read (\($0)); it is kept as "
+        + "\($0.renameError == nil ? file.asidePath : file.path), and this member takes the register of the others"
+    }
+    self.file = file
+    first = content
+    state = Mutex(State(written: (content.register.digest, content.out)))
+  }
+
+  var warnings: [String] {
+    let unwritten = state.withLock { $0.fault }.map { "the register of servers is in memory only: \($0)" }
+    return [readFault, unwritten].compactMap { $0 }
+  }
+
+  /// `done` gets the cause if the disk has refused.
+  func write(_ content: @escaping @Sendable () -> Content, done: @escaping @Sendable (String?) -> Void) {
+    state.withLock { $0.waiting.append(done) }
+    queue.async {
+      let waiting = self.state.withLock { exchange(&$0.waiting, with: []) }
+      guard !waiting.isEmpty else { return }
+      let fault = self.write(content())
+      for done in waiting { done(fault) }
+    }
+  }
+
+  /// For changes that nobody waits for. It tries until the disk takes them.
+  func writeSoon(_ content: @escaping @Sendable () -> Content, milliseconds: Int = 500) {
+    guard !state.withLock({ exchange(&$0.isPlanned, with: true) }) else { return }
+    queue.asyncAfter(deadline: .now() + .milliseconds(milliseconds)) {
+      self.state.withLock { $0.isPlanned = false }
+      if self.write(content()) != nil { self.writeSoon(content, milliseconds: 5_000) }
+    }
+  }
+
+  private func write(_ content: Content) -> String? {
+    let mark = (content.register.digest, content.out)
+    guard state.withLock({ $0.written != mark }) else { return nil }
+    var fault = mayWrite ? nil : "\(file.path) cannot be read (repair or remove it, then restart the agent)"
+    do {
+      let document = Document(register: content.register.whole, out: content.out.sorted())
+      if mayWrite { try file.write(document) }
+    } catch { fault = "\(error)" }
+    state.withLock {
+      $0.fault = fault
+      if fault == nil { $0.written = mark }
+    }
+    return fault
+  }
+}

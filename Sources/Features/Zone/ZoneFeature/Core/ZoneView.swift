@@ -1,0 +1,105 @@
+// The zone as the API shows it: a summary, and rows in pages. Values in, values out.
+
+internal import APIModel
+internal import Control
+internal import Primitives
+internal import Zone
+
+struct ZoneFilter: Sendable {
+  var label: String?
+  var state: APIZoneServer.State?
+  var oldKey = false
+  var nameStart = ""
+  var after = ""
+  var limit = APIZonePage.defaultLimit
+}
+
+struct ZoneView: Sendable {
+  var desk: ZoneDesk
+  /// Of the cluster's first key.
+  var keyID: String
+  var drained: Set<NodeName>
+  var pools: [PoolConfiguration]
+  var status: BalancerStatus?
+  var now: Instant
+
+  var summary: APIZoneSummary {
+    var summary = APIZoneSummary()
+    var silent: [ServerRecord] = []
+    for record in desk.register.servers {
+      switch state(of: record) {
+      case .alive: summary.alive += 1
+      case .starting: summary.starting += 1
+      case .draining: summary.draining += 1
+      case .drained: summary.drained += 1
+      case .silent: silent.append(record)
+      }
+      if hasOldKey(record) { summary.oldKey += 1 }
+      for label in record.labels.value { summary.labels[label, default: 0] += 1 }
+    }
+    summary.silent = silent.count
+    summary.someSilent = rows(Array(silent.sorted { $0.name < $1.name }.prefix(APIZoneSummary.maximumNamedCount)))
+    return summary
+  }
+
+  func page(_ filter: ZoneFilter) -> APIZonePage {
+    let chosen = desk.register.servers.filter { record in
+      record.name.text.hasPrefix(filter.nameStart) && record.name.text > filter.after
+        && filter.label.map { record.labels.value.contains($0) } ?? true
+        && filter.state.map { $0 == state(of: record) } ?? true && (!filter.oldKey || hasOldKey(record))
+    }
+    let page = Array(chosen.sorted { $0.name < $1.name }.prefix(filter.limit))
+    return APIZonePage(
+      summary: summary, servers: rows(page), next: page.count < chosen.count ? page.last?.name.text : nil)
+  }
+
+  func rows(_ records: [ServerRecord]) -> [APIZoneServer] {
+    guard !records.isEmpty else { return [] }
+    let states = poolStates(of: Set(records.map(\.name)))
+    return records.map { record in
+      var row = APIZoneServer(
+        name: record.name.text, labels: record.labels.value, state: state(of: record),
+        joined: APITime(unixNanoseconds: record.joined))
+      let presence = desk.roster[record.serial]
+      row.address = record.address.value?.description
+      row.heard = presence?.state == .heard
+      row.lastHeardMilliseconds = presence?.lastHeard.map { Double((now - $0).milliseconds) }
+      row.version = record.facts.value.version
+      row.oldKey = hasOldKey(record)
+      row.pools = states[record.name] ?? [:]
+      // The balancer follows the register a moment later.
+      for pool in pools where row.pools[pool.name] == nil && row.address != nil {
+        if let label = pool.labelled?.label, row.labels.contains(label) { row.pools[pool.name] = .starting }
+      }
+      return row
+    }
+  }
+
+  private func poolStates(of names: Set<NodeName>) -> [NodeName: [String: APIServer.State]] {
+    var states: [NodeName: [String: APIServer.State]] = [:]
+    for pool in pools {
+      var owners: [String: NodeName] = [:]
+      for server in pool.servers {
+        if let member = server.member, names.contains(member) { owners[server.name] = member }
+      }
+      guard !owners.isEmpty else { continue }
+      for server in status?.pools.first(where: { $0.name == pool.name })?.servers ?? [] {
+        if let owner = owners[server.name] {
+          states[owner, default: [:]][pool.name] = APIServer.State(rawValue: server.state.rawValue)
+        }
+      }
+    }
+    return states
+  }
+
+  private func hasOldKey(_ record: ServerRecord) -> Bool { !record.facts.value.keyIDs.contains(keyID) }
+
+  private func state(of record: ServerRecord) -> APIZoneServer.State {
+    if record.drain.value != nil { return drained.contains(record.name) ? .drained : .draining }
+    switch desk.roster[record.serial]?.state {
+    case .heard: return .alive
+    case .awaited, nil: return .starting
+    case .silent, .out: return .silent
+    }
+  }
+}

@@ -1,0 +1,117 @@
+// Turns a request into a rolling run, and refuses one that cannot work before any node is drained.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Cryptography
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+extension RollingCluster {
+  /// Each running command has a thread.
+  private static let maximumParallel = 100
+  private static let usualRollingTimeout = TimeSpan.seconds(600)
+  private static let longestRollingTimeout = TimeSpan.seconds(86_400)
+
+  func planRolling(_ request: APIRollingRequest, _ control: any DrainControl) async throws -> (
+    StoredRolling, warnings: [String]
+  ) {
+    let reboots = request.reboot == true
+    guard reboots == (request.command == nil) else { throw Refusal(.invalid, "a run has either reboot or a command") }
+    let parallel = request.parallel ?? 1
+    guard (1...Self.maximumParallel).contains(parallel) else {
+      throw Refusal(.invalid, "parallel is 1 to \(Self.maximumParallel)")
+    }
+    let timeout = request.timeoutMilliseconds ?? Self.usualRollingTimeout.milliseconds
+    // Every drain of a server in a pool takes `DrainProgress.quietFor`, and a report on top.
+    guard (5_000...Self.longestRollingTimeout.milliseconds).contains(timeout) else {
+      throw Refusal(.invalid, "the timeout is 5 s to 24 h")
+    }
+    let environment = ["PATH": RollingProgram.usualPath].merging(request.environment ?? [:]) { $1 }
+    let command = request.command.map {
+      RollingProgram(words: $0, folder: request.folder ?? "/", environment: environment)
+    }
+    if let obstacle = command?.obstacle { throw Refusal(.invalid, obstacle) }
+    let targets = try targets(of: request)
+    let stored = StoredRolling(
+      id: Hexadecimal.text(SecureRandom.bytes(4)), action: command?.words.first ?? "reboot", by: request.by ?? "root",
+      startedUnixNanoseconds: Clock.unixNanoseconds, command: command,
+      record: RollingRecord(
+        node: plan.node, targets: targets, reboots: reboots, parallel: parallel, timeout: .milliseconds(timeout)))
+    return (stored, try await preflight(stored.record, control))
+  }
+
+  private func targets(of request: APIRollingRequest) throws -> [RollingTarget] {
+    let names = request.nodes ?? []
+    guard names.isEmpty != (request.label == nil) else { throw Refusal(.invalid, "a run has either a label or nodes") }
+    let members = plan.cluster.members.map { RollingTarget(name: $0.name, serial: nil) }
+    if request.label == ZoneTerms.coreLabel { return members }
+    if let label = request.label {
+      let found = zone.register.servers.filter { $0.labels.value.contains(label) && core.isServer($0.name) }
+      guard !found.isEmpty else {
+        throw Refusal(.notFound, "no server has the label \(label) (afloat members --all lists them)")
+      }
+      return found.sorted { $0.name < $1.name }.map { RollingTarget(name: $0.name, serial: $0.serial) }
+    }
+    var seen: Set<String> = []
+    return try names.filter { seen.insert($0).inserted }.map { name in
+      if let member = members.first(where: { $0.name.text == name }) { return member }
+      let server = try core.servers([name])[0]
+      return RollingTarget(name: server.name, serial: server.serial)
+    }
+  }
+
+  /// Returns warnings.
+  private func preflight(_ record: RollingRecord, _ control: any DrainControl) async throws -> [String] {
+    let drains = allDrains
+    let free = record.targets.filter { drains[$0.name] == nil }
+    let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
+    guard let first = free.first else {
+      throw Refusal(
+        .conflict, "every node of the run has a drain already: \(taken.shortList) (afloat undrain ends one)")
+    }
+    if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
+      throw Refusal(.conflict, "\(older) runs a version that follows no server's drain (upgrade it first)")
+    }
+    for target in free where target.serial == nil {
+      guard members.contains(where: { $0.name != target.name && $0.mayHold }) else {
+        throw Refusal(.conflict, "\(target.name) cannot be drained: no other member may hold its VIPs")
+      }
+      try keepMajority(without: target.name)
+    }
+    let silent = free.filter { life(of: $0) == nil }
+    if let target = silent.first(where: { record.reboots || $0.serial == nil }) {
+      throw Refusal(
+        .conflict, "the agent of \(target.name) is not heard (start it, or drain the node so that the run skips it)")
+    }
+    if record.reboots, let target = free.first(where: { life(of: $0)?.boot == nil }) {
+      throw Refusal(.conflict, "\(target.name) tells no boot id, so its reboot could not be seen (upgrade it first)")
+    }
+    var warnings = poolWarnings(Set(free.map(\.name)))
+    warnings += core.unheardMembers.map { "\($0.name) is not heard: if it still runs, its clients are not drained" }
+    if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(taken.shortList)") }
+    if !silent.isEmpty {
+      warnings.append("the run stops at a node that stays silent: \(silent.map(\.name.text).shortList)")
+    }
+    do { _ = try await control.drain(APIDrainRequest(node: first.name.text, check: true), from: plan.node) } catch {
+      warnings.append("the run has to wait: \(Self.withoutOverride(error))")
+    }
+    return warnings
+  }
+
+  private func poolWarnings(_ names: Set<NodeName>) -> [String] {
+    var warnings: [String] = []
+    for pool in plan.balancer?.pools ?? [] {
+      let owners = Set(pool.servers.map(\.member))
+      guard names.contains(where: { owners.contains($0) }) else { continue }
+      if owners.count == 1 {
+        warnings.append("pool \(pool.name) has a single node, so its clients are not served meanwhile")
+      }
+      if case .none = pool.check.kind {
+        warnings.append("pool \(pool.name) has no checks, so the run cannot see a broken server")
+      }
+    }
+    return warnings
+  }
+}

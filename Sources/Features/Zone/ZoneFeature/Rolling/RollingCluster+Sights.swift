@@ -1,0 +1,130 @@
+// Gathers the evidence on the targets of a rolling run from the register, the elector and the reports of all core members.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+extension RollingCluster {
+  func sights(of targets: [RollingTarget], author: String) -> [NodeName: RollingSight] {
+    let drains = allDrains
+    var sights: [NodeName: RollingSight] = [:]
+    for target in targets {
+      var sight = sight(of: target)
+      if let drain = drains[target.name] {
+        let other = drain.reason.isEmpty ? drain.by : "somebody else (\(drain.reason))"
+        sight.drain = isDrain(drain, by: author) ? .ours : .foreign(by: other)
+      }
+      sights[target.name] = sight
+    }
+    return sights
+  }
+
+  /// Nil while its agent is silent.
+  func life(of target: RollingTarget) -> (heardAt: Instant, boot: String?)? {
+    guard let serial = target.serial else {
+      guard let received = reports[target.name], Clock.monotonic - received.at <= DrainProgress.freshFor else {
+        return nil
+      }
+      return (received.at, received.report.boot == "" ? nil : received.report.boot)
+    }
+    let desk = zone.desk
+    guard desk.line(of: serial) != nil, let presence = desk.roster[serial], !presence.isSilent,
+      let heardAt = presence.lastHeard
+    else { return nil }
+    let boot = desk.register[target.name]?.facts.value.boot
+    return (heardAt, boot == "" ? nil : boot)
+  }
+
+  private func sight(of target: RollingTarget) -> RollingSight {
+    let name = target.name
+    let isCore = plan.cluster.members.contains { $0.name == name }
+    var sight = RollingSight()
+    sight.hasLeft = target.serial == nil ? !isCore : isCore || zone.register[name]?.serial != target.serial
+    let life = life(of: target)
+    (sight.heardAt, sight.boot) = (life?.heardAt, life?.boot)
+    let progress = core.drainView.progress(of: name)
+    sight.blocker = progress.blockers(of: name).first.map {
+      "\($0.name)\($0.kind == .node ? "" : " on \($0.node)"): \($0.detail)"
+    }
+    if !isCore, let isolation = core.isolation { sight.blocker = isolation }
+    // The other servers of a pool may have failed since the drain was admitted.
+    if target.phase == .draining, sight.blocker == nil, let balancer = plan.balancer,
+      let status = controls.view.balancer
+    {
+      let losses = PoolLoss.losses(
+        of: name, balancer, status, intents: intents, drains: allDrains, isDrained: true)
+      sight.isNeeded = losses.contains { $0.isOutage && !$0.missing.isEmpty }
+    }
+    addChecks(of: name, progress, to: &sight)
+    if target.phase == .undraining { sight.idleCause = idleCause(of: name) }
+    guard isCore else { return sight }
+    sight.ailment = ailment(ofMember: name) ?? sight.ailment
+    sight.settling = (plan.cluster.longestLease ?? .zero) * 2
+    if bindsOfVIPs?.isEmpty == false, plan.cluster.members.count > 1 {
+      sight.settling = max(sight.settling, ListenerProbe.firstVerdict)
+    }
+    // Another voter may have failed since the drain was admitted.
+    do { try keepMajority(without: name) } catch { sight.blocker = "\(error)" }
+    return sight
+  }
+
+  private func addChecks(of node: NodeName, _ progress: DrainProgress, to sight: inout RollingSight) {
+    let ordered = intents.servers
+    for member in progress.members where member.alive {
+      guard let received = progress.reports[member.name], progress.now - received.at <= DrainProgress.freshFor,
+        received.report.draining.contains(node), let servers = received.report.servers
+      else {
+        sight.ailment = "the balancer of \(member.name) does not report on it"
+        continue
+      }
+      // Older versions tell nothing of checks, and a run may be their upgrade.
+      guard !core.membersWithoutZone.contains(member.name) else { continue }
+      for server in servers
+      where server.member == node && ordered[ServerName(pool: server.pool, server: server.server)] != .maint {
+        sight.checks.append(
+          ("\(server.pool)/\(server.server) on \(member.name)", server.passedAgo.map { received.at - $0 }))
+      }
+    }
+  }
+
+  private func ailment(ofMember node: NodeName) -> String? {
+    guard let report = reports[node]?.report, report.vipsHeld != nil else { return "its elector does not run" }
+    guard report.servers != nil else { return "its balancer does not run" }
+    guard let elector = controls.view.elector,
+      elector.members.contains(where: { $0.name == node && $0.state == .alive })
+    else {
+      return "its heartbeats are not heard"
+    }
+    if let voters = elector.voters, voters.missing > 0 || (voters.silent + voters.uncounted).contains(node) {
+      return "it does not vote"
+    }
+    for (service, view) in parts(of: node) where service.hasCopies && view?.phase != .leading {
+      guard view?.role == .follower, view?.isStreaming == true else {
+        return "its copy of \(service.name) does not follow"
+      }
+    }
+    // The run itself may remove a listener, so only a gap in the pools counts.
+    if let serving = report.network?.serving, !serving.deadPools.isEmpty, let gap = serving.gap { return gap }
+    return cluster.state.suspicions[node]
+  }
+
+  private func idleCause(of node: NodeName) -> String? {
+    if plan.balancer != nil, controls.view.balancer == nil { return "the balancer of \(plan.node) does not report" }
+    let down = serversDown(of: node)
+    if let words = down.words.first { return words }
+    if down.isPassing || reports[node]?.report.draining.contains(node) == true { return "its drain is still in force" }
+    return parts(of: node).first { $0.view?.isFit != true && $0.view?.phase != .leading }.map {
+      "it could not lead \($0.service.name)"
+    }
+  }
+
+  /// Empty for nodes that never lead.
+  private func parts(of node: NodeName) -> [(service: ServiceConfiguration, view: ServiceView?)] {
+    guard plan.cluster.members.contains(where: { $0.name == node && $0.role == .voter }) else { return [] }
+    return plan.services.map { service in (service, reports[node]?.report.services?.first { $0.name == service.name }) }
+  }
+}

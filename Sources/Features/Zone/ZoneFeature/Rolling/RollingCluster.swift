@@ -1,0 +1,95 @@
+// A rolling run's orders to the cluster: drains that it can tell from those of others, and reboots.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+struct RollingCluster: ClusterReading, Sendable {
+  enum Command: Codable, Sendable {
+    /// Restart your machine, if it is drained and still has this boot id.
+    case reboot(boot: String)
+  }
+
+  let core: ZoneCore
+  let bootID = Host.bootID
+
+  var cluster: Cluster { core.cluster }
+  var zone: ZoneKeeper { core.zone }
+  var allDrains: [NodeName: DrainIntent] { core.drainView.all }
+
+  /// The run gives no reason. An operator takes a drain over by giving one, or by becoming its author.
+  func isDrain(_ drain: DrainIntent, by author: String) -> Bool {
+    drain.by == "\(author)@\(plan.node)" && drain.reason.isEmpty
+  }
+
+  func drained(by author: String) -> Set<NodeName> { Set(allDrains.filter { isDrain($0.value, by: author) }.keys) }
+
+  /// The request names only its author, so it changes nothing in a drain that somebody else has just recorded.
+  func drain(_ target: RollingTarget, author: String, _ drains: any DrainControl) async throws {
+    guard canJudgeDrain(of: target.name) else {
+      throw Refusal(.unavailable, "\(plan.node) has just started, and cannot judge the drain yet")
+    }
+    try keepMajority(without: target.name)
+    do { _ = try await drains.drain(APIDrainRequest(node: target.name.text, by: author), from: plan.node) } catch {
+      throw Refusal(.conflict, Self.withoutOverride(error))
+    }
+  }
+
+  private func canJudgeDrain(of node: NodeName) -> Bool {
+    let view = controls.view
+    return view.elector != nil
+      && (plan.balancer?.pools ?? []).allSatisfy { pool in
+        guard let seen = view.balancer?.pools.first(where: { $0.name == pool.name }) else { return false }
+        let own = pool.servers.filter { $0.member == node }.map(\.name)
+        return !seen.servers.contains { $0.state == .starting && own.contains($0.name) }
+      }
+  }
+
+  func undrain(_ target: RollingTarget, author: String, _ drains: any DrainControl) async throws {
+    guard drained(by: author).contains(target.name) else { return }
+    _ = try await drains.undrain(APIUndrainRequest(node: target.name.text, by: author), from: plan.node)
+  }
+
+  /// The advice of a drain's refusal names an option that a run does not have.
+  static func withoutOverride(_ error: any Error) -> String { (error as? Refusal)?.cause ?? "\(error)" }
+
+  /// A drained member still votes, but a run takes it away. So drained members count as absent here.
+  func keepMajority(without node: NodeName) throws {
+    guard let status = controls.view.elector?.voters, status.voters.contains(node) else { return }
+    let left = Set(status.voters).subtracting(status.silent + status.uncounted + [node]).subtracting(allDrains.keys)
+    guard 2 * left.count <= status.voters.count else { return }
+    throw Refusal(
+      .conflict,
+      "without \(node), \(left.count) of \(status.voters.count) voters are at work, which is no majority (see afloat status)"
+    )
+  }
+
+  func address(of target: RollingTarget) -> IPAddress? {
+    target.serial == nil
+      ? plan.cluster.members.first { $0.name == target.name }?.address : zone.register[target.name]?.address.value
+  }
+
+  /// Returns the refusal. A machine may go down before it answers, so silence counts as a yes.
+  func reboot(_ target: RollingTarget) async -> String? {
+    guard let boot = target.boot, let life = life(of: target) else { return "its agent is not heard" }
+    guard life.boot == boot else { return nil }
+    if target.serial != nil { return await zone.reboot(target.name) }
+    let answer =
+      target.name == plan.node
+      ? await reboot(from: boot, for: plan.node)
+      : await peers.request(Command.reboot(boot: boot), of: target.name, timeout: .seconds(20))
+    return answer?.refusal?.description
+  }
+
+  /// Restarts this machine, unless that has happened since `boot`.
+  func reboot(from boot: String, for member: NodeName) async -> ChannelAnswer {
+    guard boot == bootID else { return .recorded(digest: 0) }
+    guard allDrains[plan.node] != nil else { return .refusal(Refusal(.conflict, "it has no drain")) }
+    controls.record("rebooting", subject: plan.node.text, cause: "asked by \(member)")
+    return await MachineReboot.begin().map { .refusal(Refusal(.unavailable, $0)) } ?? .recorded(digest: 0)
+  }
+}

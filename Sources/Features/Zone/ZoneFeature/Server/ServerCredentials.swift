@@ -1,0 +1,78 @@
+// A server's membership on its disk (STATE_DIR/server.key, mode 0600). It is bound to the machine, so an image's copies do not use it.
+
+internal import AgentKit
+internal import Control
+internal import FoundationEssentials
+internal import Kernel
+internal import Primitives
+internal import Zone
+
+struct ServerCredentials: Codable, Equatable, Sendable {
+  var format = 1
+  var machine = Self.ownMachine
+  var name: NodeName
+  var serial: Serial
+  /// Nanoseconds since 1970.
+  var joined: Int64
+  /// The newest comes first.
+  var keys: [ServerKey]
+  var cluster: String
+  var core: [CoreAddress]
+  var labels: [String]
+  /// The host names by which it joined, each as `NAME:PORT`.
+  var coreNames: [String]?
+
+  static func path(in directory: String) -> String { "\(directory)/\(ZoneTerms.keyFile)" }
+
+  private static var ownMachine: String {
+    String(decoding: ((try? Files.read("/etc/machine-id", limit: 256)) ?? []).prefix { $0 > 0x20 }, as: UTF8.self)
+  }
+
+  private static func file(in directory: String) -> StateFile<Self> {
+    StateFile(path(in: directory), onDamage: .refuse, limit: 64 * 1024)
+  }
+
+  static func name(in directory: String) -> NodeName? { try? file(in: directory).read().value?.name }
+
+  /// Nil without a file. Throws for a damaged file, and for one of another machine, which it removes.
+  static func load(from directory: String) throws -> ServerCredentials? {
+    let path = path(in: directory)
+    let damage = StartFailure(
+      "\(path) is damaged (run afloat leave --force here and afloat forget on a core member, then join again)")
+    let stored: Self?
+    do { stored = try file(in: directory).read().value } catch { throw error.systemError ?? damage as any Error }
+    guard let credentials = stored else { return nil }
+    guard !credentials.keys.isEmpty else { throw damage }
+    let machine = ownMachine
+    guard credentials.machine == machine || machine.isEmpty else {
+      try Files.remove(path)
+      throw StartFailure(
+        "the key of \(credentials.name) was issued to a machine with another /etc/machine-id, and is discarded "
+          + "(afloat join adds this machine under a name of its own)")
+    }
+    return credentials
+  }
+
+  func save(in directory: String) throws {
+    try Self.file(in: directory).write(self)
+  }
+
+  static func facts(keyIDs: [String]) -> ServerFacts {
+    ServerFacts(version: Software.version, boot: Host.bootID, keyIDs: keyIDs)
+  }
+}
+
+extension ChannelConnection {
+  /// Starts a connection to a core member's port for servers.
+  static func dial(
+    _ endpoint: Endpoint, as identity: ZoneIdentity, key: [UInt8], _ tls: ChannelTLS, _ poller: borrowing Poller,
+    token: UInt64
+  ) throws -> ChannelConnection {
+    let socket = try PeerSocket.connect(from: endpoint.address.family == .v4 ? .anyV4 : .anyV6, to: endpoint)
+    let connection = ChannelConnection(
+      token: token, descriptor: socket, address: endpoint.address, peer: nil, isDialer: true, now: Clock.monotonic)
+    connection.session = try ChannelSession(tls, descriptor: connection.raw, identity: identity.text, key: key)
+    try poller.add(connection.raw, connection.interest, token: token)
+    return connection
+  }
+}

@@ -1,0 +1,140 @@
+// Operators' requests on a server of a zone. A server speaks for itself only, so each goes to the core without a name.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+actor ZoneMembership: AgentPart, DrainControl {
+  private static let orderPatience = Duration.seconds(12)
+  private static let lookPatience = Duration.seconds(1)
+
+  private let directory: String
+  private let controls: any NodeControls
+  private var last: CoreLink?
+  private var fault: String?
+  /// Stands in while no core member answers.
+  private var lastDrain: APIDrain?
+
+  init(directory: String, controls: any NodeControls) {
+    self.directory = directory
+    self.controls = controls
+  }
+
+  /// Takes up the key in the state folder, if there is one.
+  func begin() {
+    guard link == nil else { return }
+    do {
+      guard let credentials = try ServerCredentials.load(from: directory) else { return }
+      let link = CoreLink(credentials, directory: directory, controls: controls, wake: try WakeUp())
+      try link.start()
+      (last, fault) = (link, nil)
+    } catch {
+      fault = "\(error)"
+      controls.record("warning", subject: "zone", cause: "\(error)")
+    }
+  }
+
+  private var link: CoreLink? { last?.ending == nil ? last : nil }
+  var shown: APIMembership? { link?.membership }
+
+  func contribute(to sources: inout APISources) {
+    sources.warn(.zoneWarning, .zone, (last?.warnings ?? []) + [fault].compactMap { $0 })
+    sources.membership = shown
+    guard let membership = sources.membership else {
+      guard sources.configuration.isOfBareServer else { return }
+      return sources.conditions.append(
+        Condition(.critical, .noZone, .zone, "this node is in no zone and has no configuration"))
+    }
+    let deaf = membership.core.filter { $0.fault != nil }.map(\.name)
+    if deaf.count == membership.core.count {
+      sources.conditions.append(
+        Condition(.critical, .coreUnreachable, .zone, "no core member hears this server", nodes: deaf))
+    } else if !deaf.isEmpty {
+      let message = "\(deaf.shortList) \(deaf.count == 1 ? "does" : "do") not hear this server"
+      sources.conditions.append(Condition(.degraded, .coreUnreachable, .zone, message, nodes: deaf))
+    }
+    sources.conditions += sources.drains.map {
+      Condition(
+        .degraded, .serverDrained, .node($0.node), "\($0.node) is \($0.phase == .drained ? "drained" : "being drained")"
+      )
+    }
+  }
+
+  private func link(for node: String? = nil) throws -> CoreLink {
+    guard let link else { throw Refusal(.notFound, fault ?? last?.ending ?? "this node has not joined a zone") }
+    guard let node, node != link.credentials.name.text else { return link }
+    throw Refusal(
+      .conflict,
+      "a server speaks for itself only: for \(node), run this on \(link.membership.core.map(\.name).shortList)")
+  }
+
+  func look() async throws -> APIMembership {
+    let link = try link()
+    var membership = link.membership
+    if case .shown(let server, _) = try? await link.ask(.show, patience: Self.lookPatience) { membership.seen = server }
+    return membership
+  }
+
+  func drains() async -> [APIDrain] {
+    guard let link, link.hasDrain else {
+      lastDrain = nil
+      return []
+    }
+    if case .shown(_, let drain) = try? await link.ask(.show, patience: Self.lookPatience) { lastDrain = drain }
+    return lastDrain.map { [$0] } ?? []
+  }
+
+  func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
+    guard link != nil else { return try NoDrains().drain(request, from: origin) }
+    guard request.reason?.utf8.count ?? 0 <= DrainIntent.maximumTextByteCount else {
+      throw Refusal(.invalid, "a reason has at most \(DrainIntent.maximumTextByteCount) bytes")
+    }
+    var own = request
+    own.node = nil
+    guard
+      case .drained(let answer) = try await link(for: request.node).ask(
+        .drain(request: own), patience: Self.orderPatience)
+    else {
+      throw Refusal.misunderstood
+    }
+    if answer.recorded { lastDrain = answer.drain }
+    return answer
+  }
+
+  func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer {
+    guard link != nil else { return try NoDrains().undrain(request, from: origin) }
+    guard
+      case .undrained(let answer) = try await link(for: request.node).ask(
+        .undrain(by: request.by), patience: Self.orderPatience)
+    else {
+      throw Refusal.misunderstood
+    }
+    return answer
+  }
+
+  func leave(_ request: APILeaveRequest) async throws -> APIZoneAnswer {
+    if request.force == true, link == nil, fault.take() != nil {
+      try Files.remove(ServerCredentials.path(in: directory))
+      return APIZoneAnswer(names: [], warnings: [])
+    }
+    let link = try link()
+    let name = link.credentials.name.text
+    let warnings =
+      request.force == true
+      ? [
+        "the core was not told: it lists \(name) until afloat forget \(name) "
+          + "(run that unless this machine was a copy: it would remove the original)"
+      ]
+      : try await link.leave(patience: Self.orderPatience)
+    link.end(because: "this server has left the zone (afloat join adds it again)")
+    return APIZoneAnswer(names: [name], warnings: warnings)
+  }
+}
+
+extension Refusal {
+  static var misunderstood: Refusal { Refusal(.unavailable, "the core's answer does not fit the request") }
+}

@@ -1,0 +1,119 @@
+// The codes of conditions. They are a contract: a code may be added, and never renamed. docs/CONDITIONS.md has a row for each.
+
+extension Condition {
+  /// The cases stand in topics, in the order in which `status` lists them.
+  package enum Code: String, Codable, CaseIterable, Sendable {
+    // Several holders
+    case splitBrain = "split_brain"
+    // Voters
+    case votersNotAgreed = "voters_not_agreed"
+    case noMajority = "no_majority"
+    case formerVoterCounts = "former_voter_counts"
+    case voteNotCounted = "vote_not_counted"
+    // VIPs
+    case vipUnheld = "vip_unheld"
+    case vipHolderUnreachable = "vip_holder_unreachable"
+    case vipHolderIndirect = "vip_holder_indirect"
+    case vipHolderIneligible = "vip_holder_ineligible"
+    case vipDuplicateAddress = "vip_duplicate_address"
+    case vipNoStandby = "vip_no_standby"
+    case adoptionRunning = "adoption_running"
+    case keepalivedSplitBrain = "keepalived_split_brain"
+    case keepalivedVIPUnheld = "keepalived_vip_unheld"
+    // Services
+    case serviceUnknown = "service_unknown"
+    case serviceNoLeader = "service_no_leader"
+    case serviceDataLost = "service_data_lost"
+    case serviceCommitsBlocked = "service_commits_blocked"
+    case servicePortClosed = "service_port_closed"
+    case servicePaused = "service_paused"
+    case serviceFewReplicas = "service_few_replicas"
+    case serviceMemberProblem = "service_member_problem"
+    // Pools
+    case poolOutage = "pool_outage"
+    case poolUnreachable = "pool_unreachable"
+    case poolStarting = "pool_starting"
+    case poolOnFallback = "pool_on_fallback"
+    case serverDown = "server_down"
+    case serversDown = "servers_down"
+    // Processes
+    case noElector = "no_elector"
+    case processDown = "process_down"
+    case processStarting = "process_starting"
+    // The host
+    case hostProblem = "host_problem"
+    // Certificates
+    case certificateUnusable = "certificate_unusable"
+    // Members
+    case failureMargin = "failure_margin"
+    case memberRefused = "member_refused"
+    case memberDead = "member_dead"
+    case memberStarting = "member_starting"
+    case memberDrained = "member_drained"
+    case heartbeatPathLost = "heartbeat_path_lost"
+    // Links
+    case linkBroken = "link_broken"
+    // The file
+    case configurationFallback = "configuration_fallback"
+    case startWouldFail = "start_would_fail"
+    // Standbys
+    case nodeCannotServe = "node_cannot_serve"
+    // The zone
+    case serversUnreachable = "servers_unreachable"
+    case noZone = "no_zone"
+    case coreUnreachable = "core_unreachable"
+    case serverDrained = "server_drained"
+    // Sites
+    case nameOutage = "name_outage"
+    case nameWaiting = "name_waiting"
+    case dnsUpdateFailing = "dns_update_failing"
+    case siteUnreachable = "site_unreachable"
+    case siteDiffers = "site_differs"
+    case siteUnhealthy = "site_unhealthy"
+    // Rolling runs
+    case rollingStopped = "rolling_stopped"
+    // Files that differ
+    case vipAddressesDiffer = "vip_addresses_differ"
+    // Warnings about the network and the file
+    case multicastBlocked = "multicast_blocked"
+    case configurationWarning = "configuration_warning"
+    // Other warnings
+    case configurationRefused = "configuration_refused"
+    case configurationDiffers = "configuration_differs"
+    case switchNotInForce = "switch_not_in_force"
+    case agentWarning = "agent_warning"
+    case agentUnreachable = "agent_unreachable"
+    case clockSkew = "clock_skew"
+    case stateNotStored = "state_not_stored"
+    case apiNotListening = "api_not_listening"
+    case accessLogFailing = "access_log_failing"
+    case gateWarning = "gate_warning"
+    case electorWarning = "elector_warning"
+    case leaseTooShort = "lease_too_short"
+    case balancerWarning = "balancer_warning"
+    case serviceWarning = "service_warning"
+    case zoneWarning = "zone_warning"
+    case sitesWarning = "sites_warning"
+    case certificateWarning = "certificate_warning"
+    case acmeFailing = "acme_failing"
+    case alertsFailing = "alerts_failing"
+    case adoptionWarning = "adoption_warning"
+    /// A code of a later version.
+    case unknown
+
+    package init(from decoder: any Decoder) throws {
+      self = Self(rawValue: try decoder.singleValueContainer().decode(String.self)) ?? .unknown
+    }
+
+    private static let firstOfTopics: Set<Code> = [
+      .splitBrain, .votersNotAgreed, .vipUnheld, .serviceUnknown, .poolOutage, .noElector, .hostProblem,
+      .certificateUnusable, .failureMargin, .linkBroken, .configurationFallback, .nodeCannotServe, .serversUnreachable,
+      .nameOutage, .rollingStopped, .vipAddressesDiffer, .multicastBlocked, .configurationRefused,
+    ]
+    private static let topics: [Code: Int] = allCases.enumerated().reduce(into: [:]) { topics, entry in
+      topics[entry.element] = allCases[...entry.offset].count(where: firstOfTopics.contains)
+    }
+
+    var topic: Int { Self.topics[self] ?? 0 }
+  }
+}

@@ -1,0 +1,18 @@
+// The start-up list: the only place that names the features. They prepare in this order, and stop in the reverse one.
+
+internal import AdoptionFeature
+internal import AgentKit
+internal import AlertsFeature
+internal import CertificatesFeature
+internal import ServicesFeature
+internal import SitesFeature
+internal import ZoneFeature
+
+let features: [any Feature.Type] = [
+  CertificatesFeature.self,
+  ServicesFeature.self,
+  SitesFeature.self,
+  AlertsFeature.self,
+  ZoneFeature.self,
+  AdoptionFeature.self,
+]

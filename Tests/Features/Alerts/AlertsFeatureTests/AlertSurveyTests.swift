@@ -1,0 +1,97 @@
+// The facts that a node draws from its status.
+
+import API
+import APIModel
+import AgentKit
+import Alerts
+import AlertsFeature
+import Control
+import Primitives
+import Settings
+import Testing
+
+@Suite struct AlertSurveyTests {
+  private func problems(uptime: Int64 = 100, _ change: (inout APISources) -> Void) throws -> [String] {
+    try facts(uptime: uptime, change).filter(\.isProblem).map(\.key)
+  }
+
+  private func facts(uptime: Int64 = 100, _ change: (inout APISources) -> Void) throws -> [Fact] {
+    let file = """
+      cluster: {name: z, interface: eth0, key: file:k, members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}}
+      vips: {web: {addresses: [192.0.2.100/24], quorum: majority}}
+      """
+    let configuration = try Configuration.parse(Array(file.utf8), file: "t.yaml")
+    let names = ["n1", "n2", "n3"].map { NodeName($0)! }
+    var view = NodeView()
+    view.elector = ElectorStatus(
+      vips: [
+        VIPStatus(
+          name: "web", holder: names[0], role: .holder, sinceUnixNanoseconds: 1, cause: "", ineligible: nil,
+          eligible: names)
+      ],
+      members: names.map {
+        MemberStatus(
+          name: $0, state: .alive, draining: false, roundTrip: nil, lossIn: nil, lossOut: nil, lastHeardAgo: .zero,
+          configurationDigest: configuration.digest, intentsDigest: nil, softwareVersion: nil)
+      }, dropped: [:], worstStall: .zero, detectionTime: .zero, warnings: [])
+    var sources = APISources(
+      node: names[0], version: "", started: APITime(unixNanoseconds: 0), configuration: configuration, view: view)
+    change(&sources)
+    return AlertSurvey(sources, sources.status, uptime: .seconds(uptime)).facts
+  }
+
+  @Test("a lost majority is told, except during the start", arguments: [Int64(1), 100]) func quorum(_ uptime: Int64)
+    throws
+  {
+    let found = try problems(uptime: uptime) {
+      $0.view.elector?.vips[0].holder = nil
+      $0.view.elector?.voters = VotersStatus(voters: [], silent: [], uncounted: [], missing: 1, missingFor: .seconds(1))
+    }
+    #expect(found == (uptime == 1 ? [] : ["no_quorum/voters", "critical/vip/web"]))
+  }
+
+  @Test("a drained member may be away") func drained() throws {
+    let found = try problems {
+      for index in 1...2 { $0.view.elector?.members[index].state = .dead }
+      $0.drains = [APIDrain(node: "n2", phase: .drained, by: "", reason: "", since: APITime(unixNanoseconds: 0))]
+    }
+    #expect(found == ["member_gone/n3"])
+  }
+
+  @Test("another file on one member is a problem") func files() throws {
+    #expect(try problems { $0.view.elector?.members[2].configurationDigest = 1 } == ["configuration/files"])
+  }
+
+  @Test("only a member that was never heard gets time to boot") func resigned() throws {
+    let found = try problems(uptime: 20) {
+      for index in 1...2 {
+        $0.view.elector?.members[index].state = .dead
+        $0.view.elector?.members[index].lastHeardAgo = nil
+      }
+      $0.view.elector?.members[2].configurationDigest = nil
+    }
+    #expect(found == ["member_gone/n2"])
+  }
+
+  @Test("another key is named at once") func otherKey() throws {
+    let found = try facts {
+      $0.view.elector?.members[2].state = .dead
+      $0.view.elector?.members[2].refused = RefusedMember(.otherKey, lasting: .zero)
+    }
+    let texts = found.map(\.text)
+    #expect(texts.contains("member n3 is gone: it signs with another key than n1"))
+  }
+
+  @Test("a stranger with a VIP's address is a problem") func duplicate() throws {
+    let found = try problems { $0.network.claims = ["web": "02:00:5e:00:53:99"] }
+    #expect(found == ["configuration/duplicate/web"])
+  }
+
+  @Test("a vacancy is not told as the cause of a move") func vacancy() throws {
+    let found = try facts {
+      $0.view.elector?.vips[0].cause = "nobody held it"
+      $0.view.elector?.vips[0].wasVacant = true
+    }
+    #expect(found.contains(Fact.held(.vipMoved, "web", by: "n1", cause: "")))
+  }
+}

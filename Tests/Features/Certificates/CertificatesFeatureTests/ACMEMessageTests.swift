@@ -1,0 +1,29 @@
+// Messages about certificates on the agents' channel.
+
+import ACME
+import AgentKit
+import Primitives
+import Testing
+
+@testable import CertificatesFeature
+
+@Suite("ACME on the channel") struct ACMEMessageTests {
+  @Test("reports with the longest names and causes fit their frames") func fits() throws {
+    let node = try #require(NodeName(String(repeating: "n", count: 63)))
+    let cause = String(repeating: "x", count: 5_000)
+    var schedule = RenewalSchedule(node: node, isStarting: false, now: 0)
+    let names = (100..<130).map { ("\($0)" + cause.prefix(250), NameTerms(directory: .max, digest: .max)) }
+    _ = schedule.configure(Dictionary(uniqueKeysWithValues: names), voters: [node])
+    schedule.setConnected([node], now: 0)
+    for now: Seconds in 0..<300 {
+      for case .start(let work, let name) in schedule.step(now: now) {
+        schedule.finish(name, work == .probe ? .probed(fault: cause) : .failed(OrderFailure(cause)), now: now)
+      }
+    }
+    let effects = schedule.receive(.ask, from: node, now: 300)
+    #expect(schedule.attempts.count == 30 && effects.count == 2)
+    for case .send(let message, _) in effects {
+      #expect(try ChannelFrame.frame(of: ACMEKeeper.Message.acme(message)) != nil)
+    }
+  }
+}

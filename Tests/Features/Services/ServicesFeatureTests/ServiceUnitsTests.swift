@@ -1,0 +1,97 @@
+// Units of systemd as a service, with a systemctl of files: one file for each unit, with its state.
+
+import Control
+import Foundation
+import Kernel
+import Primitives
+import Services
+import ServicesFeature
+import Testing
+
+private let term = Term("17.n2")!
+
+@Suite struct `Units for a service` {
+  private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("afloat-\(UUID().uuidString)").path
+
+  /// Units whose name begins with `deaf` end by SIGKILL only, `masked` ones are masked, `failing` ones fail.
+  private static let systemctl = """
+    cd "${0%/*}"; command=$1; shift; unit=$1
+    case $command in
+      show) shift; for unit; do
+          file=disabled; load=loaded; case $unit in masked*) load=masked;; enabled*) file=enabled;; esac
+          [ -e $unit ] || echo inactive > $unit
+          printf 'Type=simple\\nLoadState=%s\\nActiveState=%s\\nUnitFileState=%s\\n\\n' $load $(cat $unit) $file; done;;
+      start) echo "start $unit" >> log; case $unit in failing*) echo "Job for $unit failed." >&2; echo failed > $unit; exit 1;; esac
+        echo active > $unit;;
+      stop) echo "stop $unit" >> log; case $unit in deaf*) exec sleep 600;; esac; echo inactive > $unit;;
+      kill) echo "kill $2" >> log; echo failed > $2;;
+    esac
+    """
+
+  private func hooks(_ units: String..., demoteTimeout: TimeSpan = .seconds(30)) throws -> UnitHooks {
+    try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+    try Scripts.write(folder + "/systemctl", Self.systemctl)
+    return try UnitHooks(
+      ServiceConfiguration(
+        name: "nfs", kind: .unit, units: units, timeout: .seconds(30), demoteTimeout: demoteTimeout),
+      runFolder: folder, systemctl: folder + "/systemctl")
+  }
+
+  private func log() -> [String] {
+    let text = (try? String(contentsOfFile: folder + "/log", encoding: .utf8)) ?? ""
+    return text.split(separator: "\n").map(String.init)
+  }
+
+  private func set(_ unit: String, _ state: String) throws {
+    try state.write(toFile: "\(folder)/\(unit)", atomically: true, encoding: .utf8)
+  }
+
+  @Test func `are started in order and stopped in reverse`() throws {
+    let hooks = try hooks("data.mount", "nfs.service")
+    func run(_ hook: Hook) -> HookResult { hooks.run(hook, HookContext()) }
+    #expect(run(.check).report?.role == .follower)
+    #expect(run(.promote(term)).outcome == .done)
+    #expect(run(.check).report?.role == .leader && run(.check).report?.history == .withoutData(term))
+    #expect(run(.demote).outcome == .done)
+    #expect(run(.check).report == CopyReport(role: .follower, history: .withoutData(), holdsUserData: false))
+    #expect(log() == ["start data.mount", "start nfs.service", "stop nfs.service", "stop data.mount"])
+  }
+
+  @Test func `that do not stop in time are killed before the next one's turn`() throws {
+    let hooks = try hooks("data.mount", "deaf.service", demoteTimeout: .seconds(2))
+    _ = hooks.run(.promote(term), HookContext())
+    let result = hooks.run(.demote, HookContext())
+    #expect(result.outcome == .done)
+    #expect(result.reason == "deaf.service did not stop in time (demote_timeout) and was killed")
+    #expect(log().suffix(3) == ["stop deaf.service", "kill deaf.service", "stop data.mount"])
+  }
+
+  @Test func `that end by themselves, or run without being asked, are told`() throws {
+    let hooks = try hooks("a.service", "enabled.service")
+    func look() -> HookResult { hooks.run(.check, HookContext()) }
+    _ = hooks.run(.promote(term), HookContext())
+    try set("a.service", "failed")
+    #expect(look().report?.role == .stopped)
+    #expect(look().reason.hasPrefix("a.service is failed; "))
+    _ = hooks.run(.demote, HookContext())
+    try set("a.service", "active")
+    let stray = try #require(look().report)
+    #expect(stray.role == .leader && stray.history == .withoutData() && stray.isFit)
+    #expect(stray.reason == "enabled.service starts at boot by itself: systemctl disable enabled.service")
+  }
+
+  @Test func `that cannot start say why`() throws {
+    let masked = try hooks("masked.service").run(.check, HookContext())
+    #expect(masked.outcome == .refused && masked.report?.isFit == false)
+    #expect(masked.reason == "masked.service is masked: systemctl unmask masked.service")
+    let failing = try hooks("failing.service").run(.promote(term), HookContext())
+    #expect(failing.outcome == .retry && failing.reason == "Job for failing.service failed.")
+  }
+
+  @Test func `need systemd`() throws {
+    let hooks = try hooks("a.service")
+    try FileManager.default.removeItem(atPath: folder + "/systemctl")
+    let result = hooks.run(.check, HookContext())
+    #expect(result.outcome == .retry && result.reason.hasSuffix("no such file or directory: units need systemd"))
+  }
+}

@@ -1,0 +1,46 @@
+// The agent's core stays small, and its features stay removable.
+
+import Foundation
+import Testing
+
+@Suite struct `The shape of the agent` {
+  private let agentFiles = Repository.sources.filter {
+    $0.path.hasPrefix("Sources/Agent/") || $0.path.hasPrefix("Sources/Features/")
+  }
+
+  @Test func `has a core of 12,000 lines at most`() {
+    let count = agentFiles.filter { ["Agent", "AgentKit"].contains($0.room) }.map(\.lines.count).reduce(0, +)
+    #expect((1_000...12_000).contains(count), "move something into a feature")
+  }
+
+  @Test func `has no type of more than 1,000 lines with its extensions`() {
+    var counts: [Substring: Int] = [:]
+    for file in agentFiles {
+      var type: Substring?
+      for line in file.lines {
+        let head = line.prefixMatch(
+          of: /(?:package |private |final |indirect )*(?:struct|enum|class|actor|extension) (\w+)/)
+        type = head?.1 ?? type
+        if let type { counts[type, default: 0] += 1 }
+        if line.hasPrefix("}") || (head != nil && line.hasSuffix("}")) { type = nil }
+      }
+    }
+    #expect(counts.count > 100, "the types were not found")
+    #expect(counts.filter { $0.value > 1_000 } == [:])
+  }
+
+  @Test func `names its features in the start-up list alone`() {
+    let importers = Repository.sources.filter { $0.imports.contains { $0.module.hasSuffix("Feature") } }
+    #expect(importers.map(\.path) == ["Sources/Programs/afloat/Features.swift"])
+  }
+
+  @Test func `decides nothing by the words of a message`() {
+    for file in agentFiles + Repository.sources.filter({ $0.room == "Commands" }) where file.room != "PostgreSQL" {
+      for (index, line) in file.lines.enumerated()
+      where line.contains("Prefix(\"") || line.contains("Suffix(\"") || line.contains("contains(\"") {
+        let isSentence = line.contains(/\.(hasPrefix|hasSuffix|contains)\("[a-z]+ [a-z]/)
+        #expect(!isSentence, "\(file.path):\(index + 1): use a condition's code, or a field")
+      }
+    }
+  }
+}
