@@ -33,7 +33,7 @@ struct Advice {
     "Servers see the node's address. X-Forwarded-For or proxy_protocol tells them the client's."
   /// An unknown word may carry a service, so it needs a decision.
   private static let unknown = Advice(
-    .incomplete, "", "The import knows no equal. Remove it if nothing needs it; CONFIGURATION.md lists every key.")
+    .incomplete, "", "The import knows no equivalent. Remove it if nothing needs it; CONFIGURATION.md lists every key.")
 
   private static let haproxy = [
     Advice(
@@ -60,7 +60,7 @@ struct Advice {
     Advice(.changed, "resolvers", resolver),
     Advice(
       .needless, "peers stick-table hash-type dynamic-cookie-key", "All nodes choose the same server without a table."),
-    Advice(.needless, "server-state-* load-server-state-from-file", "The states of servers outlast reloads."),
+    Advice(.needless, "server-state-* load-server-state-from-file", "Server states survive reloads."),
     Advice(
       .needless, "hard-stop-after grace close-spread-time option+idle-close-on-response",
       "A reload leaves no old process; balancer: {stop_timeout} limits a stop."),
@@ -79,34 +79,37 @@ struct Advice {
     Advice(
       .missing,
       "log log-* error-log-format capture declare option+log* option+dontlog-normal unique-id-format ring traces",
-      "The access log has one target and fixed formats. The fullest is log: {access: {format: json}}, with a request id."
+      "The access log has one target and fixed formats. The most detailed is log: {access: {format: json}}, with a request id."
     ),
     Advice(.incomplete, "unique-id-header", "With log: {access: {format: json}}, servers get X-Request-ID."),
     Advice(.missing, "compression filter+compression cache filter+cache", "Let the servers compress and cache."),
-    Advice(.open, "filter", "Afloat runs no filters. If this one stops requests, put it before the servers."),
-    Advice(.open, "rate-limit maxconnrate maxsessrate maxsslrate", "The nearest equal is rate_limit of a route."),
-    Advice(.open, "option+checkcache", "Afloat does not judge answers. Let the servers send Cache-Control."),
+    Advice(.open, "filter", "Afloat runs no filters. If this one stops requests, run it in front of the servers."),
+    Advice(
+      .open, "rate-limit maxconnrate maxsessrate maxsslrate", "The nearest equivalent is a route's rate_limit key."),
+    Advice(.open, "option+checkcache", "Afloat does not inspect responses. Let the servers send Cache-Control."),
     Advice(.missing, "lua-*", "Afloat runs no extensions. Routes can respond, redirect and edit headers."),
-    Advice(.missing, "userlist", "Afloat asks for no passwords. Use tls: {client_ca}, or let the servers ask."),
-    Advice(.missing, "mailers email-alert", "The nearest equal is alerts: [{mail: ADDRESS}]."),
+    Advice(
+      .missing, "userlist",
+      "Afloat has no password authentication. Use tls: {client_ca}, or let the servers authenticate."),
+    Advice(.missing, "mailers email-alert", "The nearest equivalent is alerts: [{mail: ADDRESS}]."),
     Advice(.incomplete, "source transparent option+transparent option+originalto", ownSource),
     Advice(
       .missing, "errorloc* http-error errorfile errorfiles",
-      "The nearest equal is error_pages of a listener in mode http."),
+      "The nearest equivalent is the error_pages key of a listener in mode http."),
     Advice(.incomplete, "option+accept-*", "Afloat refuses malformed HTTP. Fix the clients or servers that send it."),
     Advice(.missing, "h1-* option+h1-*", "Afloat keeps the case of header names."),
-    Advice(.incomplete, "option+http_proxy", "Afloat is no forward proxy. Keep a program such as Squid for that."),
+    Advice(.incomplete, "option+http_proxy", "Afloat is not a forward proxy. Keep a program such as Squid for that."),
     Advice(.missing, "option+http-buffer-request", "Bodies are streamed; timeouts: {client_body} ends slow ones."),
     Advice(
       .incomplete, "monitor monitor-net",
-      "The monitor path always answers 200. A VIP can have requires: [{pool: NAME}]."),
+      "The monitor path always responds with 200. A VIP can have requires: [{pool: NAME}]."),
     Advice(
       .incomplete, "stick persist option+persist force-persist ignore-persist",
-      "The nearest equal is one affinity for all."),
-    Advice(.missing, "option+prefer-last-server", "Each request is balanced anew. The nearest equal is affinity."),
+      "The nearest equivalent is affinity, which applies to all clients of a pool."),
+    Advice(.missing, "option+prefer-last-server", "Each request is balanced anew. The nearest equivalent is affinity."),
     Advice(.missing, "http-check tcp-check", "No check uses this line. check: {script: PATH} can test anything."),
     Advice(
-      .missing, "timeout+client-fin timeout+server-fin timeout+tarpit", "The nearest equal is timeouts: {tunnel}."),
+      .missing, "timeout+client-fin timeout+server-fin timeout+tarpit", "The nearest equivalent is timeouts: {tunnel}."),
     Advice(
       .needless,
       "acl timeout retries balance maxconn mode cookie default-server default_backend contimeout clitimeout srvtimeout http-reuse "
@@ -132,26 +135,26 @@ struct Advice {
       .needless, "name id process thread tfo defer-accept backlog transparent pool-* mss tcp-ut nice shards max-reuse",
       "Afloat manages its sockets."),
     Advice(.incomplete, "source usesrc", ownSource),
-    Advice(.missing, "cookie", "The backend has no cookie line. The nearest equal is affinity: cookie."),
+    Advice(.missing, "cookie", "The backend has no cookie line. The nearest equivalent is affinity: cookie."),
     Advice(.incomplete, "socks4 redir", "Afloat connects to the server directly."),
     Advice(.needless, "inter fastinter downinter rise fall port", "HAProxy does not check this server either."),
     Advice(.needless, "ca-file verifyhost sni crt verify", "HAProxy does not use this without ssl or verify either."),
     Advice(.incomplete, "agent-*", "Let the agent program call `afloat server`, which sets states and weights."),
-    Advice(.missing, "minconn maxqueue maxconn", "The nearest equals are max_connections, queue and limits."),
+    Advice(.missing, "minconn maxqueue maxconn", "The nearest equivalents are max_connections, queue and limits."),
     Advice(
       .incomplete, "addr track check-*",
-      "Each pool checks its servers' own addresses. check: {script: PATH} can ask others."),
-    Advice(.missing, "on-error error-limit", "The nearest equal is passive of the pool."),
+      "Each pool checks its servers' own addresses. check: {script: PATH} can check other addresses."),
+    Advice(.missing, "on-error error-limit", "The nearest equivalent is the pool's passive key."),
     Advice(.incomplete, "on-marked-up", "Connections stay on a backup until they end."),
     Advice(.open, "strict-sni", "Clients with an unknown name get the first certificate. Match hosts in routes."),
     Advice(.open, "crl-file", "Afloat reads no revocation list for servers. Name the server's own certificate as ca."),
     Advice(.missing, "cache-*", "Let the servers cache."),
-    Advice(.missing, "capture set-log-level", "The fullest access log is log: {access: {format: json}}."),
+    Advice(.missing, "capture set-log-level", "The most detailed access log is log: {access: {format: json}}."),
     Advice(
       .missing, "set-var* unset-var* sc-*", "Afloat has no variables. Rules that read them have notes of their own."),
     Advice(
       .missing, "set-nice set-tos set-priority* wait-for-* early-hint strict-mode", "Afloat treats all requests alike."),
-    Advice(.needless, "track-sc*", "rate_limit and connections_per_source count by themselves."),
+    Advice(.needless, "track-sc*", "rate_limit and connections_per_source keep their own counters."),
     Advice(.needless, "inspect-delay", "A listener that routes by sni waits up to 10 s for the ClientHello."),
   ]
 
@@ -161,10 +164,11 @@ struct Advice {
     ),
     Advice(
       .changed, "advert_int",
-      "Afloat's own heartbeat holds, which is much faster. Set cluster: {profile: vm} on busy hosts."),
+      "Afloat uses its own heartbeat, which is much faster. Set cluster: {profile: vm} on busy hosts."),
     Advice(
-      .needless, "garp_* vrrp_garp_* vrrp_gna_*", "Afloat announces in bursts, and then as announce of the VIP says."),
-    Advice(.missing, "notification_email* smtp_*", "The nearest equal is alerts: [{mail: ADDRESS}]."),
+      .needless, "garp_* vrrp_garp_* vrrp_gna_*",
+      "Afloat sends gratuitous ARP in bursts, and then at the VIP's announce interval."),
+    Advice(.missing, "notification_email* smtp_*", "The nearest equivalent is alerts: [{mail: ADDRESS}]."),
     Advice(.needless, "enable_script_security script_security script_user", "`afloat check` warns of unsafe scripts."),
     Advice(.incomplete, "virtual_routes virtual_rules", "Add and remove them in the VIP's on_change program."),
     Advice(.incomplete, "static_*", "Move this block into the host's network configuration."),
@@ -181,7 +185,8 @@ struct Advice {
       .needless, "vrrp_script vrrp_track_process virtual_server_group", "Nothing that was imported uses this block."),
     Advice(.missing, "enable_snmp* enable_traps enable_dbus snmp_*", statistics),
     Advice(
-      .missing, "notify* vrrp_notify_* quorum* hysteresis", "The nearest equals are on_change, requires and alerts."),
+      .missing, "notify* vrrp_notify_* quorum* hysteresis",
+      "The nearest equivalents are on_change, requires and alerts."),
     Advice(.missing, "dont_track_primary", "A node without its link is unreachable, and another one takes its VIPs."),
     Advice(.needless, "accept init_fail alpha inhibit_on_failure promote_secondaries", "Afloat always works this way."),
     Advice(

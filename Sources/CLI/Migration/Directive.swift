@@ -77,11 +77,11 @@ final class Directive {
 
   private func fitted(_ value: Int?, _ text: String, _ range: ClosedRange<Int>, _ show: (Int) -> String) -> String? {
     guard let value else {
-      note(.incomplete, "\"\(text)\" is not a number, so a default holds. Correct it, and import again.")
+      note(.incomplete, "\"\(text)\" is not a number, so the default applies. Correct it, and import again.")
       return nil
     }
     let fitted = min(max(value, range.lowerBound), range.upperBound)
-    if fitted != value { note(.changed, "The nearest value to \(text) that Afloat takes is \(show(fitted)).") }
+    if fitted != value { note(.changed, "The nearest value to \(text) that Afloat accepts is \(show(fitted)).") }
     return show(fitted)
   }
 }

@@ -23,7 +23,7 @@ final class Draft {
   func register(_ directive: Directive) throws(TranslationFault) {
     guard directives.count < Self.maximumDirectives else {
       throw TranslationFault(
-        directive.file, "there are more than \(Self.maximumDirectives) directives", "import a part")
+        directive.file, "there are more than \(Self.maximumDirectives) directives", "import the configuration in parts")
     }
     directives.append(directive)
   }
@@ -41,7 +41,7 @@ final class Draft {
   /// False, with a note, if another listener has one of these ports.
   func claim(_ host: String, _ ports: ClosedRange<Int>, for directive: Directive) -> Bool {
     if bound[host, default: []].contains(where: { $0.overlaps(ports) }) {
-      directive.note(.open, "An earlier line binds this address too, and its rules now decide alone. Keep one of them.")
+      directive.note(.open, "An earlier line binds this address too, and only its rules now apply. Keep one of them.")
       return false
     }
     bound[host, default: []].append(ports)

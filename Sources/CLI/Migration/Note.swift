@@ -9,11 +9,11 @@ package struct Note: Hashable, Encodable, Sendable {
     package var heading: String {
       switch self {
       case .open: "OPEN: Afloat may pass requests that the original stopped"
-      case .closed: "CLOSED: Afloat refuses all that these lines might have guarded"
+      case .closed: "CLOSED: Afloat refuses all requests that these lines might have guarded"
       case .incomplete: "INCOMPLETE: you have to supply or replace something"
       case .missing: "MISSING: not carried over"
       case .changed: "CHANGED: carried over with a difference"
-      case .needless: "NEEDLESS: without a use in Afloat"
+      case .needless: "NEEDLESS: not needed in Afloat"
       }
     }
   }

@@ -9,19 +9,21 @@ extension APIDNS.Name {
   package var outage: String? {
     switch state {
     case .served, .waiting: nil
-    case .unknown: "\(fullName) has no answer here: \(reason)"
+    case .unknown: "\(fullName) has no DNS answer at this site: \(reason)"
     case .lastResort: "\(fullName) points to its last resort, since \(reason)"
     case .allDown: "\(fullName) is down, since \(reason)"
     }
   }
 
   package func trouble(of candidate: APIDNS.Candidate) -> String? {
-    candidate.health == .unfit ? "site \(candidate.site) is unfit for \(fullName): \(candidate.cause)" : nil
+    candidate.health == .unfit ? "site \(candidate.site) is unhealthy for \(fullName): \(candidate.cause)" : nil
   }
 }
 
 extension APIDNS.Updates {
-  package var failure: String? { fault.map { "the name server \(server) takes no updates from here: \($0)" } }
+  package var failure: String? {
+    fault.map { "the name server \(server) does not accept updates from this node: \($0)" }
+  }
 }
 
 extension APIDNS.Name {

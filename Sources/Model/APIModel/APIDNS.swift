@@ -131,7 +131,7 @@ extension APIDNS.Site {
   package var title: String { isWitness ? "the witness of the sites" : "site \(name)" }
 
   package var absence: String? {
-    state == .silent ? "\(title) is silent\(fault.map { ": \($0)" } ?? "")" : nil
+    state == .silent ? "\(title) is unreachable\(fault.map { ": \($0)" } ?? "")" : nil
   }
 }
 

@@ -47,13 +47,13 @@ extension PoolConfiguration {
     if case .hash(let subject) = balance, subject != .source {
       found.append(
         PoolMisfit(
-          fault: "pool \"\(name)\" hashes what a tcp listener cannot see",
+          fault: "pool \"\(name)\" hashes a part of the HTTP request, which a tcp listener cannot see",
           remedy: "use balance: {hash: source}, or mode: http"))
     }
     if case .cookie = affinity {
       found.append(
         PoolMisfit(
-          fault: "pool \"\(name)\" keeps clients by cookie, which a tcp listener cannot",
+          fault: "pool \"\(name)\" uses cookie affinity, which a tcp listener does not support",
           remedy: "use affinity: source, or mode: http"))
     }
     if `protocol` == .h2 {
@@ -66,7 +66,7 @@ extension PoolConfiguration {
     case .respond, .files:
       found.append(
         PoolMisfit(
-          fault: "pool \"\(name)\" has a page for when all its servers are down, which is HTTP",
+          fault: "pool \"\(name)\" has an HTTP page in when_all_down, which a tcp listener cannot send",
           remedy: "use when_all_down: {pool: NAME}, or mode: http"))
     case .error, .pool: break
     }

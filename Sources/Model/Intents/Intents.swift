@@ -50,14 +50,14 @@ package enum IntentsFault: Error, Equatable, Sendable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .tooManyRegisters(let limit): "the intents hold more than \(limit) entries"
-    case .invalidKey(let key): "not a key of an intent: \(key.prefix(80))"
-    case .invalidValue(let key, let why): "intent \(key.prefix(80)): \(why)"
-    case .counterTooHigh(let key, let counter): "intent \(key.prefix(80)): counter \(counter) is out of range"
+    case .tooManyRegisters(let limit): "the override state has more than \(limit) entries"
+    case .invalidKey(let key): "invalid override key: \(key.prefix(80))"
+    case .invalidValue(let key, let why): "override \(key.prefix(80)): \(why)"
+    case .counterTooHigh(let key, let counter): "override \(key.prefix(80)): counter \(counter) is out of range"
     case .counterJump(let key, let from, let to):
-      "intent \(key.prefix(80)): counter jumps from \(from) to \(to), more than \(Intents.maximumCounterStep)"
-    case .malformed(let line, let why): "line \(line) of the intents: \(why)"
-    case .damaged(let why): "the intents are damaged: \(why)"
+      "override \(key.prefix(80)): counter jumps from \(from) to \(to), more than \(Intents.maximumCounterStep)"
+    case .malformed(let line, let why): "line \(line) of the override state: \(why)"
+    case .damaged(let why): "the override state is corrupt: \(why)"
     }
   }
 }

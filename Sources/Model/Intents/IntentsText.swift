@@ -55,7 +55,7 @@ extension Intents {
     self.init()
     for index in 1..<(lines.count - 2) {
       let (key, register) = try Self.parse(lines[index], number: index + 1)
-      guard registers[key.text] == nil else { throw .malformed(line: index + 1, why: "\(key.text) comes twice") }
+      guard registers[key.text] == nil else { throw .malformed(line: index + 1, why: "\(key.text) appears twice") }
       try check(register, at: key)
       try insert(register, at: key)
     }

@@ -201,11 +201,11 @@ extension Intents {
       _ = try intent.value(key: key)
     case "server":
       guard parts.count == 3, value["state"].flatMap(ServerIntent.init) != nil else {
-        throw .invalidValue(key: key.text, why: "the state is drain, maint or ready")
+        throw .invalidValue(key: key.text, why: "the state must be drain, maint or ready")
       }
     case "weight":
       guard parts.count == 3, Self.weight(value) != nil else {
-        throw .invalidValue(key: key.text, why: "a weight is 0 to 1000")
+        throw .invalidValue(key: key.text, why: "a weight must be 0 to 1000")
       }
     case "route":
       guard let pool = value["pool"], NodeName.isValid(pool) else {

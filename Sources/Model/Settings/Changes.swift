@@ -17,7 +17,8 @@ extension Configuration {
       lines += Changes.fields("cluster", before, after)
       lines += Changes.drainShares(cluster.drainShares, other.drainShares).map { "cluster: \($0)" }
     } else if cluster != nil || next.cluster != nil {
-      lines.append(cluster == nil ? "a cluster instead of a lone balancer" : "a lone balancer instead of a cluster")
+      lines.append(
+        cluster == nil ? "a cluster instead of a standalone balancer" : "a standalone balancer instead of a cluster")
     }
     lines += Changes.named("VIP", vips.map { ($0.name, $0) }, next.vips.map { ($0.name, $0) })
     lines += Changes.named("service", services.map { ($0.name, $0) }, next.services.map { ($0.name, $0) })

@@ -22,7 +22,7 @@ extension Configuration {
       if case .webhookFile(let path) = receiver.way { paths.append(path) }
       if case .smtp(_, let relay) = receiver.way { paths.append(relay.passwordFile) }
       for case let path? in paths where !exists(path) {
-        warnings.append("alerts to \(receiver.name) need \(path), which is not here")
+        warnings.append("alerts to \(receiver.name) need \(path), which does not exist on this node")
       }
     }
     return warnings

@@ -13,7 +13,7 @@ extension Configuration {
           let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
         else { return nil }
         return
-          "VIP \(vip.name): a move, a drain or a restart ends its connections (add \(vip.interface) to cluster.interface, "
+          "VIP \(vip.name): a move, a drain or a restart drops its connections (add \(vip.interface) to cluster.interface, "
           + "with an address of each member in one network)"
       }
   }

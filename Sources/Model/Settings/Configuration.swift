@@ -154,12 +154,14 @@ package struct Configuration: Equatable, Sendable {
     let start = Position(line: 1, column: 1)
     if let root = document.root {
       if case .empty = root.content {
-        reader.add(start, "the file is empty", "a minimal file has listeners and pools, and for a VIP cluster and vips")
+        reader.add(
+          start, "the file is empty", "a minimal file has listeners and pools, and a VIP also needs cluster and vips")
       } else {
         reader.read(root, into: &self)
       }
     } else if document.problems.isEmpty {
-      reader.add(start, "the file is empty", "a minimal file has listeners and pools, and for a VIP cluster and vips")
+      reader.add(
+        start, "the file is empty", "a minimal file has listeners and pools, and a VIP also needs cluster and vips")
     }
     return TypingFaults.Outcome(
       problems: reader.problems, isSyntax: document.root == nil && !document.problems.isEmpty)

@@ -15,6 +15,6 @@ extension DNSConfiguration {
   package var delegationWarning: String? {
     guard isWholeDomain, port != nil, update == nil else { return nil }
     return "dns.zone \(zone) is a whole domain: once it is delegated, its MX, TXT and other records are gone "
-      + "(use a zone below it, such as ha.\(zone))"
+      + "(use a DNS zone below it, such as ha.\(zone))"
   }
 }

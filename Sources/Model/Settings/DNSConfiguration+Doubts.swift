@@ -13,7 +13,7 @@ extension DNSConfiguration {
   private func doubts(about name: Name, _ configuration: Configuration) -> [String] {
     var found: [String] = []
     if update == nil, name.alias != name.fullName, name.alias.hasSuffix(".\(zone)") {
-      found.append("the alias \(name.alias) is inside the zone, which has no such CNAME (choose one outside it)")
+      found.append("the alias \(name.alias) is inside the DNS zone, which has no such CNAME (choose one outside it)")
     }
     let ofVIP = configuration.vips.first { $0.name == vip }?.requires.map(\.kind) ?? []
     for requirement in name.requires {
@@ -24,7 +24,8 @@ extension DNSConfiguration {
       }
       if let vip = self.vip, configuration.cluster?.members.count != 1, !ofVIP.contains(requirement.kind) {
         found.append(
-          "name \(name.name) requires pool \(wanted), but VIP \(vip) does not, so one node's fault moves the name "
+          "name \(name.name) requires pool \(wanted), but VIP \(vip) does not, "
+            + "so a failure on one node moves the name to another site "
             + "(give the VIP the same requires)")
       }
     }

@@ -32,7 +32,7 @@ struct Defaults {
         let result = pool(own, skipping: misfits + (fallbacks.contains(name) ? ["when_all_down"] : []))
         if ofHTTP.contains(name) {
           remarks += misfits.filter { own[$0] == nil }.map {
-            "pool \"\(name)\" does not inherit \($0), because a tcp listener uses it too (give that one its own pool)"
+            "pool \"\(name)\" does not inherit \($0), because a tcp listener uses it too (give that listener its own pool)"
           }
         } else if ofTCP.contains(name), !listeners.isTCP, own["check"] == nil, result["check"]?.pairs["http"] != nil {
           remarks.append(

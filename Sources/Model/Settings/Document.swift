@@ -152,7 +152,7 @@ enum Document {
       if what.contains("cannot start any token") {
         remedy = "indent with spaces, and quote text that starts with a special character"
       } else if what.contains("mapping values are not allowed") {
-        remedy = "check the indentation, and put a space behind each colon"
+        remedy = "check the indentation, and put a space after each colon"
       } else if what.contains("alias") || context?.text.contains("alias") == true {
         remedy = "quote text that starts with *: \"*:80\""
       } else if let context {
@@ -226,7 +226,7 @@ private struct TreeBuilder {
     case .mapping(let mapping):
       result.content = .mapping(pairs(mapping, depth: depth))
     case .alias:
-      stop(position, "this YAML alias leads nowhere", "define it with & before its use")
+      stop(position, "this YAML alias has no anchor", "define it with & before its use")
     }
     return result
   }

@@ -8,7 +8,8 @@ extension ListenerConfiguration {
     routes.enumerated().compactMap { place, route in
       let other = routes[..<place].first { $0.exception.isEmpty && $0.match.covers(route.match) }
       guard let other else { return nil }
-      return "route \(route.name) is never reached: \(other.name) before it takes all of its requests (put it first)"
+      return
+        "route \(route.name) is never reached: the earlier route \(other.name) matches all of its requests (put it first)"
     }
   }
 }

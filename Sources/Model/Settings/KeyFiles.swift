@@ -148,7 +148,7 @@ package struct LoadedConfiguration: Sendable {
     }
     guard ClusterKey.parse(contents.bytes) != nil else {
       let what = contents.bytes.isEmpty ? "is empty" : "does not hold a key"
-      return Problem(position, "the file \(path) \(what)", "it holds the one line that `afloat keygen` prints")
+      return Problem(position, "the file \(path) \(what)", "it must hold the one line that `afloat keygen` prints")
     }
     return nil
   }

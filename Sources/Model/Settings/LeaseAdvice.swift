@@ -20,8 +20,8 @@ package enum LeaseAdvice {
     let better = TimeSpan.milliseconds((needed.milliseconds / 10 + 1) * 10)
     return Condition(
       .warning, .leaseTooShort, subject,
-      "the lease of \(name) is \(Quantities.text(lease)), and this machine stood still for \(stall.milliseconds) ms: "
-        + "with \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) that is longer "
-        + "(lease: \(Quantities.text(better)), or another profile)")
+      "the lease of \(name) is \(Quantities.text(lease)), and this machine stalled for \(stall.milliseconds) ms: "
+        + "the stall plus \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) is longer than the lease "
+        + "(set lease: \(Quantities.text(better)), or another profile)")
   }
 }

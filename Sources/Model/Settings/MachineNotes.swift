@@ -99,14 +99,14 @@ extension Configuration {
     let brought =
       vips.flatMap { $0.addresses.map(\.address) } + (cluster?.members ?? []).flatMap(\.addresses) + own
     let ofSite = (dns?.localAddresses ?? []).filter { !$0.isLoopback && !brought.contains($0) }.map {
-      "\($0), an address of \(dns?.site ?? ""), is no address of this machine (check dns.site; behind NAT, write dns.address)"
+      "\($0), an address of \(dns?.site ?? ""), is not an address of this machine (check dns.site; behind NAT, write dns.address)"
     }
     return ofSite
       + listeners.flatMap { listener in
         listener.bind.filter { bind in
           !bind.address.isUnspecified && !bind.address.isLoopback && !brought.contains(bind.address)
         }.map { bind in
-          "listener \(listener.name) listens on \(bind), which is no address of this machine"
+          "listener \(listener.name) listens on \(bind), which is not an address of this machine"
             + (cluster == nil ? "" : ", of a member or of a VIP")
         }
       }

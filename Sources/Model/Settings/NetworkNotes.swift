@@ -21,8 +21,8 @@ extension Configuration {
     guard vip.length < vip.address.bitCount, let first = networks.first else { return nil }
     if networks.contains(where: { $0.contains(vip.address) && $0.length == vip.length }) { return nil }
     if let around = networks.first(where: { $0.contains(vip.address) }) {
-      return "has another prefix length than the network of INTERFACE, \(around.network): "
-        + "write \(around.with(hostOf: vip.address)), or hosts in between are not reached"
+      return "has a different prefix length from the network of INTERFACE, \(around.network): "
+        + "write \(around.with(hostOf: vip.address)), or some hosts will be unreachable"
     }
     return "is in no network of INTERFACE (\(networks.map(\.network.description).joined(separator: ", "))): "
       + "clients reach it only if a router sends them here; is \(first.with(hostOf: vip.address)) meant?"

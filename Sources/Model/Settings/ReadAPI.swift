@@ -52,7 +52,8 @@ extension Reader {
       if parts[0] == "localhost" { return .fixed(Endpoint(address: IPAddress(v4: 0x7f00_0001), port: port)) }
       if parts[0] == "member" {
         if hasCluster { return .member(port: port) }
-        add(field.position, "\(field.path): member needs a cluster", "write this machine's address, or \"*:\(port)\"")
+        add(
+          field.position, "\(field.path): \"member\" needs a cluster", "write this machine's address, or \"*:\(port)\"")
         return nil
       }
     }
@@ -83,11 +84,11 @@ extension Reader {
 
   private func apiTLS(_ field: Field) -> ListenerTLS? {
     guard let fields = self.fields(field, Keys(["certificates"]), shape: Self.apiTLSShape) else { return nil }
-    return required(fields, "certificates", "a folder, or a list of files") { paths -> ListenerTLS? in
+    return required(fields, "certificates", "a directory, or a list of files") { paths -> ListenerTLS? in
       guard paths.text != "acme" else {
         add(
-          paths.position, "\(paths.path): the API orders no certificates",
-          "have a listener order the name, and write /var/lib/afloat/acme/certificates here")
+          paths.position, "\(paths.path): the API cannot request certificates by ACME",
+          "have a listener request the certificate, and write /var/lib/afloat/acme/certificates here")
         return nil
       }
       return certificatePaths(paths).map { ListenerTLS(certificates: .paths($0)) }

@@ -84,7 +84,7 @@ extension Reader {
 
   private func alertKinds(_ field: Field) -> [AlertKind] {
     guard let items = list(field, orOne: true, item: "critical, vip_moved") else { return [] }
-    if items.isEmpty { add(field.position, "\(field.path) is empty", "name kinds, or remove on: to get all") }
+    if items.isEmpty { add(field.position, "\(field.path) is empty", "list kinds of alerts, or remove on: to get all") }
     let words = AlertKind.allCases.map(\.rawValue)
     for item in items where !words.contains(item.text ?? "") {
       let nearest = Spelling.nearest(to: item.text ?? "", among: words).map { "did you mean \"\($0)\"?" }
@@ -167,7 +167,7 @@ extension Reader {
       var relay = required(fields, "server", "for instance mail.example.org:587", mailServer)
     else { return nil }
     if fields["user"] != nil || fields["password"] != nil {
-      relay.user = required(fields, "user", "the name for the password") { text($0, "a name", example: "afloat") }
+      relay.user = required(fields, "user", "the SMTP user name") { text($0, "a name", example: "afloat") }
       relay.passwordFile = required(fields, "password", "for instance file:smtp.password") { password -> String? in
         if let path = alertSecretFile(password) { return path }
         add(

@@ -160,7 +160,7 @@ extension Reader {
       if !text.utf8.allSatisfy({ $0 < 128 }) {
         add(
           field.position,
-          "\(field.path) has characters beyond ASCII, of which nobody knows as what bytes they are meant",
+          "\(field.path) has non-ASCII characters, whose encoding is ambiguous",
           "write bytes as {hex: \"00d2 ff\"}")
       }
       bytes = Array(text.utf8)
@@ -187,8 +187,8 @@ extension Reader {
     let expected = expectation(fields["expect"])
     if method == "HEAD", let body = expected.bodyPosition {
       add(
-        body, "\(fields.path): the answer to HEAD has no body to look into",
-        "use method: GET, or remove what is expected of the body")
+        body, "\(fields.path): the response to HEAD has no body to check",
+        "use method: GET, or remove body_contains and body_regex")
     }
     return path.map {
       .http(path: $0, method: method, host: host, expect: expected.answer)

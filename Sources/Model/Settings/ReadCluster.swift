@@ -106,7 +106,7 @@ extension Reader {
     guard (1...2).contains(items.count) else {
       add(
         field.position, "\(field.path) names \(items.count) files",
-        "one, or two while \(kind)s are exchanged: the new one first")
+        "one, or two while \(kind)s are rotated: the new one first")
       return nil
     }
     var files: [Configuration.KeyFile] = []
@@ -141,7 +141,7 @@ extension Reader {
     // ff00::/16 is reserved, ff01::/16 does not leave the host.
     if group.address.family == .v6, group.address.high >> 48 & 0xf <= 1 {
       add(
-        field.position, "\(field.path): \(group.address) does not leave the host",
+        field.position, "\(field.path): \(group.address) is a host-local multicast group",
         "for instance \(Endpoint.heartbeats(of: .v6))")
       return nil
     }

@@ -122,14 +122,14 @@ extension Reader {
     let nodes = entries.compactMap { name, entry -> NodeName? in
       guard let node = databases.first(where: { $0.text == name }) else {
         add(
-          entry.keyPosition, "\(entry.path) is no member with a database",
+          entry.keyPosition, "\(entry.path) is not a member with a database",
           "one of \(databases.map(\.text).joined(separator: ", "))")
         return nil
       }
       return flag(fields(entry, Keys(["promote"]), shape: "{promote: no}")?["promote"]) == false ? node : nil
     }
     if !nodes.isEmpty, nodes.count == databases.count {
-      add(field.position, "\(field.path) leaves no member that may lead", "remove promote: no from one at least")
+      add(field.position, "\(field.path) leaves no member that may lead", "remove promote: no from at least one member")
     }
     return nodes.sorted()
   }

@@ -79,7 +79,7 @@ extension ErrorPage {
       while let last = line.last, last <= 32 { line.removeLast() }
       if line.isEmpty { break }
       guard line.endIndex <= Self.maximumHeadByteCount else {
-        throw FileFault(cause: "its head is larger than 8 KiB", isAbsent: false)
+        throw FileFault(cause: "its header section is larger than 8 KiB", isAbsent: false)
       }
       lines.append(String(decoding: line, as: UTF8.self))
     }
@@ -95,7 +95,7 @@ extension ErrorPage {
       let value = String(line.dropFirst(name.count + 1).drop { $0 == " " || $0 == "\t" })
       guard HTTPWords.isToken(name), HTTPWords.isFieldValue(value) else {
         throw FileFault(
-          cause: "its line \(number) is not NAME: VALUE, and no empty line has ended the head", isAbsent: false)
+          cause: "its line \(number) is not NAME: VALUE, and no empty line has ended the headers", isAbsent: false)
       }
       if !HTTPWords.ofOneHop.union(["date", "x-request-id"]).contains(name.lowercased()) { kept.append((name, value)) }
     }

@@ -113,8 +113,8 @@ extension Reader {
       }
       guard let other else { continue }
       return [
-        "pools \"\(other.pool)\" and \"\(use.pool)\" of listener \"\(listener.name)\" keep clients by one cookie, \(name): who "
-          + "goes to both loses its server each time (give one of them affinity: {cookie: {name: OTHER}})"
+        "pools \"\(other.pool)\" and \"\(use.pool)\" of listener \"\(listener.name)\" share the affinity cookie \(name): "
+          + "a client that uses both loses its server each time (give one of them affinity: {cookie: {name: OTHER}})"
       ]
     }
     return []
@@ -215,7 +215,7 @@ extension Reader {
     case let path? where path.hasPrefix("/") && !path.hasSuffix("/") && !path.utf8.contains(0):
       return AccessLogConfiguration(target: .file(path), format: format)
     default:
-      let file = "write the whole path of a file, for instance /var/log/afloat/access.log"
+      let file = "write the absolute path of a file, for instance /var/log/afloat/access.log"
       let nearest = to.text.flatMap { Spelling.nearest(to: $0, among: ["none", "stdout", "syslog"]) }
       add(
         to.position, "\(to.path) cannot be \(to.value.kind)",

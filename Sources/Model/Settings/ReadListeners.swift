@@ -163,7 +163,7 @@ extension Reader {
       return nil
     }
     if HTTPWords.reserved.contains(text.lowercased()) {
-      add(field.position, "\(field.path): \(text) has a meaning of its own in HTTP", "for instance X-Served-By")
+      add(field.position, "\(field.path): \(text) is a reserved HTTP header", "for instance X-Served-By")
     }
     return text
   }

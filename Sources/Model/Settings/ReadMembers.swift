@@ -23,7 +23,7 @@ extension Reader {
       for address in addresses {
         if let other = references.memberAddresses[address] {
           let owner = other == text ? "there twice" : "the address of \(other) too"
-          add(entry.position, "\(entry.path): \(address) is \(owner)", "every member has its own")
+          add(entry.position, "\(entry.path): \(address) is \(owner)", "every member needs its own address")
         }
         references.memberAddresses[address] = text
       }
@@ -33,7 +33,8 @@ extension Reader {
           "on each interface all members use IPv4, or all use IPv6")
       }
       if let twin = members.first(where: { $0.name.text.lowercased() == text.lowercased() }) {
-        remarks.append("the members \(twin.name) and \(name) differ only in case, as one host's name may: rename one")
+        remarks.append(
+          "the members \(twin.name) and \(name) differ only in case, so they may be the same host: rename one")
       }
       members.append(MemberConfiguration(name: name, addresses: addresses, role: role))
     }
@@ -92,7 +93,7 @@ extension Reader {
     guard let address = address(field, "an IP address", example: example) else { return nil }
     guard !address.isLinkLocal else {
       add(
-        field.position, "\(field.path): \(address) is an address of one link only",
+        field.position, "\(field.path): \(address) is a link-local address",
         "write a global or unique local one, for instance 2001:db8::11")
       return nil
     }

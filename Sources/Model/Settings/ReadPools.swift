@@ -173,7 +173,7 @@ extension Reader {
       guard found.count == 1 else {
         if pairs.isEmpty { add(field.position, "\(field.path) is empty", shape) }
         if found.count > 1 {
-          add(field.position, "\(field.path) says \(found.joined(separator: " and "))", "keep one of them")
+          add(field.position, "\(field.path) has \(found.joined(separator: " and "))", "keep one of them")
         }
         return .error
       }
@@ -222,7 +222,8 @@ extension Reader {
       }
       if next == owner, references.pools.first(where: ring.contains) == owner {
         add(
-          mention.position, "\(mention.path): the pools stand in for each other in a ring", "let one answer error 503")
+          mention.position, "\(mention.path): the fallback pools form a loop",
+          "give one of them when_all_down: error 503")
       }
     }
   }

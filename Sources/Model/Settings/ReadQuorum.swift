@@ -31,7 +31,7 @@ extension Reader {
     let asked = leaseLength(fields["lease"])
     guard needsMajority, let quorum = fields["quorum"] else {
       if let field = fields["lease"], fields["quorum"]?.text != "majority" {
-        add(field.keyPosition, "\(field.path) is of no use without a quorum", "write quorum: majority, or remove it")
+        add(field.keyPosition, "\(field.path) has no effect without a quorum", "write quorum: majority, or remove it")
       }
       return nil
     }
@@ -41,7 +41,7 @@ extension Reader {
     if cluster.voters == 2 {
       add(
         quorum.position,
-        "\(quorum.path): of two voters neither is a majority, so that each failure leaves the VIP without a holder",
+        "\(quorum.path): with two voters a majority needs both, so any failure leaves the VIP without a holder",
         "add a third member with role: witness, which votes and holds no VIP")
     }
     return lease
@@ -57,13 +57,13 @@ extension Reader {
       add(
         field.position,
         "\(field.path) is \(Quantities.text(lease)), but \(follows), whose lease is \(Quantities.text(service.lease))",
-        "write it at the service only")
+        "set lease on the service only")
     }
     if let field = fields["requires"] {
-      add(field.keyPosition, "\(field.path) has no effect: \(follows) wherever that leads", "remove it")
+      add(field.keyPosition, "\(field.path) has no effect: \(follows) to its leader", "remove it")
     }
     for key in ["prefer", "failback"] where fields[key] != nil {
-      remarks.append("\(fields.path).\(key) has no effect: \(follows) (write it there)")
+      remarks.append("\(fields.path).\(key) has no effect: \(follows) (set it on the service)")
     }
     return service.lease
   }
@@ -88,8 +88,8 @@ extension Reader {
     add(
       services.keyPosition,
       cluster.voters == 2
-        ? "services need three voters: of two neither is a majority, so that each failure leaves them without a leader"
-        : "services need three voters, and there is one: nobody could take over from it",
+        ? "services need three voters: with two, a majority needs both, so any failure leaves them without a leader"
+        : "services need three voters, and there is one: no other node could take over",
       cluster.voters == 2 ? "add a third member with role: witness, which votes and has no data" : "add members")
   }
 }

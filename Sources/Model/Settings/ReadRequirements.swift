@@ -75,7 +75,7 @@ extension Reader {
     case "file": return absolutePath(value, example: Self.example(kind)).map { .file($0) }
     default:
       if value.isEmpty || flag(value) == true { return .balancer }
-      if value.text != nil { add(value.position, "\(value.path): what is not required is left out", "remove it") }
+      if value.text != nil { add(value.position, "\(value.path): a requirement cannot be turned off", "remove it") }
       return nil
     }
   }
@@ -91,7 +91,9 @@ extension Reader {
       return nil
     }
     guard references.hasListeners else {
-      add(value.position, "\(value.path): nobody checks a pool without listeners", "add listeners, or use a script")
+      add(
+        value.position, "\(value.path): pools are not health-checked without listeners",
+        "add listeners, or use a script")
       return nil
     }
     return .pool(name, atLeast: atLeast)
@@ -118,7 +120,7 @@ extension Reader {
     guard !name.contains("/"), !name.utf8.contains(where: { $0 < 32 }), name.utf8.count <= 255 else {
       add(
         field.position, "\(field.path): \"\(name.abbreviated)\" is not the name of a process",
-        "the name of its executable without folders, for instance \(Self.example("process"))")
+        "the name of its executable without a directory, for instance \(Self.example("process"))")
       return nil
     }
     return name
@@ -129,7 +131,7 @@ extension Reader {
     guard let path = text(field, "a path", example: example) else { return nil }
     guard path.hasPrefix("/"), path.utf8.count < 4096, !path.utf8.contains(where: { $0 < 32 }) else {
       add(
-        field.position, "\(field.path): \"\(path.abbreviated)\" is not a path from the root",
+        field.position, "\(field.path): \"\(path.abbreviated)\" is not an absolute path",
         "it starts with /, for instance \(example)")
       return nil
     }

@@ -67,7 +67,9 @@ extension Reader {
       guard let text = item.text, PoolConfiguration.Retry.idempotent.contains(text) else {
         let remedy =
           "idempotent, safe, none, or a list of \(PoolConfiguration.Retry.idempotent.joined(separator: ", "))"
-        add(item.position, "\(item.path): \(item.value.kind) may not be sent twice", remedy)
+        add(
+          item.position, "\(item.path): \(item.value.kind) is not an idempotent method, so it cannot be retried", remedy
+        )
         return nil
       }
       return text

@@ -17,7 +17,7 @@ extension Reader {
     let count = problems.count
     route.exception = match(exception, isTCP: isTCP, mayExcept: false)
     if route.exception.isEmpty, problems.count == count {
-      add(exception.position, "\(exception.path) is empty, so the route would take nothing", "remove it")
+      add(exception.position, "\(exception.path) is empty, so the route would match nothing", "remove it")
     }
   }
 
@@ -97,7 +97,7 @@ extension Reader {
       return refuse("is not a path", "it starts with /, for instance /api")
     }
     if path.contains("?") || path.contains("#") {
-      return refuse("is more than a path", "the query of a request is not compared")
+      return refuse("has a query or a fragment", "the query of a request is not compared")
     }
     if path.contains("%") {
       return refuse("is encoded", "paths are compared decoded: write the character itself")
@@ -127,8 +127,8 @@ extension Reader {
     guard HTTPWords.isToken(text), text == text.uppercased(), text.utf8.count <= 32, text != "CONNECT" else {
       let upper = text.uppercased()
       let isCase = HTTPWords.isToken(text) && upper != text && upper != "CONNECT"
-      let remedy = isCase ? "methods have upper case: \(upper)" : "for instance GET"
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a method that comes here", remedy)
+      let remedy = isCase ? "methods are upper case: \(upper)" : "for instance GET"
+      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a method that routes can match", remedy)
       return nil
     }
     return text
@@ -162,7 +162,8 @@ extension Reader {
         if arePatterns { return matchedPattern(item) }
         guard let text = text(item, "the value of a header", example: "\"2\"") else { return nil }
         if HTTPWords.isFieldValue(text) { return text }
-        add(item.position, "\(item.path): no header has this value", "printable ASCII without spaces at its ends")
+        add(
+          item.position, "\(item.path): this is not a valid header value", "printable ASCII without spaces at its ends")
         return nil
       }
       return .init(name: pair.key, values: values.contains("*") ? [] : values)

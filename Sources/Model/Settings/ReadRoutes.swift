@@ -28,7 +28,7 @@ extension Reader {
       guard let fields = self.fields(item, Self.routeKeys, shape: Self.routeShape) else { continue }
       if let catchAll {
         let remedy =
-          "the one at line \(catchAll.line) has no match and takes every request; the first that matches wins"
+          "the route at line \(catchAll.line) has no match: and takes every request; the first matching route wins"
         add(item.position, "\(item.path) is never reached", remedy)
       }
       let isTCP = listener.mode == .tcp
@@ -70,7 +70,7 @@ extension Reader {
   ) -> RouteConfiguration.Action? {
     let found = Self.actions.filter { fields[$0] != nil }
     guard found.count == 1, let key = found.first, let field = fields[key] else {
-      let words = found.isEmpty ? "does not say what to do" : "says \(found.joined(separator: " and "))"
+      let words = found.isEmpty ? "does not say what to do" : "has \(found.joined(separator: " and "))"
       add(item.position, "\(item.path) \(words)", "one of \(Self.actions.joined(separator: ", "))")
       return nil
     }
@@ -100,10 +100,10 @@ extension Reader {
 
   private func redirectTarget(_ field: Field) -> String? {
     let example = "https://www.{host}{uri}"
-    guard let text = self.text(field, "an address", example: example) else { return nil }
+    guard let text = self.text(field, "a URL", example: example) else { return nil }
     guard HTTPWords.isVisible(text), text.utf8.count <= Self.largestValue, !text.contains("\\"), !text.contains("\"")
     else {
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not an address", "for instance \(example)")
+      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a URL", "for instance \(example)")
       return nil
     }
     guard let parts = RedirectPart.parts(text) else {
@@ -113,7 +113,7 @@ extension Reader {
     }
     if leadsSomewhere(parts) { return text }
     add(
-      field.position, "\(field.path): \"\(text.abbreviated)\" is neither an address with a host nor a path",
+      field.position, "\(field.path): \"\(text.abbreviated)\" is neither a URL with a host nor a path",
       "for instance \(example), https://www.example.org{uri} or /new{path}")
     return nil
   }
@@ -148,7 +148,7 @@ extension Reader {
         add(field.position, "\(field.path) has \(body.utf8.count) bytes", "at most \(Self.largestBody) are supported")
       }
       if !body.isEmpty, [204, 205, 304].contains(status) {
-        add(field.position, "\(field.path): an answer with status \(status) has no body", "remove it")
+        add(field.position, "\(field.path): a response with status \(status) has no body", "remove it")
       }
     }
     let lines = fields["headers"].map { headerFields($0, isRequest: false) } ?? []
@@ -156,13 +156,13 @@ extension Reader {
   }
 
   private func key(of action: RouteConfiguration.Action) -> String {
-    if case .redirect = action { "redirect" } else { "response of our own" }
+    if case .redirect = action { "redirect" } else { "fixed response" }
   }
 
   func files(_ field: Field) -> RouteConfiguration.Action? {
     let shape = "{root: /srv/www, index: index.html}"
     guard let fields = self.fields(field, Keys(["root", "index"]), shape: shape),
-      let root = required(fields, "root", "for instance /srv/www", { text($0, "a folder", example: "/srv/www") })
+      let root = required(fields, "root", "for instance /srv/www", { text($0, "a directory", example: "/srv/www") })
     else { return nil }
     if !root.hasPrefix("/") || root.utf8.contains(0) || root.utf8.count > 1024 {
       add(
@@ -207,7 +207,9 @@ extension Reader {
             "remove it here or there")
         }
         if case .files = route.action, HTTPWords.ofFiles.contains(name.lowercased()) {
-          add(response.position, "\(response.path): \(name) says what a file is", "it is written by static; remove it")
+          add(
+            response.position, "\(response.path): \(name) describes the file that is served",
+            "it is written by static; remove it")
         }
       }
     }
@@ -268,15 +270,15 @@ extension Reader {
     }
     let lower = name.lowercased()
     if HTTPWords.ofOneHop.contains(lower) {
-      add(position, "\(path): \(name) belongs to one connection; the balancer writes it itself", "remove it")
+      add(position, "\(path): \(name) is a hop-by-hop header; the balancer writes it itself", "remove it")
     } else if isRequest, lower == "host" {
       add(position, "\(path): Host decides where a request goes", "it is passed on as the client sent it; remove it")
     } else if isRequest, lower == "forwarded" || lower.hasPrefix("x-forwarded-"), !mayForward {
       add(
-        position, "\(path): \(name) is the balancer's own",
-        "the listener's forwarded: says what it writes; with {style: none} that is nothing, and routes may")
+        position, "\(path): \(name) is set by the balancer",
+        "configure it with forwarded: in the listener; with {style: none}, routes may set it")
     } else if !isRequest, lower == "date" {
-      add(position, "\(path): Date says when the answer was made", "remove it")
+      add(position, "\(path): Date says when the response was made", "remove it")
     } else {
       return true
     }
@@ -287,7 +289,8 @@ extension Reader {
     let keys = Keys(["per", "requests", "every", "burst"])
     let shape = "{per: source, requests: 100, every: 1s}"
     guard let fields = self.fields(field, keys, shape: shape) else { return nil }
-    let requests = required(fields, "requests", "how many are taken in each period", { integer($0, 1...1_000_000) })
+    let requests = required(
+      fields, "requests", "the number of requests allowed in each period", { integer($0, 1...1_000_000) })
     let every = duration(fields["every"], .milliseconds(1) ... .seconds(24 * 3600), example: "1s") ?? .seconds(1)
     let burst = integer(fields["burst"], 1...1_000_000)
     var header: String?

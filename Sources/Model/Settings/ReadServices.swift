@@ -76,8 +76,7 @@ extension Reader {
       _ = self.fields(run, Keys(Self.times), shape: "{timeout: 10s, demote_timeout: 5s}")
     }
     if kind == .unit {
-      _ = required(fields, "units", "the units of systemd that run where the service leads, for instance [nfs-server]")
-      { $0 }
+      _ = required(fields, "units", "the systemd units that run on the leader, for instance [nfs-server]") { $0 }
     }
     if kind == .run { _ = required(fields, "run", "your own programs: {check, promote, demote}") { $0 } }
   }
@@ -96,7 +95,7 @@ extension Reader {
     if copying.count == 1 || copying.count == 2 {
       add(
         field.position,
-        "\(field.path) has \(copying.joined(separator: " and ")), and a service that copies its data needs all of "
+        "\(field.path) has \(copying.joined(separator: " and ")), and a service that replicates its data needs all of "
           + "follow, sync and rebuild", "add the others, or remove \(copying.count == 1 ? "it" : "them")")
     }
     guard let check = needed[0], let promote = needed[1], let demote = needed[2] else { return nil }
@@ -128,7 +127,7 @@ extension Reader {
       guard let text = text(item, "the name of a unit", example: "nfs-server.service") else { return nil }
       guard let unit = SystemdUnit.fullName(text) else {
         add(
-          item.position, "\(item.path): \"\(text.abbreviated)\" cannot name a unit of systemd",
+          item.position, "\(item.path): \"\(text.abbreviated)\" cannot name a systemd unit",
           "a name as systemctl shows it, for instance nfs-server.service")
         return nil
       }
@@ -147,7 +146,7 @@ extension Reader {
       {
         add(
           strict.position, "\(strict.path) needs a synchronous replica",
-          "let two members lead, with synchronous: 1 or more")
+          "allow at least two members to lead, and set synchronous: 1 or more")
       }
     }
     if let field = fields["cluster"], let text = text(field, "VERSION/NAME of a cluster", example: "15/main") {
@@ -166,8 +165,9 @@ extension Reader {
     guard copies >= databases else { return }
     add(
       field.position,
-      "\(field.path) is \(copies), but of \(databases) members that may lead only \(databases - 1) can have a copy besides the leader's",
-      databases > 1 ? "at most \(databases - 1); fewer let writes go on when one fails" : "write 0, or add members")
+      "\(field.path) is \(copies), but only \(databases - 1) of the \(databases) members that may lead can be replicas",
+      databases > 1
+        ? "at most \(databases - 1); with fewer, writes continue when a replica fails" : "write 0, or add members")
   }
 
   // MARK: What clients reach
@@ -232,21 +232,22 @@ extension Reader {
     if service.synchronous == 0, databases > 1 {
       warnings.append(
         "service \"\(service.name)\" has synchronous: 0: writes that were acknowledged are lost with its leader, "
-          + "so nobody takes over before afloat resume \(service.name) --from NODE --accept-loss "
-          + "(leave it out: \(databases / 2) of the other copies then \(databases / 2 == 1 ? "has" : "have") each write first)"
+          + "so no node takes over until you run afloat resume \(service.name) --from NODE --accept-loss "
+          + "(leave it out: \(databases / 2) of the replicas then \(databases / 2 == 1 ? "has" : "have") each write first)"
       )
     }
     if let copies = service.synchronous, copies > 0, copies < databases / 2 {
       warnings.append(
-        "service \"\(service.name)\" has synchronous: \(copies): a new leader has to hear \(databases - copies) of the \(databases) "
-          + "copies, so a majority may stay without one (leave it out: \(databases / 2))")
+        "service \"\(service.name)\" has synchronous: \(copies): a new leader must reach \(databases - copies) of the \(databases) "
+          + "members with data, so even a majority may have no leader (remove it for the default, \(databases / 2))")
     }
     if databases == 1, members > 1 {
       warnings.append("service \"\(service.name)\" has promote: no on all members but one, so no node can take over")
     }
     if service.ports.isEmpty {
       warnings.append(
-        "service \"\(service.name)\" has no ports: nothing keeps clients from a former leader (pg_lsclusters names the port)"
+        "service \"\(service.name)\" has no ports: clients can still reach a former leader (add ports; "
+          + "pg_lsclusters shows the port)"
       )
     }
     return warnings

@@ -74,11 +74,13 @@ extension Reader {
     if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
       add(
         entry.keyPosition, "\(entry.path) would be \(fullName)",
-        "write only the part before the zone, or \"@\" for the zone itself")
+        "write only the part before the DNS zone, or \"@\" for the DNS zone itself")
     } else if !HostName.isValid(fullName) {
-      add(entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the zone", "for instance www, api.eu or \"@\"")
+      add(
+        entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the DNS zone",
+        "for instance www, api.eu or \"@\"")
     } else if dns.names.contains(where: { $0.name == label }) {
-      add(entry.keyPosition, "\(entry.path) is there twice", "keep one; names have no case")
+      add(entry.keyPosition, "\(entry.path) is there twice", "keep one; names are case-insensitive")
     } else if dns.sites.contains(where: { dns.nameServer(of: $0.name) == fullName }) {
       add(entry.keyPosition, "\(fullName) is the name of a site's name server", "choose another name")
     } else {
@@ -93,7 +95,8 @@ extension Reader {
     name.prefer = keys["prefer"].flatMap { preferredSites($0, dns) } ?? dns.sites.map(\.name)
     name.requires = requires(keys["requires"], references)
     if name.requires.isEmpty, keys["requires"] == nil {
-      remarks.append("name \(name.name) requires nothing, so it moves only when a whole site is silent (add requires)")
+      remarks.append(
+        "name \(name.name) requires nothing, so it moves only when a whole site is unreachable (add requires)")
     }
     if let field = keys["requires"], name.requires.contains(where: \.strict) {
       add(field.position, "\(field.path): strict has no meaning for a name", "remove it")
@@ -118,7 +121,7 @@ extension Reader {
       } else if name.lastResort == .host(bare) {
         add(
           item.position, "\(item.path): \(bare) leads to the sites, so it cannot be the last resort",
-          "name a copy elsewhere")
+          "name a host outside the sites")
       } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
         add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
       }
@@ -136,7 +139,7 @@ extension Reader {
       if !known.contains(site) {
         let nearest = Spelling.nearest(to: site, among: known).map { "did you mean \"\($0)\"?" }
         add(
-          item.position, "\(field.path): \"\(site)\" is no site",
+          item.position, "\(field.path): \"\(site)\" is not a site",
           nearest ?? "sites are \(known.joined(separator: ", "))")
       } else if sites.contains(site) {
         add(item.position, "\(field.path): \(site) is there twice", "keep one")
@@ -153,9 +156,13 @@ extension Reader {
     guard let text = field.text, IPAddress(text) == nil else { return hostAddresses(field).map { .addresses($0) } }
     guard let host = domain(field, example: "static.example.net or 192.0.2.80") else { return nil }
     if name.fullName == (dns.update?.zone ?? dns.zone) || name.fullName == dns.zone && dns.port != nil {
-      add(field.position, "\(field.path): the zone's own name cannot be a CNAME", "write the copy's addresses")
+      add(
+        field.position, "\(field.path): the apex of the DNS zone cannot be a CNAME",
+        "write the addresses of the last resort")
     } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
-      add(field.position, "\(field.path): \(host) leads back into this zone", "name a host elsewhere, or its addresses")
+      add(
+        field.position, "\(field.path): \(host) leads back into this DNS zone",
+        "name a host elsewhere, or its addresses")
     }
     return .host(host)
   }
@@ -168,7 +175,7 @@ extension Reader {
     guard case .mapping = field.value.content else { return flag(field) == true ? tls : nil }
     guard let own = self.fields(field, Keys(["tls"]), shape: "yes, no or {tls: {ca: FILE}}")?["tls"] else { return tls }
     guard case .mapping = own.value.content else {
-      wrongType(own, "a map, since the listener decides whether TLS is spoken", example: "{ca: /etc/afloat/ca.pem}")
+      wrongType(own, "a map, since the listener decides whether TLS is used", example: "{ca: /etc/afloat/ca.pem}")
       return nil
     }
     return serverTLS(own, inherited: tls)

@@ -20,7 +20,7 @@ extension Reader {
     }
     let sites = self.sites(sitesField)
     guard let fields = self.fields(field, Self.dnsKeys, shape: "zone, key and names") else { return }
-    let zone = required(fields, "zone", "the delegated zone, for instance ha.example.com") {
+    let zone = required(fields, "zone", "the delegated DNS zone, for instance ha.example.com") {
       domain($0, example: "ha.example.com")
     }
     let making = "make one with `afloat keygen > sites.key` and write key: file:sites.key"
@@ -61,9 +61,9 @@ extension Reader {
     for (name, entry) in entries {
       let isLabel = name.utf8.count <= 60 && name.last != "-" && !name.contains { $0.isUppercase || "._".contains($0) }
       if !isLabel {
-        add(entry.keyPosition, "\"\(name)\" cannot name a site", "use up to 60 small letters, digits and hyphens")
+        add(entry.keyPosition, "\"\(name)\" cannot name a site", "use up to 60 lower-case letters, digits and hyphens")
       } else if name == DNSConfiguration.witnessName {
-        add(entry.keyPosition, "the witness is no site", "remove it here, and write dns.witness: ADDRESS")
+        add(entry.keyPosition, "the witness is not a site", "remove it here, and write dns.witness: ADDRESS")
       }
       guard let addresses = hostAddresses(entry) else { continue }
       if let other = sites.first(where: { $0.addresses.contains(where: addresses.contains) }) {
@@ -80,7 +80,7 @@ extension Reader {
       let lacking = sites.filter { !$0.addresses.contains { $0.family == family } }
       guard let site = lacking.first, lacking.count < sites.count else { continue }
       remarks.append(
-        "site \(site.name) has no \(family.words) address, so clients with only that family lose its names")
+        "site \(site.name) has no \(family.words) address, so clients with only that family cannot reach it")
     }
     if sites.count < 2, problems.count == before {
       add(field.position, "sites names \(sites.isEmpty ? "no site" : "one site")", "for instance \(Self.sitesShape)")
@@ -120,14 +120,14 @@ extension Reader {
       if let cluster, known.contains(cluster.name) { return cluster.name }
       if references.hasCluster, cluster == nil { return nil }
       let why =
-        cluster.map { ", since cluster.name \"\($0.name)\" is none of the sites" } ?? ", the site of this server"
+        cluster.map { ", since cluster.name \"\($0.name)\" is not one of the sites" } ?? ", the site of this server"
       add(fields.position, "dns needs \"site\"\(why)", choices)
       return nil
     }
     guard let site = name(field, "site") else { return nil }
     if known.contains(site) { return site }
     let remedy = site == DNSConfiguration.witnessName ? "add witness: ADDRESS, as on the sites" : choices
-    add(field.position, "\(field.path): \"\(site)\" is none of the sites", remedy)
+    add(field.position, "\(field.path): \"\(site)\" is not one of the sites", remedy)
     return nil
   }
 
@@ -187,13 +187,13 @@ extension Reader {
     dns.vip = vip?.name
     if vip == nil, problems.isEmpty {
       add(
-        position, "\(first), the address of \(dns.site), is no VIP of this cluster",
+        position, "\(first), the address of \(dns.site), is not a VIP of this cluster",
         "add it under vips; behind NAT, write dns.address with the VIP's address")
     }
     let takeover = max(cluster.heartbeat * Int64(cluster.deadAfter), (vip?.lease ?? .zero) * 5 / 4)
     if cluster.members.count > 1, takeover * 2 > dns.deadAfter {
       remarks.append(
-        "a VIP takes up to \(Quantities.text(takeover)) to move, so the death of its holder may cost this site its names "
+        "a VIP takes up to \(Quantities.text(takeover)) to move, so a failure of its holder may move DNS names to another site "
           + "(raise dns.dead_after to twice that)")
     }
     if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
@@ -206,7 +206,7 @@ extension Reader {
   private func update(_ field: Field, zone: String) -> DNSConfiguration.Update? {
     let shape = "{server: 192.0.2.53, key: file:tsig.key}"
     guard let fields = self.fields(field, Keys(["server", "key", "zone"]), shape: shape) else { return nil }
-    let server = required(fields, "server", "the address of the zone's primary name server") { field in
+    let server = required(fields, "server", "the address of the DNS zone's primary name server") { field in
       field.text.flatMap { IPAddress($0) }.flatMap { $0.isHost ? Endpoint(address: $0, port: 53) : nil }
         ?? (field.text?.contains(":") == true
           ? endpoint(field, wildcard: false, example: "192.0.2.53:53")
@@ -220,7 +220,7 @@ extension Reader {
     if !".\(zone)".hasSuffix(".\(holder)"), let field = fields["zone"] {
       add(
         field.position, "\(field.path): \(holder) does not contain \(zone)",
-        "name the server's zone that holds the names")
+        "name the DNS zone on that server that contains the names")
     }
     guard let server, let key = keys?.first else { return nil }
     return .init(server: server, zone: holder, keyFile: LoadedConfiguration.resolve(key.path, besides: file))

@@ -20,7 +20,7 @@ extension Reader {
     guard let fields = self.fields(field, Self.listenerTLSKeys, shape: "{certificates: \(Self.folderExample)}") else {
       return nil
     }
-    let source = required(fields, "certificates", "a folder, a list of files, or acme") { self.source($0, fields) }
+    let source = required(fields, "certificates", "a directory, a list of files, or acme") { self.source($0, fields) }
     var tls = ListenerTLS(certificates: source ?? .paths([]))
     tls.ports = ports(fields, usual: tls.ports, bound: listener.bind.map(\.port))
     if listener.mode == .tcp {
@@ -34,7 +34,7 @@ extension Reader {
     tls.clients = clients(fields)
     let plain = listener.bind.first { !tls.ports.contains($0.port) }
     if let plain, tls.clients?.isRequired == true, !tls.redirects {
-      let effect = listener.mode == .tcp ? "resets every connection" : "answers 403"
+      let effect = listener.mode == .tcp ? "resets every connection" : "responds with 403"
       remarks.append(
         "listener \"\(listener.name)\" requires client certificates, so its plain port \(plain.port) \(effect) "
           + "(add it to tls.ports, or remove it from bind)")
@@ -53,7 +53,7 @@ extension Reader {
         let field = places[listener.name]
       else { continue }
       add(
-        field.keyPosition, "\(field.path): the authority verifies \(name) by plain HTTP, which this listener lacks",
+        field.keyPosition, "\(field.path): the ACME CA verifies \(name) by plain HTTP, which this listener lacks",
         listener.mode == .http
           ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use files")
     }
@@ -78,7 +78,9 @@ extension Reader {
     if field.text == "acme" { return required(fields, "acme", Self.acmeShape) { acme($0) }.map { .acme($0) } }
     let paths = certificatePaths(field)
     if paths != nil, let acme = fields["acme"] {
-      add(acme.keyPosition, "\(acme.path) has no meaning beside files", "write certificates: acme, or remove it")
+      add(
+        acme.keyPosition, "\(acme.path) has no meaning with certificate files", "write certificates: acme, or remove it"
+      )
     }
     return paths.map { .paths($0) }
   }
@@ -93,12 +95,12 @@ extension Reader {
     if text.lowercased() == "acme" {
       add(
         field.position, "\(field.path): acme must stand alone and in lower case",
-        "write certificates: acme, or ./\(text) for a folder")
+        "write certificates: acme, or ./\(text) for a directory")
       return nil
     }
     // Tools name the files and folders of wildcard certificates like `*.example.org`.
     if text.contains("/*/") || (name.contains("*") && name.split(separator: ".").count < 3) {
-      add(field.position, "\(field.path) takes no patterns", "name the folder, or list the files")
+      add(field.position, "\(field.path) takes no patterns", "name the directory, or list the files")
       return nil
     }
     return tlsPath(field, for: .listener, example: Self.folderExample)
@@ -112,7 +114,7 @@ extension Reader {
       return nil
     }
     guard !text.hasPrefix("file:") else {
-      add(field.position, "\(field.path) is a plain path", "remove file: before it")
+      add(field.position, "\(field.path) must be a plain path", "remove file: before it")
       return nil
     }
     var path = LoadedConfiguration.resolve(text, besides: file)
@@ -140,7 +142,7 @@ extension Reader {
     guard let field = fields["ports"] else {
       if let last = bound.last, !usual.allSatisfy(bound.contains) {
         add(
-          fields.position, "\(fields.path): TLS is spoken on port 443, which is not in bind",
+          fields.position, "\(fields.path): TLS uses port 443, which is not in bind",
           "add \"*:443\" to bind" + (last == 80 ? "" : ", or write ports: [\(last)] under tls"))
       }
       return usual
@@ -181,7 +183,7 @@ extension Reader {
   private func clients(_ fields: Fields) -> ListenerTLS.Clients? {
     guard let authorities = fields["client_ca"] else {
       for field in ["client_auth", "client_crl"].compactMap({ fields[$0] }) {
-        add(field.keyPosition, "\(field.path) needs client_ca", "add the file of the authority that signs for clients")
+        add(field.keyPosition, "\(field.path) needs client_ca", "add the file of the CA that signs client certificates")
       }
       return nil
     }
@@ -200,7 +202,7 @@ extension Reader {
     guard let fields = self.fields(field, Keys(["contact", "names", "directory", "ca"]), shape: Self.acmeShape) else {
       return nil
     }
-    let contact = required(fields, "contact", "a mail address for the authority") { mailAddress($0) }
+    let contact = required(fields, "contact", "a contact mail address for the ACME CA") { mailAddress($0) }
     let names = required(fields, "names", "for instance [www.example.org]") {
       distinct($0, atMost: Self.maximumACMENames, item: "www.example.org") { orderedName($0) }
     }
@@ -237,7 +239,7 @@ extension Reader {
     } else if !text.allSatisfy(\.isASCII) {
       add(field.position, "\(subject) is not ASCII", "write its xn-- form, which the program idn2 prints")
     } else if !HostName.isValid(text) || text.contains("_") {
-      add(field.position, "\(subject) is not a host name that authorities certify", "for instance www.example.org")
+      add(field.position, "\(subject) is not a host name that a CA can certify", "for instance www.example.org")
     } else {
       return Self.certifiedName(text)
     }

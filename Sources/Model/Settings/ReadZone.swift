@@ -24,7 +24,7 @@ extension Reader {
     let shape = "{app: 10%, db: 2, core: 1}"
     guard case .mapping = field.value.content else {
       guard field.text?.hasSuffix("%") != true else {
-        add(field.position, "\(field.path): a share needs a label", "for instance \(shape)")
+        add(field.position, "\(field.path): a percentage needs a label", "for instance \(shape)")
         return [:]
       }
       return integer(field, Self.drainCounts).map { [ZoneTerms.coreLabel: .count($0)] } ?? [:]
@@ -39,7 +39,7 @@ extension Reader {
   private func drainShare(_ field: Field) -> DrainShare? {
     guard let text = field.text, text.hasSuffix("%") else { return integer(field, Self.drainCounts).map { .count($0) } }
     guard let percent = Quantities.percent(text), percent > 0 else {
-      add(field.position, "\(field.path) is \(text.abbreviated)", "a share is a whole number from 1% to 100%")
+      add(field.position, "\(field.path) is \(text.abbreviated)", "a percentage is a whole number from 1% to 100%")
       return nil
     }
     return .percent(percent)
@@ -58,10 +58,10 @@ extension Reader {
       let members = fields["members"], let choice = self.fields(members, Keys(["label"]), shape: "{label: app}")
     else { return nil }
     let port = required(fields, "port", "the port of the application on every server") { integer($0, 1...65_535) }
-    let label = required(choice, "label", "the one of afloat invite --label") { field -> String? in
+    let label = required(choice, "label", "the label given to afloat invite --label") { field -> String? in
       guard field.text == ZoneTerms.coreLabel else { return name(field, "label") }
       add(
-        field.position, "\(field.path): no server has the label core", "write members: yes for the members of the file")
+        field.position, "\(field.path): no server has the label core", "write members: yes for the core members")
       return nil
     }
     guard references.hasCluster else {

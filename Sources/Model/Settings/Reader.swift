@@ -204,7 +204,9 @@ final class Reader {
   func percent(_ field: Field?) -> Int? {
     guard let field else { return nil }
     guard let text = field.text, let percent = Quantities.percent(text) else {
-      add(field.position, "\(field.path) must be a share, not \(field.value.kind)", "from 0% to 100%, for instance 20%")
+      add(
+        field.position, "\(field.path) must be a percentage, not \(field.value.kind)",
+        "from 0% to 100%, for instance 20%")
       return nil
     }
     return percent

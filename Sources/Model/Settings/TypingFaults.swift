@@ -49,7 +49,7 @@ enum TypingFaults {
     }
     return kinds.map { fault, lineCount in
       let more = lineCount - 1
-      let others = more == 0 ? "" : ", and \(more) more \(more == 1 ? "line has" : "lines have") the same"
+      let others = more == 0 ? "" : ", and \(more) more \(more == 1 ? "line has" : "lines have") the same error"
       return Problem(
         fault.position, "there is \(fault.what) here\(others)",
         fault.right.isEmpty ? "remove this line" : "write `\(fault.right.shortened)`")
@@ -177,7 +177,7 @@ private struct TypingScan {
       right.append(scalar)
       follow(scalar, beginsToken: beginsToken)
       if scalar == ":", let next, lacksSpace(before: next, line[index...]) {
-        note(index, "no space behind a colon")
+        note(index, "no space after a colon")
         right.append(" ")
       }
     }
@@ -269,7 +269,7 @@ extension Unicode.Scalar {
       case "\u{a0}", "\u{202f}": "a non-breaking space"
       case "\u{3000}": "a full-width space"
       case "！"..."～": "a full-width \(self)"
-      case "–", "—", "−": "a dash that is no hyphen"
+      case "–", "—", "−": "a typographic dash"
       case "•", "·": "a bullet"
       case "`": "a backtick"
       default:

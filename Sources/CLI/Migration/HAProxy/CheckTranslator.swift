@@ -52,7 +52,7 @@ struct CheckTranslator {
     if onlyConnects { return .word(connecting.asDuration) }
     if reading.milliseconds != connecting {
       backend.lines.all("timeout", "check").last?
-        .note(.changed, "This time also covers the check's connection, so it decides when a silent host is down.")
+        .note(.changed, "This timeout also covers connecting, so it decides when an unreachable host is marked down.")
     }
     return reading
   }
@@ -90,7 +90,7 @@ struct CheckTranslator {
   static func withHello(insteadOf check: Mapping, _ line: Directive) -> Mapping {
     line.note(
       check["tcp"] == "yes" ? .changed : .incomplete,
-      "The check only awaits an answer to a ClientHello. Use check: {tls: yes} if the host trusts the certificate, or a script."
+      "The check only waits for a response to a ClientHello. Use check: {tls: yes} if the host trusts the certificate, or a script."
     )
     var result = hello
     result["port"] = check["port"]
@@ -113,10 +113,12 @@ struct CheckTranslator {
 
   private func external(_ option: Directive) -> Mapping {
     guard let command = backend.lines.take("external-check", "command") else {
-      option.note(.missing, "There is no external-check command, so a connection suffices.")
+      option.note(.missing, "There is no external-check command, so the check only opens a TCP connection.")
       return Self.dialogue([])
     }
-    command.note(.changed, "A script passes the server's name, address and port on. It runs as the user afloat.")
+    command.note(
+      .changed,
+      "A wrapper script passes the server's name, address and port to this command. It runs as the user afloat.")
     let lines = [
       #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
       #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,
@@ -138,7 +140,7 @@ struct CheckTranslator {
       }
     }
     for step in steps.drop(while: { $0[1] != "connect" }) {
-      step.note(.incomplete, "A check makes one connection, so servers pass without this step. \(Self.byScript)")
+      step.note(.incomplete, "A check makes one connection, so this step is skipped. \(Self.byScript)")
     }
     return Array(steps.prefix { $0[1] != "connect" })
   }
@@ -154,7 +156,8 @@ struct CheckTranslator {
       case ("expect", "rstring") where step[3] == step[3].escapedForPattern: dialogue.append(("expect", .text(step[3])))
       case ("expect", "binary"): dialogue.append(("expect", Self.hex(step[3])))
       default:
-        step.note(.incomplete, "Steps send and expect fixed bytes, so servers pass without this one. \(Self.byScript)")
+        step.note(
+          .incomplete, "Check steps can only send and expect fixed bytes, so this step is skipped. \(Self.byScript)")
       }
       step.take()
     }
@@ -193,7 +196,7 @@ struct CheckTranslator {
       }
     }
     if !path.hasPrefix("/") || path.contains(" ") || !method.isToken {
-      option.note(.incomplete, "A check needs a method and a path, so it asks OPTIONS /.")
+      option.note(.incomplete, "A check needs a method and a path, so it sends OPTIONS /.")
       (method, path) = ("OPTIONS", "/")
     }
     if check["host"] == nil {
@@ -217,7 +220,7 @@ struct CheckTranslator {
       expect["status"] = ranges
     } else {
       line.note(
-        .incomplete, "A check expects statuses and one text, so servers pass without this line. \(Self.byScript)")
+        .incomplete, "A check can only expect statuses and one text, so this line is skipped. \(Self.byScript)")
     }
   }
 

@@ -20,11 +20,11 @@ struct ChoiceTranslator {
     case "leastconn": return "least_connections"
     case "random":
       if !["", "2"].contains(sample.argument) {
-        line.note(loss, "Afloat draws two servers, and takes the less loaded.")
+        line.note(loss, "Afloat picks two servers at random, and uses the less loaded one.")
       }
       return "random_two"
     case "first":
-      line.note(loss, "All servers take turns. To use one at a time, give the others backup: yes.")
+      line.note(loss, "Afloat uses round robin over all servers. To use one at a time, give the others backup: yes.")
       return nil
     case "source", "src":
       hash = "source"
@@ -36,7 +36,7 @@ struct ChoiceTranslator {
       }
     case let name where name.isOne(of: "hdr cook") && backend.isHTTP && sample.argument.isToken:
       hash = .of([name == "hdr" ? "header" : "cookie": .text(sample.argument)])
-      line.note(.changed, "A request without this value is hashed by its source, and does not take turns.")
+      line.note(.changed, "A request without this value is hashed by its source, not balanced by round robin.")
       if line.words.contains("use_domain_only") { line.note(loss, "Afloat hashes the whole value.") }
     default:
       line.note(
@@ -60,7 +60,8 @@ struct ChoiceTranslator {
     guard servers.count > 1, let other = others.first(where: isPartner) else { return }
     line.note(
       .incomplete,
-      "Each pool chooses by itself, so a client may get another host than in \(other.name). Use one pool if they must agree."
+      "Each pool chooses its server independently, so a client may get another host than in \(other.name). "
+        + "Use one pool if they must agree."
     )
   }
 
@@ -77,15 +78,15 @@ struct ChoiceTranslator {
       return nil
     }
     guard line[1].isToken else {
-      line.note(loss, "Afloat cannot name a cookie so, and clients no longer stay with a server. Set affinity: cookie.")
+      line.note(loss, "Afloat cannot use this cookie name, so clients lose their affinity. Set affinity: cookie.")
       return nil
     }
     if line.words(from: 2).contains("prefix") {
       line.note(
         .incomplete,
-        "Existing sessions end at the change, since Afloat does not remove HAProxy's prefix from their cookies.")
+        "Existing sessions end at the migration, since Afloat does not remove HAProxy's prefix from their cookies.")
     } else {
-      line.note(.changed, "Afloat marks cookies with values of its own, so clients get a server anew at the change.")
+      line.note(.changed, "Afloat uses its own cookie values, so clients are balanced anew at the migration.")
     }
     guard line.words.contains("insert") else { return Self.cookieOfServer(line[1]) }
     if servers.count > 1, let other = others.first(where: { $0.isHTTP && $0.lines.all("cookie").last?[1] == line[1] }) {
@@ -122,7 +123,7 @@ struct ChoiceTranslator {
       for rule in rules {
         rule.note(
           .changed,
-          "\(isCookie ? "A mark in the cookie" : "A hash of the source") replaces the table, for every request.")
+          "\(isCookie ? "A mark in the cookie" : "A hash of the source") replaces the stick table, for every request.")
         noteSharing(rule) { !tables($0).isDisjoint(with: tables(backend)) }
       }
       if !isCookie, let line = backend.lines.all("balance").last, line[1].isOne(of: "leastconn first") {
@@ -135,7 +136,7 @@ struct ChoiceTranslator {
         .incomplete,
         Sample(rule[2]).name.isOne(of: "dst dst_port int str be_id be_name always_true")
           ? "HAProxy kept all clients on one server; now all servers get some. Mark all but one as backup, and import again."
-          : "Clients no longer stay with a server. The nearest equals are affinity by source or cookie, and balance: {hash}."
+          : "Clients lose their affinity. The nearest equivalents are affinity by source or cookie, and balance: {hash}."
       )
     }
     return nil

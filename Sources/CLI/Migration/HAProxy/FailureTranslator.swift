@@ -45,7 +45,9 @@ struct FailureTranslator {
     guard attempts > 0 else { return .of(["attempts": "0"]) }
     line?.note(
       .changed,
-      "Afloat repeats only idempotent requests, on other servers and within retry: {budget}; statuses from 500 on.")
+      "Afloat retries only idempotent requests, on other servers and within retry: {budget}. "
+        + "Only statuses of 500 and above can cause a retry."
+    )
     // HAProxy lets the client repeat a request that met a closed idle connection, and Afloat does so itself.
     let names = [("conn-failure", "connect"), ("empty-response", "lost_connection"), ("response-timeout", "timeout")]
     let events = names.filter { causes.contains($0.0) }.map(\.1) + ["reused_connection"]

@@ -38,14 +38,14 @@ struct Forwarding {
     let proxies = [frontend] + backends
     let options = proxies.compactMap(Self.option)
     for line in options where line.words.contains(where: { $0.isOne(of: "except if-none") }) {
-      line.note(.changed, "Afloat adds X-Forwarded-For to every request, behind the values that it keeps.")
+      line.note(.changed, "Afloat adds X-Forwarded-For to every request, after the values that it keeps.")
     }
     var keys = isAfloats ? own(proxies, options) : passing(frontend, backends)
     keys["via"] = "no"
     let restriction = proxies.compactMap { $0.lines.take("option", "http-restrict-req-hdr-names") }.last {
       $0[2] != "preserve"
     }
-    restriction?.note(.changed, "Afloat removes the fields with _ in their names, and passes the request on.")
+    restriction?.note(.changed, "Afloat removes the headers with _ in their names, and passes the request on.")
     keys["underscores"] = restriction == nil ? "yes" : nil
     return keys.value
   }
@@ -69,7 +69,8 @@ struct Forwarding {
     let isEdge = setters.contains { $0.words.count == 4 } || setters.map { $0[3] }.distinct.count > 1
     proxies[0].head.note(
       isEdge ? .changed : .incomplete,
-      "Afloat writes X-Forwarded-For, -Proto, -Host and -Port, and drops these and Forwarded unless forwarded: {trust} names the client."
+      "Afloat writes X-Forwarded-For, -Proto, -Host and -Port. "
+        + "It drops these and Forwarded from a client that is not in forwarded: {trust}."
     )
     let trusted = options.compactMap { $0.words.value(after: "except")?.addressPrefix }.map { "\($0)" }.distinct
     return Mapping([

@@ -74,7 +74,7 @@ struct HAProxyParser {
     let condition = keyword == ".else" ? "1" : try words(of: line, expands: true).dropFirst().joined()
     guard let holds = holds(condition.after("!") ?? condition) else {
       throw TranslationFault(
-        place, "only HAProxy can decide this condition", "keep the branch that is in force in a copy")
+        place, "only HAProxy can evaluate this condition", "import a copy of the file that has only the active branch")
     }
     branches.append(holds != condition.hasPrefix("!") ? .taken : .waiting)
   }
@@ -121,12 +121,12 @@ struct HAProxyParser {
         if index > 0 || word == nil { word = piece } else { word? += piece }
       }
       if word?.utf8.count ?? 0 > Self.longestWord {
-        throw TranslationFault(place, "a word is above 64 KiB", "shorten it")
+        throw TranslationFault(place, "a word is longer than 64 KiB", "shorten it")
       }
     }
     if quote != nil { throw TranslationFault(place, "a quote is not closed", "close it, or write \\ before it") }
     if words.contains(where: { $0.isOne(of: "{% <% <%=") || $0.hasPrefix("{{") }) || word?.hasPrefix("{{") == true {
-      throw TranslationFault(place, "this is a template", "import the file that it makes")
+      throw TranslationFault(place, "this is a template", "import the rendered file")
     }
     return words + (word.map { [$0] } ?? [])
   }

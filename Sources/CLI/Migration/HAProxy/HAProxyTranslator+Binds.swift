@@ -97,7 +97,7 @@ extension HAProxyTranslator {
       }
       files += entries.compactMap(\.fields.first)
       line.note(
-        .changed, "The names in the certificates choose among them; the list's filters and options are not used.")
+        .changed, "Afloat chooses a certificate by the names in it; the list's filters and options are not used.")
     }
     let paths = files.flatMap {
       $0.hasPrefix("@") ? stored($0) : bundle(path($0, base: "crt-base", for: line), for: line)

@@ -65,13 +65,15 @@ extension HAProxyTranslator {
   /// No line stands for these differences, so the first frontend of each mode reports them.
   private func noteDifferences(_ frontend: Section, _ used: [Section], isHTTP: Bool) {
     if isHTTP, used.contains(where: { $0.closing == nil }) {
-      frontend.closing?.note(.changed, "Connections are kept. reuse: never of a pool closes those to its servers.")
+      frontend.closing?.note(
+        .changed, "Afloat keeps connections alive. Set reuse: never in a pool to close the connections to its servers.")
     }
     if notedModes.isEmpty {
-      frontend.head.note(.changed, "All pools: servers take turns in another order, and a recovered one joins at once.")
+      frontend.head.note(
+        .changed, "All pools: the round-robin order differs from HAProxy's, and a recovered server joins at once.")
       frontend.head.note(
         .changed,
-        "All pools: a retry leaves a server that checks have taken down, and pauses once all servers have refused.")
+        "All pools: a retry skips a server that checks have taken down, and pauses once all servers have refused.")
       frontend.head.note(
         .changed, "All listeners: clients beyond limits: {connections}, by default 20,000, are refused.")
     }
@@ -80,13 +82,14 @@ extension HAProxyTranslator {
       isHTTP
       ? [
         "Hosts are compared without case and port, and paths decoded and without dot segments.",
-        "Beside rules on paths, a % without two digits gets 400.",
-        "Messages with LF as a line end, folded fields, padded chunk sizes, or both a length and chunks are refused.",
-        "Afloat's own responses have other texts and fields. Too large a head gets 431 or 414, and CONNECT is refused.",
-        "Servers get HTTP/1.1 without Proxy-* fields, and names of fields keep their case.",
+        "If there are rules on paths, a path with a % that lacks two hex digits gets 400.",
+        "Messages with LF as a line end, folded headers, padded chunk sizes, or both a length and chunks are refused.",
+        "Afloat's own responses have different bodies and headers. An oversized request head gets 431 or 414, "
+          + "and CONNECT is refused.",
+        "Servers get HTTP/1.1 without Proxy-* headers, and header names keep their case.",
         "Plain ports take HTTP/2 only with http2: yes. HTTP/1.1 without Host gets 400.",
-        "A POST may get 502 if its server closes a kept connection in that moment. reuse: never of a pool prevents that.",
-        "A client that half-closes waits one second for a response. Time-outs of bodies hold for each KiB.",
+        "A POST may get 502 if its server closes a keep-alive connection at that moment. reuse: never in a pool prevents that.",
+        "A client that half-closes waits one second for a response. Body timeouts apply to each KiB.",
       ] : ["A connection without a server, or past its time-out, ends with a reset."]
     for text in differences {
       frontend.head.note(.changed, "All listeners in mode \(isHTTP ? "http" : "tcp"): \(text)")
@@ -99,7 +102,8 @@ extension HAProxyTranslator {
     for line in lines {
       line.note(
         .changed,
-        "No client waits here: each listener serves at least 20,000 and refuses beyond its limit. max_connections protects a server."
+        "Listeners do not queue clients: each serves at least 20,000 and refuses those beyond its limit. "
+          + "max_connections protects a server."
       )
     }
     let connections = lines.compactMap { $0.number($0[1], 1...1_000_000)?.integer }.min() ?? 0
@@ -132,14 +136,16 @@ extension HAProxyTranslator {
       return isHTTP && backend.speaksHTTP2 && isShorter(tunnel, call) ? call : tunnel
     }
     if tunnels.distinct.count > 1 {
-      frontend.head.note(.changed, "timeouts: {tunnel} is the longest time of its backends, and holds for all of them.")
+      frontend.head.note(
+        .changed, "timeouts: {tunnel} is the longest timeout of this frontend's backends, and applies to all of them.")
     }
     let tunnel = tunnels.max(by: isShorter)
     guard isHTTP else { return .of(["tunnel": tunnel]) }
     let client = frontend.timeout("client") ?? "24h"
     // `idle` also limits a client that reads slowly, so a short time between requests would cut downloads.
     (frontend.lines.take("timeout", "http-keep-alive") ?? frontend.lines.take("timeout", "http-request"))?
-      .note(.changed, "timeouts: {idle} follows timeout client, because it also holds while a client reads an answer.")
+      .note(
+        .changed, "timeouts: {idle} follows timeout client, because it also applies while a client reads a response.")
     return .of([
       "request_head": frontend.timeout("http-request") ?? client, "idle": client, "client_body": client,
       "tunnel": tunnel,

@@ -38,7 +38,7 @@ extension HAProxyTranslator {
     let active = servers.filter { !$0.options.has("backup") }
     if active.contains(where: { $0.options.has("check") }) {
       backups.first?.line.note(
-        .changed, "After Afloat's start, this may get clients until the first checks have ended.")
+        .changed, "After Afloat's start, this backup may get clients until the first checks have ended.")
     }
     var ranks = ([active] + (usesAll ? [backups] : backups.map { [$0] })).filter { !$0.isEmpty }
     if let first = active.first, ranks.count > 1, ranks[1].allSatisfy({ terms($0) == terms(first) }) {
@@ -48,7 +48,9 @@ extension HAProxyTranslator {
       for server in rank where server.portRule != rank[0].portRule {
         server.line.note(
           .incomplete,
-          "This server is left out: all of a pool follow the client's port alike, or none. Give each a port.")
+          "This server is left out: all servers of a pool must derive their port from the client's in the same "
+            + "way, or none. Give each a port."
+        )
       }
       return rank.filter { $0.portRule == rank[0].portRule }
     }
@@ -61,7 +63,7 @@ extension HAProxyTranslator {
       pool["servers"] = .of(["dns": .text(first.host), "port": .number(first.port)])
       pool["tls"] = tls(first, host: nil)
       for option in first.options.all("maxconn") where option.value != "0" {
-        option.line.note(.missing, "maxconn: the servers of a name have no max_connections.")
+        option.line.note(.missing, "maxconn: servers discovered by DNS have no max_connections.")
       }
     } else {
       pool["servers"] = entries(servers, of: backend)
@@ -145,7 +147,8 @@ extension HAProxyTranslator {
       if options.has("send-proxy-v2-ssl") || options.has("send-proxy-v2-ssl-cn") {
         entry["proxy_protocol"] = "v2"
         server.line.note(
-          .incomplete, "The PROXY header holds addresses only. X-Forwarded-Proto and Client-Cert tell of TLS.")
+          .incomplete, "The PROXY header holds addresses only. X-Forwarded-Proto and Client-Cert carry the TLS details."
+        )
       }
       entries.add(server.name, entry.entries.count == 1 ? address : .map(entry))
     }
@@ -161,7 +164,9 @@ extension HAProxyTranslator {
     let fixed = isHost ? host?.parts(":")[0] : options["sni"]?.after("str(")?.before(")")
     let name = fixed ?? options["verifyhost"]
     if options.has("sni") && fixed == nil {
-      line.note(.incomplete, "Afloat sends one name to a server, by default that of the address. Set tls: {name}.")
+      line.note(
+        .incomplete,
+        "Afloat sends a fixed SNI name to a server, by default the host name in its address. Set tls: {name}.")
     } else if verifies && name == nil {
       line.note(
         .incomplete,
@@ -198,7 +203,7 @@ extension HAProxyTranslator {
     servers.first { $0.options.has("ssl") }?.line
       .note(.changed, "A response without a length is cut off unless the server ends it with close_notify.")
     for server in servers where server.options.takes("proto", "fcgi") {
-      server.line.note(.incomplete, "Afloat speaks no FastCGI. Put a web server before this one.")
+      server.line.note(.incomplete, "Afloat speaks no FastCGI. Put a web server in front of this one.")
     }
     let closing = backend.closing
     if backend.lines.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
@@ -215,7 +220,7 @@ extension [Server] {
     let values = map { read($0.options) }
     let chosen = values.compactMap { $0 }.first
     for (server, value) in zip(self, values) where value != chosen {
-      server.line.note(kind, "\(name): the first value in the backend holds for all servers of the pool.")
+      server.line.note(kind, "\(name): the first value in the backend applies to all servers of the pool.")
     }
     return chosen
   }

@@ -51,7 +51,8 @@ final class HAProxyTranslator {
       if !addresses.allSatisfy({ ["", "53"].contains($0?.port) && system.contains($0?.host ?? "") }) {
         section.head.noteBlock(
           .incomplete,
-          "Afloat asks the system's resolver, which has other name servers. Let it know the servers' names.")
+          "Afloat asks the system's resolver, which has other name servers. Make sure that it resolves the servers' names."
+        )
       }
     }
   }
@@ -60,7 +61,9 @@ final class HAProxyTranslator {
   func path(_ name: String, base: String, for line: Directive) -> String {
     if name.hasPrefix("/") { return name }
     if let folder = global.take(base)?[1] { return (folder.before("/") ?? folder) + "/" + name }
-    line.note(.incomplete, "Afloat looks for \(name) beside its own file. Copy it there, or write its whole path.")
+    line.note(
+      .incomplete,
+      "Afloat looks for \(name) in the directory of its configuration file. Copy it there, or write its absolute path.")
     return name
   }
 

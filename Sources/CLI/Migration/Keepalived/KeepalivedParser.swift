@@ -115,7 +115,7 @@ struct KeepalivedParser {
         result += "$" + piece
       }
       guard result.utf8.count <= Self.longestLine else {
-        throw TranslationFault(place, "the line is above 64 KiB", "shorten it")
+        throw TranslationFault(place, "the line is longer than 64 KiB", "shorten it")
       }
     }
     return result

@@ -44,7 +44,7 @@ struct Tracking {
       definition.noteBlock(.changed, "This watches HAProxy, so the VIP requires the balancer in its place.")
     case .statistics:
       definition.noteBlock(
-        .incomplete, "This polls HAProxy's statistics, which end with it, so it is left out. \(remedy)")
+        .incomplete, "This polls HAProxy's statistics, which are gone once HAProxy stops, so it is left out. \(remedy)")
     case .unclear:
       definition.noteBlock(.incomplete, "This may fail without HAProxy, so all of it is left out. \(remedy)")
     }
@@ -77,7 +77,9 @@ struct Tracking {
     if words.value(after: "weight") ?? "0" == "0" {
       requirement["strict"] = "yes"
     } else {
-      use.note(.changed, "Afloat adds no weights: the VIP leaves a node that fails this, if another node passes.")
+      use.note(
+        .changed, "Afloat has no tracking weights: the VIP leaves a node that fails this check, if another node passes."
+      )
     }
     return requirement
   }
@@ -121,7 +123,8 @@ struct Tracking {
           line.note(
             .changed,
             "on_change runs this when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT)."
-              + (line[0] == "notify" ? " keepalived calls it with STOP at its end, so the adoption needs --force." : "")
+              + (line[0] == "notify"
+                ? " keepalived calls it with STOP when it exits, so the adoption needs --force." : "")
           )
           let priority = block.children.all("priority").last?[1] ?? "0"
           let arguments = [block[0] == "vrrp_instance" ? "INSTANCE" : "GROUP", block[1], state, priority]

@@ -70,7 +70,8 @@ struct VRRPTranslator {
         line.takeBlock()
       } else if !line.isTaken || line[0] == "interface" {
         line.noteBlock(
-          .incomplete, "The first file says otherwise, and holds for all members. Change this node's copy if needed.")
+          .incomplete,
+          "The first file has a different setting, which applies to all members. Change this node's file if needed.")
       }
     }
   }
@@ -94,7 +95,7 @@ struct VRRPTranslator {
 
   private func interface(of instance: Directive) -> String {
     if let name = instance.children.take("interface")?[1], name.isMade(of: "._-"), name.count <= 15 { return name }
-    instance.note(.incomplete, "The instance names no usable interface, so eth0 stands in. Correct it.")
+    instance.note(.incomplete, "The instance names no usable interface, so eth0 is used. Correct it.")
     return "eth0"
   }
 
@@ -137,7 +138,7 @@ struct VRRPTranslator {
     } else if let stranger = named.first(where: {
       !list.map(\.address).contains($0) && $0.family == list[0].address.family
     }) {
-      first.note(.incomplete, "The files name the node \(stranger), which is no member. Add it with --member.")
+      first.note(.incomplete, "The files name the node \(stranger), which is not a member. Add it with --member.")
     }
     var members = Mapping()
     for member in list { members[member.name] = .text(member.address.description) }
@@ -184,7 +185,8 @@ struct VRRPTranslator {
     if parts.count > 1 {
       head.note(
         .changed,
-        "A VIP has one interface and 16 addresses. These VIPs share order and requirements; move them together.")
+        "A VIP has one interface and 16 addresses. These VIPs share their node preference and requirements; move them together."
+      )
     }
     let tracking = Tracking(node: node, blocks: blocks, replacesHAProxy: replacesHAProxy, draft: draft)
     let requires = tracking.requirements(interfaces: interfaces.count > 1 ? interfaces : [])

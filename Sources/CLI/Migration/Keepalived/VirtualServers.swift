@@ -12,7 +12,8 @@ struct VirtualServers {
     for block in blocks.all("virtual_server") {
       guard block.children.take("protocol")?[1].uppercased() ?? "TCP" == "TCP" else {
         block.noteBlock(
-          .incomplete, "Afloat balances TCP only, so this service ends with keepalived. Keep IPVS for it, with ipvsadm."
+          .incomplete,
+          "Afloat balances TCP only, so this service stops when keepalived stops. Keep IPVS for it, with ipvsadm."
         )
         continue
       }
@@ -35,15 +36,15 @@ struct VirtualServers {
     }
     guard let port = binds.first?.ports.lowerBound, let servers = servers(lines, port: port) else {
       return block.noteBlock(
-        .incomplete, "A listener needs single addresses with ports, and servers. Firewall marks have no equal.")
+        .incomplete, "A listener needs single addresses with ports, and servers. Firewall marks have no equivalent.")
     }
     block.note(
       .open,
-      "Afloat is a proxy: servers see the node's address, so their rules on sources no longer hold. See proxy_protocol."
+      "Afloat is a proxy: servers see the node's address, so their rules on source addresses stop working. See proxy_protocol."
     )
     if let kind = lines.take("lb_kind") ?? lines.take("lvs_method"), kind[1] != "NAT" {
       kind.note(
-        .changed, "Answers pass through Afloat. Servers must listen on their own addresses, and need the VIP no more.")
+        .changed, "Responses pass through Afloat. Servers must listen on their own addresses, and do not need the VIP.")
     }
     var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
     if let line = lines.take("persistence_timeout"), line[1] != "0" {
@@ -88,7 +89,7 @@ struct VirtualServers {
     let checks = checkers.map { check($0.take(), host: lines.take("virtualhost")) }
     guard var check = checks.first else { return "none" }
     for (checker, other) in zip(checkers, checks) where other != check {
-      checker.note(.changed, "A pool has one check, so the first one holds for all servers.")
+      checker.note(.changed, "A pool has one check, so the first one applies to all servers.")
     }
     check["every"] = lines.take("delay_loop").flatMap { $0.duration($0[1]) }
     return .map(check)
@@ -105,7 +106,7 @@ struct VirtualServers {
         "status": .oneOrList(url.take("status_code")?.words(from: 1) ?? ["200-299"]),
         "body_regex": url.take("regex").map { .text($0[1]) },
       ])
-      url.take("digest")?.note(.incomplete, "The nearest equal is expect: {body_contains}.")
+      url.take("digest")?.note(.incomplete, "The nearest equivalent is expect: {body_contains}.")
       for other in lines.all("url").dropFirst() {
         other.noteBlock(.incomplete, "A check asks for one path; a script can ask for more.")
       }
@@ -113,7 +114,8 @@ struct VirtualServers {
       check["tcp"] = .of(["expect": .text("220")])
     } else if checker[0] != "TCP_CHECK" {
       checker.noteBlock(
-        .incomplete, "A connection suffices now. check: {script: PATH} gets each server's address and port.")
+        .incomplete,
+        "The check now only opens a TCP connection. check: {script: PATH} gets each server's address and port.")
     }
     if checker[0] == "SSL_GET" { check = CheckTranslator.withHello(insteadOf: check, checker) }
     check["port"] = lines.take("connect_port").flatMap { $0.number($0[1], 1...65_535) }

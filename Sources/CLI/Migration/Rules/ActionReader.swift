@@ -39,23 +39,24 @@ struct ActionReader {
 
   private func modern(_ words: [String]) -> Rule.Action? {
     let (verb, first, second) = (words.first ?? "", words[at: 1] ?? "", words[at: 2] ?? "")
-    if line[0] == "http-after-response" { line.note(.changed, "This holds for the answers of servers only.") }
+    if line[0] == "http-after-response" { line.note(.changed, "This applies only to responses from servers.") }
     switch verb {
     case "allow", "accept": return .allow
     case "set-header", "add-header": return edit(first, second, replaces: verb == "set-header")
     case "del-header" where words.count == 2: return edit(first, nil)
     case "del-header":
-      return skip(.open, "Afloat removes fields by their whole names. List them under headers of the route.")
+      return skip(.open, "Afloat removes headers only by their full names. List them under headers of the route.")
     case "replace-header", "replace-value":
       line.note(
-        isOfResponse ? .incomplete : .open, "The field passes unchanged. A route's headers can set, add and remove.")
+        isOfResponse ? .incomplete : .open, "The header passes unchanged. A route can only set, add and remove headers."
+      )
       return isOfResponse ? nil : .alter(.header(first.lowercased()))
     case _ where Self.harmless.contains(where: verb.hasPrefix):
       return skip(Advice.on(option: verb).kind, Advice.on(option: verb).text)
-    case _ where isOfResponse: return skip(.open, "Afloat passes every answer on. Let the servers do this.")
+    case _ where isOfResponse: return skip(.open, "Afloat passes every response on. Let the servers do this.")
     case "deny": return .deny(reply(words, usual: 403) ?? errorPage(403))
     case "reject", "silent-drop", "tarpit":
-      if proxy.isHTTP { line.note(.changed, "Afloat answers such requests at once, with an error status.") }
+      if proxy.isHTTP { line.note(.changed, "Afloat responds to such requests at once, with an error status.") }
       return .deny(reply(words, usual: verb == "tarpit" ? 500 : 403) ?? errorPage(403))
     case "return":
       return reply(words, usual: 200).map { .answer($0) }
@@ -68,7 +69,8 @@ struct ActionReader {
       line.note(
         .incomplete, "The client is the connection's source, or the one in a PROXY header (proxy_protocol of a bind).")
       return .alter(.source)
-    case "auth": return .close("Afloat asks for no passwords. Use tls: {client_ca}, or let the servers ask.")
+    case "auth":
+      return .close("Afloat has no password authentication. Use tls: {client_ca}, or let the servers authenticate.")
     case "use-service" where first == "prometheus-exporter":
       line.note(.incomplete, Advice.statistics)
       return .answer(Self.respond(404))
@@ -87,7 +89,8 @@ struct ActionReader {
     case "allow", "pass": return skip(.incomplete, "Write it as http-request allow, and import again.")
     case _ where isOfResponse || verb == "del":
       return skip(
-        verb == "rep" ? .incomplete : .open, "The message passes unchanged. A route's headers can set, add and remove.")
+        verb == "rep" ? .incomplete : .open,
+        "The message passes unchanged. A route can only set, add and remove headers.")
     case "rep":
       let pattern = ["^([^ :]*) ", "^([^ ]*) ", "^([^ ]+) "].compactMap(line[1].after).first
       guard let pattern, let replacement = line[2].after("\\1 ") else { return rewrite(nil) }
@@ -103,7 +106,7 @@ struct ActionReader {
 
   /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
   private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
-    guard let rewrite else { return .close("rewrite: {prefix: {from, to}} exchanges only the start of a path.") }
+    guard let rewrite else { return .close("rewrite: {prefix: {from, to}} replaces only the start of a path.") }
     if rewrite.from == rewrite.to { return skip(.needless, "This leaves the path as it is.") }
     if !rewrite.from.isEmpty {
       line.note(.changed, "Afloat rewrites \(rewrite.from) only as whole segments at the start of a path.")
@@ -124,7 +127,8 @@ struct ActionReader {
     let lower = name.lowercased()
     if !isOfResponse, lower == "host" {
       if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
-        return .close("Only a named server can get another Host, by its key host. Set a fixed one in the backend.")
+        return .close(
+          "Only a named server can get a different Host header, through its host key. Set a fixed one in the backend.")
       }
     } else if !isOfResponse, let format, Forwarding.isOwnValue(format, of: name) {
       // The listener adds the value behind the routes' edits.
@@ -135,17 +139,19 @@ struct ActionReader {
     } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
       line.note(
         lower.isOne(of: "connection keep-alive proxy-connection upgrade") ? .missing : .incomplete,
-        "Routes cannot change this field; Afloat writes the fields of a connection itself.")
+        "Routes cannot change this header; Afloat writes hop-by-hop headers itself.")
     } else if let source = format.flatMap(BindValue.init) {
       return .edit(
         HeaderEdit(isOfResponse: isOfResponse, name: name, value: format, replaces: replaces, bindValue: source))
     } else {
       let value = format.flatMap(Self.fieldValue)
       if format != nil, value == nil {
-        if isOfResponse { return skip(.incomplete, "Routes write fixed values only. Let the servers send this field.") }
+        if isOfResponse {
+          return skip(.incomplete, "Routes write fixed values only. Let the servers send this header.")
+        }
         line.note(
           .incomplete,
-          "Routes write fixed values, so \(name) is removed against forgery. Let the servers read "
+          "Routes write fixed values, so \(name) is removed to prevent spoofing. Let the servers read "
             + (format == "%[src]" || format == "%ci" ? "the last X-Forwarded-For" : "X-Forwarded-* or Client-Cert")
             + ", as forwarded: {style} writes it."
         )
@@ -169,7 +175,7 @@ struct ActionReader {
       return Self.respond(status)
     }
     if let page = rawAnswer(file.take()[2]) { return page }
-    file.note(.missing, "The file is unreadable or above 16 KiB, so routes answer \(status) without it.")
+    file.note(.missing, "The file is unreadable or above 16 KiB, so routes respond with \(status) without it.")
     return Self.respond(status)
   }
 
@@ -214,7 +220,7 @@ struct ActionReader {
       }
     }
     guard let text, (200...599).contains(status) else {
-      line.note(.missing, "This answer is not fixed text that the import can read.")
+      line.note(.missing, "This response is not fixed text that the import can read.")
       return nil
     }
     return text.isEmpty && headers.isEmpty && usual != 200

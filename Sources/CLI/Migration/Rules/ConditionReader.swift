@@ -100,7 +100,8 @@ struct ConditionReader {
     case "path": return path(comparison)
     case "url" where comparison.method == "beg" && comparison.values.allSatisfy { $0.hasPrefix("/") }:
       return path(comparison)
-    case "url": return path(comparison)?.or(Bounds(unknown: "the query (line \(line.line); path would do without)"))
+    case "url":
+      return path(comparison)?.or(Bounds(unknown: "the query (line \(line.line); use path to ignore the query)"))
     case "hdr", "fhdr":
       guard canSee(name) else { return nil }
       if name == "host" { return host(comparison) }

@@ -89,14 +89,14 @@ final class RouteCompiler {
     switch rule.action {
     case .close, .alter: return [(bounds.possibly, rule.action)]
     case .allow:
-      rule.line.note(.closed, "\(cause) Requests that depend on it meet the rules that follow.")
+      rule.line.note(.closed, "\(cause) Requests that depend on it go on to the later rules.")
       return certain
     case .edit(var edit) where !edit.isOfResponse || edit.value == nil:
-      rule.line.note(.incomplete, "\(cause) Where that decides, \(edit.name) is removed.")
+      rule.line.note(.incomplete, "\(cause) Where the rule depends on it, \(edit.name) is removed.")
       (edit.value, edit.bindValue, edit.replaces) = (nil, nil, true)
       return certain + [(bounds.possibly, .edit(edit))]
     case .edit:
-      rule.line.note(.incomplete, "\(cause) Let the servers send this field.")
+      rule.line.note(.incomplete, "\(cause) Let the servers send this header.")
       return certain
     case .backend(let name) where !guards(name):
       rule.line.note(
@@ -141,7 +141,7 @@ final class RouteCompiler {
       run.origin = run.origin ?? rule.line
     case .deny(let answer), .answer(let answer):
       if run.treatment.rewrite != nil, answer["redirect"] != nil {
-        rule.line.note(.changed, "A redirect uses the path as it came.")
+        rule.line.note(.changed, "A redirect uses the original path, not the rewritten one.")
       }
       ending = (answer, rule.line.origin)
     case .close(let advice):
@@ -170,7 +170,8 @@ final class RouteCompiler {
       edit.value = source.text(for: bind)
       if edit.value == nil {
         line.note(
-          .incomplete, "Routes write fixed values, and this one varies on a bind. \(edit.name) is removed there.")
+          .incomplete,
+          "Routes write fixed values, and this one varies between requests on one bind. \(edit.name) is removed there.")
         edit.replaces = true
       }
     }
@@ -219,12 +220,12 @@ final class RouteCompiler {
         }
         rule.line.note(
           hasExemption ? .incomplete : .changed,
-          "limits: {connections_per_source} holds for every client of the listener.")
+          "limits: {connections_per_source} applies to every client of the listener.")
         connectionsPerSource = most
         return []
       }
       if counter.sample.name.hasSuffix("_http_req_rate"), isHTTP, let period = period(tracking, rule.proxy) {
-        rule.line.note(.changed, "rate_limit counts for each route to a pool by itself, and answers 429.")
+        rule.line.note(.changed, "rate_limit counts separately for each route to a pool, and responds with 429.")
         return [
           (
             matches,
@@ -234,7 +235,8 @@ final class RouteCompiler {
       }
     }
     rule.line.note(
-      .open, "Afloat takes \(counter.sample.name) as 0. The nearest equals are rate_limit and connections_per_source.")
+      .open,
+      "Afloat treats \(counter.sample.name) as 0. The nearest equivalents are rate_limit and connections_per_source.")
     return []
   }
 

@@ -35,7 +35,7 @@ final class RuleBook {
   func noteUnreached(_ proxy: Section) {
     for rule in rules(of: proxy) where !rule.line.isTaken {
       rule.line.note(
-        .missing, "No request reaches this rule. Rules live in routes, so a new route to its pool needs it again.")
+        .missing, "No request reaches this rule. Rules are part of routes, so add it to any new route to its pool.")
     }
   }
 
