@@ -11,8 +11,8 @@ struct AdoptCommand: ParsableCommand {
     commandName: "adopt", abstract: "Take the virtual IPs over from running keepalived daemons, or give them back.",
     discussion: """
       First start the agents beside keepalived, with `adopt: keepalived` under `cluster:` in their file; they only watch. \
-      This command has each VIP taken over on the node that holds it, and stops keepalived, on the holders last. \
-      The agents go on if the command is interrupted; run it again to see the rest.
+      This command takes over each VIP on the node that holds it. It stops keepalived on every node, the holders last. \
+      The agents continue if the command is interrupted; run it again to follow their progress.
       Exit status: 0 done, 1 failed or not finished, 2 refused.
       """)
   /// The command stops watching a step that takes longer.
@@ -34,7 +34,7 @@ struct AdoptCommand: ParsableCommand {
   var to: String?
 
   @Flag(
-    help: "Accept the listed losses. In a run that waits: go on without silent members, whose machines must be off.")
+    help: "Accept the listed losses. If the adoption is waiting, skip unreachable members (they must be powered off).")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -51,7 +51,7 @@ struct AdoptCommand: ParsableCommand {
     Terminal.write(connection.json ? try JSONLine.text(state) : Self.text(state))
     if !state.obstacles.isEmpty { throw ExitCode(2) }
     if undo, !check, !state.failures.isEmpty {
-      throw CommandFailure("the undoing failed on " + Words.printable(state.failures.joined(separator: "; ")))
+      throw CommandFailure("the undo failed on " + Words.printable(state.failures.joined(separator: "; ")))
     }
   }
 
@@ -68,7 +68,8 @@ struct AdoptCommand: ParsableCommand {
       if Clock.monotonic > since + .seconds(5) { for line in state.waiting { say("  waiting for \(line)") } }
       guard Clock.monotonic < since + Self.patience else {
         throw CommandFailure(
-          "the agents still wait, and go on by themselves: " + Words.printable(state.waiting.joined(separator: "; ")))
+          "the agents will continue on their own; still waiting for: "
+            + Words.printable(state.waiting.joined(separator: "; ")))
       }
       Threads.sleep(.milliseconds(50))
       state = try client.get(Endpoints.adoption)

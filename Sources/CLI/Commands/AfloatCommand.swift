@@ -11,40 +11,40 @@ package struct AfloatCommand: ParsableCommand {
     commandName: "afloat",
     abstract: "Keeps services afloat: virtual IPs, load balancing and maintenance of a cluster, in one program.",
     discussion: """
-      Look:
-        afloat status                 what works, who holds what and why
-        afloat explain vip web        why it is there, and what would change that
+      Inspect:
+        afloat status                 overall health, and the holder of each VIP
+        afloat explain vip web        why it is on that node, and what would move it
         afloat alerts                 receivers of alerts, and open problems
-        afloat services               who leads which service, and why
-        afloat certificates           names, issuers and end dates
+        afloat services               the leader of each service, and why
+        afloat certificates           names, issuers and expiry dates
         afloat dns                    which site each name points to, and why
         afloat top                    rates and latencies, live
-        afloat events -f              what happens, as it happens
+        afloat events -f              follow the event log
       Maintain:
-        afloat drain n1               empty n1 and wait until it is
-        afloat undrain n1             give it work again
+        afloat drain n1               move all work off n1, and wait for that
+        afloat undrain n1             put it back into service
         afloat rolling --label app …  restart or reboot one server after another
         afloat move web n2            hand the virtual IP or service web to n2
-        afloat pause db               leave a service alone while you work on it
-        afloat resume db              and look after it again
+        afloat pause db               pause failover while you work on a service
+        afloat resume db              resume its failover
         afloat service db restart     restart its databases in a safe order
         afloat server app/s1 drain    no new clients for a server
-        afloat reload                 take over a changed configuration file
-        afloat config rollback        and back again
+        afloat reload                 apply a changed configuration file
+        afloat config rollback        restore the previous configuration
       Servers of a zone:
-        afloat invite --label app     print the line by which servers join
+        afloat invite --label app     print the join command for new servers
         afloat members --all          list them
         afloat leave                  drain this server and take it out
       Set up:
         afloat keygen > cluster.key
         afloat import haproxy.cfg keepalived.conf
         afloat check afloat.yaml
-        afloat doctor                 what on this host or network would not work
+        afloat doctor                 check this host and its network for problems
         afloat dns setup              the records for your DNS host, and a check
         afloat agent --config afloat.yaml
         afloat adopt keepalived       take the virtual IPs over from keepalived
 
-      Commands that look or maintain ask the agent of this machine over its
+      Inspection and maintenance commands ask the local agent over its
       socket: --socket, AFLOAT_SOCKET, or \(AgentClient.defaultSocket).
       """,
     version: "afloat \(Software.version)",
@@ -128,7 +128,7 @@ struct ConnectionOptions: ParsableArguments {
       "Path of the agent's socket (default: AFLOAT_SOCKET, else \(AgentClient.defaultSocket)).", valueName: "path"))
   var socket: String?
 
-  @Flag(help: "Print the answer as JSON.")
+  @Flag(help: "Print the response as JSON.")
   var json = false
 
   func client(timeout: TimeSpan = .seconds(10)) -> AgentClient {

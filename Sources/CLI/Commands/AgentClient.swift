@@ -67,7 +67,7 @@ struct AgentClient {
         return try JSONDecoder().decode(Value.self, from: Data(bytes))
       } catch {
         throw ClientFault.unreachable(
-          "cannot understand the agent's answer to \(path): is it of the same version? (\(error))")
+          "cannot understand the agent's response to \(path): is it of the same version? (\(error))")
       }
     }
   }
@@ -83,7 +83,7 @@ struct AgentClient {
   private func request(_ method: String, _ path: String, body: [UInt8]?) throws -> [UInt8] {
     let (status, answer) = try exchange(method, path, body)
     guard (200...299).contains(status) else {
-      let fallback = APIError(error: "the agent answers \(status) to \(method) \(path)")
+      let fallback = APIError(error: "the agent responded with status \(status) to \(method) \(path)")
       throw ClientFault.refused(
         status: status, (try? JSONDecoder().decode(APIError.self, from: Data(answer))) ?? fallback)
     }

@@ -17,10 +17,10 @@ package struct AgentCommand: ParsableCommand {
       "This node's name among the members (default: node: in the file, else the host's name).", valueName: "name"))
   package var node: String?
 
-  @Option(help: ArgumentHelp("Where operators' intents and events are kept.", valueName: "directory"))
+  @Option(help: ArgumentHelp("The state directory, for drains, overrides and events.", valueName: "directory"))
   package var stateDir: String = "/var/lib/afloat"
 
-  @Option(help: ArgumentHelp("Where the socket afloat.sock is.", valueName: "directory"))
+  @Option(help: ArgumentHelp("The directory of the socket afloat.sock.", valueName: "directory"))
   package var runDir: String = "/run/afloat"
 
   @Flag(help: "Only check the configuration for this node.")

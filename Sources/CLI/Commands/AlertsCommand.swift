@@ -20,7 +20,7 @@ struct AlertsCommand: ParsableCommand {
 
   struct Test: ParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Have this node's agent send a test alert.",
+      abstract: "Send a test alert from this node's agent.",
       discussion: "Any node may become the sender, so run this on each. Exit status 1 if a receiver fails.")
     @Argument(help: "Its name in afloat alerts (default: all receivers).") var receiver: String?
     @OptionGroup var connection: ConnectionOptions

@@ -7,8 +7,9 @@ internal import Kernel
 
 struct CertificatesCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "certificates", abstract: "Show the certificates: names, issuer, end, and the node that renews them.",
-    discussion: "Certificates with a fault come first, then those that end next.")
+    commandName: "certificates",
+    abstract: "Show the certificates: names, issuer, expiry, and the node that renews them.",
+    discussion: "Certificates with an error come first, then those that expire next.")
 
   @Argument(help: "Only the certificates that cover this host, or belong to this listener or pool.")
   var name: String?

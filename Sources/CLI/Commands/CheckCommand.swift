@@ -11,10 +11,10 @@ struct CheckCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "check", abstract: "Check a configuration file.",
     discussion: """
-      Prints a summary and exits 0, or every error as FILE:LINE:COLUMN and exits 2. An absent key file is only a remark,
-      so that files can be checked away from their nodes; one that is there must be right. Scripts that check pools must be
-      there, since without them no server of the pool would be up. Certificates are treated like the key: absent
-      ones are a remark, broken or expired ones an error.
+      Prints a summary and exits 0, or every error as FILE:LINE:COLUMN and exits 2. A missing key file is only a warning,
+      so that you can check a file on another machine; a key file that exists must be valid. Health check scripts must
+      exist, since without them no server of the pool would be up. Certificates are treated like the key: missing
+      ones are a warning, broken or expired ones an error.
       """)
 
   @Argument(help: ArgumentHelp("The configuration file.", valueName: "file"))
@@ -60,7 +60,7 @@ struct CheckCommand: ParsableCommand {
         + configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
-        + loaded.absentKeys.map { "the key \($0) is not here" }
+        + loaded.absentKeys.map { "the key \($0) is missing on this machine" }
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))
       return

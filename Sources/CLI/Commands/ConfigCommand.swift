@@ -7,9 +7,9 @@ internal import Kernel
 
 struct ConfigCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "config", abstract: "List, show, compare and bring back accepted configurations.",
+    commandName: "config", abstract: "List, show, compare and restore accepted configurations.",
     discussion: """
-      The last 20 are kept, on each node its own. Keys are not among them, and URLs of webhooks are hidden.
+      Each node keeps its own last 20. Keys are not stored with them, and URLs of webhooks are hidden.
       These commands also work while the agent is down.
       """,
     subcommands: [List.self, Show.self, Diff.self, Rollback.self])
@@ -25,7 +25,7 @@ struct ConfigCommand: ParsableCommand {
       for entry in entries {
         table.add("\(entry.number)", "\(entry.accepted.description)", Cell(entry.current ? "in force" : "", .good))
       }
-      Terminal.write(entries.isEmpty ? "none kept\n" : table.text(.ofOutput))
+      Terminal.write(entries.isEmpty ? "no accepted configuration is kept\n" : table.text(.ofOutput))
     }
   }
 
@@ -41,7 +41,8 @@ struct ConfigCommand: ParsableCommand {
   }
 
   struct Diff: ParsableCommand, ConfigSubcommand {
-    static let configuration = CommandConfiguration(abstract: "What one accepted configuration changed of another.")
+    static let configuration = CommandConfiguration(
+      abstract: "Show the differences between two accepted configurations.")
     @Argument(help: "The earlier one (default: the one before the one in force).") var from: Int?
     @Argument(help: "The later one (default: the one in force).") var to: Int?
     @OptionGroup var options: ConfigSourceOptions

@@ -18,14 +18,14 @@ package enum ConfigurationSummary {
         case .unicast: "unicast to port \(cluster.group.port)"
         }
       lines.append(
-        "  heartbeat \(Quantities.text(cluster.heartbeat)), dead after \(Quantities.text(dead)) of silence, \(way)")
+        "  heartbeat \(Quantities.text(cluster.heartbeat)), dead after \(Quantities.text(dead)) without one, \(way)")
       if configuration.expectsServers {
         let shares = cluster.drainShares.sorted { $0.key < $1.key }.map { "\($0.value) of \($0.key)" }
         let drains = shares.isEmpty ? "" : "; drained at once: \(shares.joined(separator: ", "))"
         lines.append("  servers join on TCP port \(cluster.zonePort)\(drains)")
       }
     } else {
-      lines.append("no cluster: a lone balancer")
+      lines.append("no cluster: a standalone balancer")
     }
     for vip in configuration.vips {
       let addresses = vip.addresses.map(\.description).joined(separator: ", ")
@@ -78,12 +78,13 @@ package enum ConfigurationSummary {
     let witness = dns.witness.map { ["witness (\(dns.isWitness ? "here, " : "")\($0))"] } ?? []
     let ways =
       (dns.endpoints.isEmpty ? [] : ["answers on " + dns.endpoints.map(\.description).joined(separator: ", ")])
-      + (dns.update.map { ["updates the zone \($0.zone) at \($0.server)"] } ?? [])
+      + (dns.update.map { ["updates the DNS zone \($0.zone) at \($0.server)"] } ?? [])
     let work = dns.isWitness ? "only votes" : ways.isEmpty ? "no name server here" : ways.joined(separator: ", ")
     return [
       "sites: \((sites + witness).joined(separator: ", "))",
-      "  link on UDP port \(dns.linkPort), silent after \(Quantities.text(dns.deadAfter)), when_split \(dns.whenSplit.rawValue)"
-        + (dns.vip.map { ", the holder of VIP \($0) speaks" } ?? ""),
+      "  link on UDP port \(dns.linkPort), unreachable after \(Quantities.text(dns.deadAfter)), "
+        + "when_split \(dns.whenSplit.rawValue)"
+        + (dns.vip.map { ", the holder of VIP \($0) represents this site" } ?? ""),
       "dns \(dns.zone): \(work)",
     ] + dns.names.map { words($0, dns) }
   }
@@ -93,7 +94,9 @@ package enum ConfigurationSummary {
       "prefers \(name.prefer.joined(separator: ", "))", "TTL \(Quantities.text(name.ttl))",
       "failback \(words(name.failback))",
     ]
-    if dns.detours.contains(where: { name.pools.contains($0.pool) }) { parts.append("forwards while unfit") }
+    if dns.detours.contains(where: { name.pools.contains($0.pool) }) {
+      parts.append("forwards clients while unhealthy")
+    }
     if let target = name.lastResort { parts.append("last resort \(target.words.joined(separator: " and "))") }
     if !name.bare.isEmpty { parts.append("redirects from \(name.bare.joined(separator: " and "))") }
     let alias = name.alias == name.fullName ? "" : " (\(name.alias))"
@@ -132,7 +135,7 @@ package enum ConfigurationSummary {
       switch service.kind {
       case .postgresql:
         "PostgreSQL \(service.cluster) on \(Words.count(databases, "member")), "
-          + "each write in \(copies) of the other copies before it is acknowledged"
+          + "each write reaches \(Words.count(copies, "replica")) before it is acknowledged"
       case .unit: service.units.joined(separator: ", ")
       case .run: "led by \(service.programs?.promote ?? "")"
       }

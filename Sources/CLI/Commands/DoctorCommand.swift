@@ -10,15 +10,15 @@ internal import Settings
 
 struct DoctorCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "doctor", abstract: "Look for what on this host or network keeps Afloat from working.",
+    commandName: "doctor", abstract: "Check this host and its network for problems.",
     discussion: """
-      Looks at the configuration and its key, powers, the state folder, real-time scheduling, how late this host wakes a
-      program, the kernel gate, clocks, ports, interfaces and the firewall's rules, and at whether each member is heard and
-      hears this node.
+      Checks the configuration and its key, privileges, the state directory, real-time scheduling, scheduling latency, the
+      kernel gate, clocks, ports, interfaces and the firewall's rules. It also checks that heartbeats pass to and from
+      each member.
       It changes nothing. Run it as root, before the agent is started or beside one that runs.
 
-      Without an agent here, only what arrives can be told; where doctors run on two nodes at the same time, they also try
-      the way between them in both directions, by multicast and unicast.
+      Without a running agent, it can check only incoming heartbeats. Run it on two nodes at the same time to test the
+      path between them in both directions, by multicast and unicast.
 
       Exit status: 0 all is well, 1 warnings, 2 something would not work (or wrong usage).
       """)
@@ -39,7 +39,7 @@ struct DoctorCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The agent's state folder (default: that of the agent that runs here, else /var/lib/afloat).",
+      "The agent's state directory (default: that of the agent that runs here, else /var/lib/afloat).",
       valueName: "directory"))
   var stateDir: String?
 
@@ -47,7 +47,7 @@ struct DoctorCommand: ParsableCommand {
 
   private func span() throws -> TimeSpan {
     guard let span = Quantities.duration(duration), (Doctor.shortest...Doctor.longest).contains(span) else {
-      throw ValidationError("--for \(duration) is no duration from 1s to 10m, for instance 5s")
+      throw ValidationError("--for \(duration) is not a duration from 1s to 10m, for instance 5s")
     }
     return span
   }

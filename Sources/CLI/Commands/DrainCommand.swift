@@ -12,17 +12,17 @@ struct DrainCommand: ParsableCommand {
     commandName: "drain",
     abstract: "Empty a node for maintenance: virtual IPs, its servers in every pool, its connections.",
     discussion: """
-      Waits until the node is seen to be empty: also slow clients have got their answers then. Ctrl-C stops watching, not the
-      drain. It survives restarts of the agent and ends with `afloat undrain`.
+      Waits until the node is empty and even slow clients have received their responses. Ctrl-C stops watching, not the
+      drain. The drain survives restarts of the agent and ends with `afloat undrain`.
       A drain that would take the last working server of a pool, or the last node for a virtual IP, is refused.
       Exit status: 0 drained, 2 usage, 3 refused, 4 deadline passed, 5 could not be recorded.
       Example: afloat drain n1 --reason "new kernel" --deadline 5m
       """)
 
-  @Argument(help: "A member, or a server of the zone (default: the one that is asked).")
+  @Argument(help: "A member, or a server of the zone (default: this node).")
   var node: String?
 
-  @Option(help: ArgumentHelp("Why, for the others.", valueName: "text"))
+  @Option(help: ArgumentHelp("The reason, shown to other operators.", valueName: "text"))
   var reason: String?
 
   @Option(
@@ -33,7 +33,8 @@ struct DrainCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "At the deadline: fail (stay out of work, exit 4) or force (reset what is left).", valueName: "what"))
+      "At the deadline: fail (stay out of service, exit 4) or force (reset remaining connections).", valueName: "action"
+    ))
   var onDeadline: String?
 
   @Flag(help: "Only say what would happen.")
@@ -48,7 +49,7 @@ struct DrainCommand: ParsableCommand {
   @Flag(help: "Override a refusal; needs --yes.")
   var force = false
 
-  @Flag(help: "Yes, I know what --force overrides.")
+  @Flag(help: "Confirm --force.")
   var yes = false
 
   @OptionGroup var connection: ConnectionOptions

@@ -20,15 +20,18 @@ struct EventsCommand: ParsableCommand {
   /// As many as the agent has in memory.
   private static let most = 2_000
 
-  @Flag(name: [.customShort("f"), .long], help: "Wait for more.")
+  @Flag(name: [.customShort("f"), .long], help: "Keep printing new events.")
   var follow = false
 
   @Option(
     help: ArgumentHelp(
-      "Only what is newer: 10m, 15:20 (UTC), \"2026-12-18 15:20\" or 2026-12-18T15:20:30Z.", valueName: "when"))
+      "Only events since this time: 10m, 15:20 (UTC), \"2026-12-18 15:20\" or 2026-12-18T15:20:30Z.", valueName: "when")
+  )
   var since: String?
 
-  @Option(name: [.customShort("n"), .long], help: ArgumentHelp("At most so many, the newest.", valueName: "count"))
+  @Option(
+    name: [.customShort("n"), .long],
+    help: ArgumentHelp("Show at most this many events, the newest ones.", valueName: "count"))
   var limit: Int?
 
   @OptionGroup var connection: ConnectionOptions
@@ -67,7 +70,7 @@ struct EventsCommand: ParsableCommand {
       Terminal.write(connection.json ? try jsonLines(fresh) : connection.views.events(fresh))
       guard follow else {
         if self.limit == nil, since == nil, limit == events.count {
-          Terminal.write("the newest \(events.count); --limit 200 or --since 10m shows others\n", toError: true)
+          Terminal.write("showing the newest \(events.count); --limit 200 or --since 10m shows others\n", toError: true)
         }
         return
       }

@@ -12,8 +12,8 @@ struct ImportCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "import", abstract: "Translate haproxy.cfg and keepalived.conf into an Afloat file.",
     discussion: """
-      Prints the file, and on standard error each directive that is not carried over, with its nearest equal. \
-      An access rule that Afloat cannot express refuses more, never less, unless the report lists it as OPEN.
+      Prints the file, and on standard error each directive that is not carried over, with its nearest equivalent. \
+      An access rule that Afloat cannot express becomes stricter, never looser, unless the report lists it as OPEN.
 
       Exits 0 if it is safe to switch, 3 if notes marked OPEN, CLOSED or INCOMPLETE need your decision first, \
       and 2 if the input cannot be translated.
@@ -24,7 +24,7 @@ struct ImportCommand: ParsableCommand {
 
   @Argument(
     help: ArgumentHelp(
-      "HAProxy's files or folders in their order, and keepalived.conf of one or more nodes.", valueName: "file"))
+      "HAProxy's files or directories in their order, and keepalived.conf of one or more nodes.", valueName: "file"))
   var files: [String]
 
   @Option(
@@ -110,7 +110,8 @@ struct ImportCommand: ParsableCommand {
         !surroundings.members.contains(where: { $0.name == parts[0] || $0.address == address })
       else {
         throw CommandFailure(
-          "--member \(text) is not a further NAME=ADDRESS (for instance lb1=192.0.2.11)", exitStatus: 2)
+          "--member \(text) is not a NAME=ADDRESS with a unique name and address (for instance lb1=192.0.2.11)",
+          exitStatus: 2)
       }
       surroundings.members.append(.init(name: parts[0], address: address))
     }

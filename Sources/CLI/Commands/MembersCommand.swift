@@ -12,10 +12,10 @@ struct MembersCommand: ParsableCommand {
     abstract: "Show the members: state, loss and round trip in each direction, configuration, version.",
     discussion: """
       The servers of a zone are summarised; --all or a filter lists them, and --json then prints one page of them.
-      Example: afloat members --label app --state silent
+      Example: afloat members --label app --state unreachable
       """)
 
-  private static let states = APIZoneServer.State.allCases.map(\.rawValue) + ["old_key"]
+  private static let states = APIZoneServer.State.allCases.map(\.shown) + ["old_key"]
 
   @Flag(help: "List the servers too.")
   var all = false
@@ -24,24 +24,24 @@ struct MembersCommand: ParsableCommand {
   var labels: [String] = []
   var label: String? { labels.first }
 
-  @Option(help: "Only servers in this state: alive, starting, draining, drained, silent or old_key.")
+  @Option(help: "Only servers in this state: alive, starting, draining, drained, unreachable (or silent) or old_key.")
   var state: String?
 
-  @Option(help: ArgumentHelp("Only servers whose names begin like this.", valueName: "start"))
+  @Option(help: ArgumentHelp("Only servers whose names begin with this prefix.", valueName: "prefix"))
   var name: String?
 
   @Option(help: ArgumentHelp("At most this many servers (default: \(APIZonePage.defaultLimit)).", valueName: "count"))
   var limit: Int?
 
-  @Option(help: ArgumentHelp("Only servers behind this name, for the next page.", valueName: "name"))
+  @Option(help: ArgumentHelp("Only servers after this name, for the next page.", valueName: "name"))
   var after: String?
 
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
     if labels.count > 1 { throw ValidationError("give --label once") }
-    if let state, !Self.states.contains(state) {
-      throw ValidationError("--state \(state) is none of \(Self.states.joined(separator: ", "))")
+    if let state, !Self.states.contains(state), APIZoneServer.State(rawValue: state) == nil {
+      throw ValidationError("--state \(state) is not one of \(Self.states.joined(separator: ", "))")
     }
     if let limit, limit < 1 { throw ValidationError("--limit must be 1 or more") }
     // Valid names need no escapes in a query.
@@ -52,8 +52,9 @@ struct MembersCommand: ParsableCommand {
   }
 
   func run() throws {
+    let apiState = APIZoneServer.State.allCases.first { $0.shown == state }?.rawValue ?? state
     let filtered = Endpoints.zone.query([
-      "label": label, "state": state, "name": name, "after": after, "limit": limit?.description,
+      "label": label, "state": apiState, "name": name, "after": after, "limit": limit?.description,
     ])
     guard filtered.path == Endpoints.zone.path else { return try connection.show(filtered) { $0.zone($1) } }
     let (client, views) = (connection.client(), connection.views)

@@ -10,15 +10,15 @@ struct MoveCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "move", abstract: "Hand a virtual IP or a service over to another node.",
     discussion: """
-      A name that both have means the service, and its virtual IP goes along. With
-      failover: manual this has a node take over from a leader that has failed.
+      If a service and a virtual IP share the name, the service moves with its VIP.
+      With failover: manual, use this command to replace a leader that has failed.
       Example: afloat move web n2
       """)
 
   @Argument(help: "The name of the virtual IP or the service.")
   var name: String
 
-  @Argument(help: "The node that is to hold or lead it.")
+  @Argument(help: "The new holder or leader.")
   var node: String
 
   @OptionGroup var connection: ConnectionOptions

@@ -9,8 +9,8 @@ struct PauseCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "pause", abstract: "Pause failover and all other management of a service.",
     discussion: """
-      Its leader goes on leading, and clients are served. If the leader fails,
-      nobody takes over until afloat resume. A pause outlasts restarts and reboots.
+      The leader keeps its role, and clients are served. If the leader fails,
+      no node takes over until afloat resume. A pause survives restarts and reboots.
       Example: afloat pause db
       """)
 
@@ -30,21 +30,21 @@ struct PauseCommand: ParsableCommand {
 
 struct ResumeCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "resume", abstract: "End the pause of a service, or say whose data counts.",
+    commandName: "resume", abstract: "Resume a paused service, or choose the node whose data is kept.",
     discussion: """
-      A service that starts for the first time leads by itself only if at most one
-      node holds data. Where several do, --from names the one that counts. The data
-      of the others is not touched, and they stay out until you have removed it.
-      If the only copies with every acknowledged write are lost for good,
-      --accept-loss has another one lead; the others become copies of it. It also
-      ends a restore: the restored data counts, and the replicas are rewound.
+      On its first start, a service elects a leader only if at most one node holds
+      data. If several do, --from names the node whose data is kept. The data of
+      the others is not touched, and they stay out until you have removed it.
+      If all nodes with every acknowledged write are lost for good, --accept-loss
+      promotes another node; the others become its replicas. It also completes a
+      restore: the restored data is kept, and the replicas are rewound.
       Example: afloat resume db --from n1
       """)
 
   @Argument(help: "The service.")
   var service: String
 
-  @Option(help: ArgumentHelp("The node whose data counts.", valueName: "node"))
+  @Option(help: ArgumentHelp("The node whose data is kept.", valueName: "node"))
   var from: String?
 
   @Flag(help: "With --from: give up the writes that this node lacks.")
@@ -53,17 +53,17 @@ struct ResumeCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if acceptLoss, from == nil { throw ValidationError("--accept-loss needs --from NODE: whose data counts?") }
+    if acceptLoss, from == nil { throw ValidationError("--accept-loss needs --from NODE, the node whose data is kept") }
   }
 
   func run() throws {
     let request = APIPauseRequest(service: service, from: from, acceptLoss: acceptLoss ? true : nil, by: Operator.name)
     try connection.order(Endpoints.resume, request) { [from] answer in
       if let from {
-        return "\(answer.service) starts with the data of \(from); afloat services \(answer.service) shows how"
+        return "\(answer.service) starts with the data of \(from); afloat services \(answer.service) shows the progress"
           + (answer.lost.map { "; \($0)" } ?? "")
       }
-      return answer.changed ? "\(answer.service) is looked after again" : "\(answer.service) was not paused"
+      return answer.changed ? "\(answer.service) is resumed" : "\(answer.service) was not paused"
     }
   }
 }
@@ -78,11 +78,14 @@ extension ConnectionOptions {
     if json { return Terminal.write(line(response.bytes)) }
     let answer: APIPauseAnswer = try response.value()
     Terminal.write(Words.printable(words(answer)) + "\n")
-    if answer.leaderless == true { Terminal.write("warning: no node leads, so no client is served during the pause\n") }
+    if answer.leaderless == true {
+      Terminal.write("warning: the service has no leader, so no client is served during the pause\n")
+    }
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }
     if !answer.pending.isEmpty {
       Terminal.write(
-        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they follow") + "\n")
+        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply it once reachable")
+          + "\n")
     }
   }
 }

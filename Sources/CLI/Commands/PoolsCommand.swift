@@ -11,10 +11,10 @@ struct PoolsCommand: ParsableCommand {
     abstract: "Show the pools: each server's state, load, latency and last check.",
     discussion: """
       REQ/S is smoothed over some seconds. 5XX, P50 and P99 (times from a request to
-      the first byte of its answer) are counted since the balancer started; for the
-      present see afloat top. CONNECTIONS and REQUESTS are up to half a second old.
+      the first byte of its response) are counted since the balancer started; for the
+      current values see afloat top. CONNECTIONS and REQUESTS are up to half a second old.
       With --json, responses are counted by their first digit, 1 to 5, and times are
-      in milliseconds; null where the balancer gives no figures.
+      in milliseconds; null where the balancer has no statistics.
       """)
 
   @OptionGroup var connection: ConnectionOptions

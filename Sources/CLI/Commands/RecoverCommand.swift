@@ -9,21 +9,21 @@ internal import Primitives
 
 struct RecoverCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "recover", abstract: "Go on without voters that are lost for good, and a majority with them.",
+    commandName: "recover", abstract: "Recover the cluster after a majority of its voters is lost for good.",
     discussion: """
-      With the agent stopped, on one surviving node only; the other survivors follow it when they hear it.
+      Run it on one surviving node only, with its agent stopped. The other survivors follow once they can reach it.
       The disks of the lost nodes must never start again: together they would be a majority of their own, and a virtual IP or a
-      service would have two holders. Wipe or destroy them. A node with an empty state folder is welcome.
+      service would have two holders. Wipe or destroy them. A node with an empty state directory may join safely.
       Example: afloat recover n2 n3
       """)
 
   @Argument(help: "The members whose disks are lost for good.")
   var lost: [String] = []
 
-  @Option(help: ArgumentHelp("The agent's state folder.", valueName: "directory"))
+  @Option(help: ArgumentHelp("The agent's state directory.", valueName: "directory"))
   var stateDir: String = "/var/lib/afloat"
 
-  @Flag(help: "Yes, I know that the lost disks must never start again. For scripts; else it has to be typed.")
+  @Flag(help: "Confirm that the lost disks never start again. For scripts: it skips the prompt.")
   var yesTheyNeverStartAgain = false
 
   func run(_ open: (_ stateDirectory: String) throws -> OfflineVoters) throws {
@@ -53,7 +53,7 @@ package enum Recovery {
     if !isPromised {
       let question = """
         The votes of \(list(gone)) are lost, and \(rest) \(survivors.count == 1 ? "decides" : "decide") from now on.
-        What was acknowledged on lost disks only is lost with them. If these disks ever start again, virtual IPs and services can
+        Acknowledged writes that only the lost disks have are lost. If these disks ever start again, virtual IPs and services can
         have two holders: wipe or destroy them.
         Type "\(promise)" to go on:\u{20}
         """
@@ -71,10 +71,10 @@ package enum Recovery {
       throw CommandFailure("name the members whose disks are lost for good (voters are \(list(voters)))", exitStatus: 2)
     }
     if let unknown = lost.first(where: { !voters.contains($0) }) {
-      throw CommandFailure("\(Words.printable(unknown)) does not vote (voters are \(list(voters)))", exitStatus: 2)
+      throw CommandFailure("\(Words.printable(unknown)) is not a voter (voters are \(list(voters)))", exitStatus: 2)
     }
     if lost.contains(offline.node.text) {
-      throw CommandFailure("this node is \(offline.node), and its disk is here", exitStatus: 2)
+      throw CommandFailure("\(offline.node) is this node, so its disk is not lost", exitStatus: 2)
     }
     let survivors = offline.voters.filter { !lost.contains($0.text) }
     if offline.areQuorum(survivors) {

@@ -42,7 +42,7 @@ package struct ResponseReader: Sendable {
     if answer == nil {
       guard body != nil, try readBody(isAtEnd: true) else {
         throw AnswerFault(
-          bytes.isEmpty ? "it closed the connection without an answer" : "its answer ends in the middle")
+          bytes.isEmpty ? "it closed the connection without a response" : "its response is truncated")
       }
     }
     return (answer!.status, answer!.body)
@@ -52,12 +52,12 @@ package struct ResponseReader: Sendable {
   private func line(at start: Int, limit: Int) throws -> (text: String, next: Int)? {
     let window = bytes[start..<min(bytes.count, start + limit)]
     guard let end = window.firstIndex(of: 10) else {
-      guard window.count < limit else { throw AnswerFault("its answer has a line that never ends") }
+      guard window.count < limit else { throw AnswerFault("its response has a line that is too long") }
       return nil
     }
     guard end > start, bytes[end - 1] == 13, let text = String(validating: bytes[start..<(end - 1)], as: UTF8.self)
     else {
-      throw AnswerFault("what it answers is not HTTP")
+      throw AnswerFault("its response is not HTTP")
     }
     return (text, end + 1)
   }
@@ -69,17 +69,19 @@ package struct ResponseReader: Sendable {
     let parts = first.text.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false)
     guard parts.count >= 2, parts[0] == "HTTP/1.1" || parts[0] == "HTTP/1.0", parts[1].utf8.count == 3,
       let code = Int(parts[1]), (100...599).contains(code)
-    else { throw AnswerFault("what it answers is not HTTP") }
+    else { throw AnswerFault("its response is not HTTP") }
     position = first.next
     var length: Int?
     var isChunked = false
     while true {
-      guard position - offset < Self.maximumHeadByteCount else { throw AnswerFault("its answer has an endless head") }
+      guard position - offset < Self.maximumHeadByteCount else {
+        throw AnswerFault("its response headers are too long")
+      }
       guard let field = try line(at: position, limit: Self.maximumHeadByteCount) else { return false }
       position = field.next
       if field.text.isEmpty { break }
       guard let colon = field.text.firstIndex(of: ":"), colon > field.text.startIndex else {
-        throw AnswerFault("its answer has a header without a name")
+        throw AnswerFault("its response has a header without a name")
       }
       let value = field.text[field.text.index(after: colon)...].trimmed
       switch field.text[..<colon].lowercased() {
@@ -87,21 +89,23 @@ package struct ResponseReader: Sendable {
         guard (1...15).contains(value.utf8.count), value.utf8.allSatisfy({ (48...57).contains($0) }),
           let count = Int(value),
           length == nil || length == count
-        else { throw AnswerFault("its answer has a wrong Content-Length") }
+        else { throw AnswerFault("its response has an invalid Content-Length") }
         length = count
       case "transfer-encoding":
         guard value.lowercased() == "chunked", !isChunked else {
-          throw AnswerFault("its answer has an unknown Transfer-Encoding")
+          throw AnswerFault("its response has an unknown Transfer-Encoding")
         }
         isChunked = true
       default: break
       }
     }
-    guard length == nil || !isChunked else { throw AnswerFault("its answer has two lengths") }
-    guard length ?? 0 <= Self.maximumBodyByteCount else { throw AnswerFault("its answer is too long") }
+    guard length == nil || !isChunked else {
+      throw AnswerFault("its response has both Content-Length and Transfer-Encoding")
+    }
+    guard length ?? 0 <= Self.maximumBodyByteCount else { throw AnswerFault("its response is too long") }
     offset = position
     if code < 200 {
-      guard code != 101 else { throw AnswerFault("it switches protocols unasked") }
+      guard code != 101 else { throw AnswerFault("it sent an unexpected 101 Switching Protocols") }
       return bytes.count > offset
     }
     status = code
@@ -112,14 +116,14 @@ package struct ResponseReader: Sendable {
 
   private mutating func readBody(isAtEnd: Bool) throws -> Bool {
     guard bytes.count - offset <= Self.maximumBodyByteCount + Self.maximumHeadByteCount else {
-      throw AnswerFault("its answer is too long")
+      throw AnswerFault("its response is too long")
     }
     switch body {
     case .counted(let count):
       guard bytes.count - offset >= count else { return false }
       complete(Array(bytes[offset..<(offset + count)]))
     case .untilClose:
-      guard bytes.count - offset <= Self.maximumBodyByteCount else { throw AnswerFault("its answer is too long") }
+      guard bytes.count - offset <= Self.maximumBodyByteCount else { throw AnswerFault("its response is too long") }
       guard isAtEnd else { return false }
       complete(Array(bytes[offset...]))
     case .chunked:
@@ -127,12 +131,12 @@ package struct ResponseReader: Sendable {
         let digits = size.text.prefix { $0 != ";" }.trimmed
         guard (1...7).contains(digits.utf8.count), digits.utf8.allSatisfy({ $0 != 43 && $0 != 45 }),
           let count = Int(digits, radix: 16)
-        else { throw AnswerFault("its answer has a wrong chunk") }
+        else { throw AnswerFault("its response has an invalid chunk") }
         if count == 0 { return try readTrailers(at: size.next) }
-        guard chunks.count + count <= Self.maximumBodyByteCount else { throw AnswerFault("its answer is too long") }
+        guard chunks.count + count <= Self.maximumBodyByteCount else { throw AnswerFault("its response is too long") }
         guard bytes.count >= size.next + count + 2 else { return false }
         guard bytes[size.next + count] == 13, bytes[size.next + count + 1] == 10 else {
-          throw AnswerFault("its answer has a wrong chunk")
+          throw AnswerFault("its response has an invalid chunk")
         }
         chunks += bytes[size.next..<(size.next + count)]
         bytes.removeSubrange(..<(size.next + count + 2))
@@ -152,7 +156,9 @@ package struct ResponseReader: Sendable {
         return true
       }
       position = field.next
-      guard position - start < Self.maximumHeadByteCount else { throw AnswerFault("its answer has endless trailers") }
+      guard position - start < Self.maximumHeadByteCount else {
+        throw AnswerFault("its response trailers are too long")
+      }
     }
     return false
   }

@@ -15,14 +15,14 @@ struct RollingCommand: ParsableCommand {
     discussion: """
       The command runs on this machine, as root, with AFLOAT_NODE and AFLOAT_ADDRESS set. The run stops at the first node that \
       fails, and leaves it drained. It survives a restart of this machine; Ctrl-C only stops watching. Without options, the \
-      command watches the present run.
+      command watches the current run.
       Exit status: 0 done, 1 no agent, 2 usage, 3 refused, 4 stopped, 5 could not be recorded, 6 cancelled, 7 done with skips.
       Example: afloat rolling --label app -- sh -c 'ssh $AFLOAT_ADDRESS systemctl restart app'
       """)
 
   @Option(
     name: .customLong("label"),
-    help: ArgumentHelp("All servers with this label; core stands for the core members.", valueName: "label"))
+    help: ArgumentHelp("All servers with this label; the label core selects the core members.", valueName: "label"))
   var labels: [String] = []
   var label: String? { labels.first }
 
@@ -33,7 +33,7 @@ struct RollingCommand: ParsableCommand {
   @Option(help: ArgumentHelp("Nodes at a time, within cluster.max_draining (default: 1).", valueName: "count"))
   var parallel: Int?
 
-  @Option(help: ArgumentHelp("The limit for each step of a node (default: 10m).", valueName: "duration"))
+  @Option(help: ArgumentHelp("The timeout for each step of a node (default: 10m).", valueName: "duration"))
   var timeout: String?
 
   @Flag(help: "Reboot each node instead of running a command.")
@@ -48,13 +48,13 @@ struct RollingCommand: ParsableCommand {
   @Flag(help: "Show the last run, without watching.")
   var status = false
 
-  @Flag(help: "Go on with a stopped run, at the node that failed.")
+  @Flag(help: "Continue a stopped run, at the node that failed.")
   var resume = false
 
   @Flag(help: "With --resume: leave the failed node as it is.")
   var skip = false
 
-  @Flag(help: "Begin no further node. A second --cancel gives up the nodes under way.")
+  @Flag(help: "Start no more nodes. A second --cancel also abandons the nodes in progress.")
   var cancel = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -71,12 +71,12 @@ struct RollingCommand: ParsableCommand {
     guard [starts, status, resume, cancel].count(where: { $0 }) <= 1 else {
       throw ValidationError("--status, --resume, --cancel and the options of a new run exclude each other")
     }
-    if skip, !resume { throw ValidationError("--skip belongs to --resume") }
+    if skip, !resume { throw ValidationError("--skip needs --resume") }
     guard starts else { return }
     guard node.isEmpty != (label == nil) else { throw ValidationError("name the nodes by either --label or --node") }
     guard reboot == command.isEmpty else { throw ValidationError("give either --reboot or a command after --") }
     if let timeout, Quantities.duration(timeout) == nil {
-      throw ValidationError("--timeout \(timeout) is no duration such as 10m")
+      throw ValidationError("--timeout \(timeout) is not a duration such as 10m")
     }
   }
 
@@ -86,7 +86,7 @@ struct RollingCommand: ParsableCommand {
     for warning in warnings where !connection.json { Terminal.write("warning: \(Words.printable(warning))\n") }
     if !(check || detach || status) {
       if cancel, run.state == .stopping, !connection.json {
-        Terminal.write("nodes under way are seen through; a second afloat rolling --cancel gives them up\n")
+        Terminal.write("the nodes in progress will finish; a second afloat rolling --cancel abandons them\n")
       }
       var watch = RollingWatch(connection: connection, id: run.id, cursor: resume || cancel ? run.cursor : 0)
       run = try watch.untilItsEnd()

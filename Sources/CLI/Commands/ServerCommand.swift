@@ -8,14 +8,14 @@ internal import Kernel
 struct ServerCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "server",
-    abstract: "Drain a server, put it into maintenance, make it ready, or weigh it, on every node.",
+    abstract: "Drain a server, put it into maintenance, make it ready, or set its weight, on every node.",
     discussion: """
       drain  no new clients; connections finish, clients with its cookie move after the pool's sticky_grace
-      maint  nobody, at once
-      ready  back to work
-      weight N  its share of new clients, 0 to 1000; weight default: what the configuration says
+      maint  no traffic at all, immediately
+      ready  back into service
+      weight N  its share of new clients, 0 to 1000; weight default restores the configured weight
 
-      Kept over reload and restart. Example: afloat server app/s1 drain
+      The override survives reloads and restarts. Example: afloat server app/s1 drain
       """)
 
   @Argument(help: ArgumentHelp("The server.", valueName: "pool/server"))
@@ -61,15 +61,16 @@ struct ServerCommand: ParsableCommand {
       switch answer.state {
       case nil: (answer.weight ?? -1) < 0 ? "has its configured weight again" : "has weight \(answer.weight ?? 0)"
       case .ready: "is ready again"
-      case .drain: "gets no new clients; those it has finish"
-      case .maint: "is in maintenance: nobody reaches it"
+      case .drain: "gets no new clients; its open connections finish"
+      case .maint: "is in maintenance: it gets no traffic"
       }
     Terminal.write(Words.printable("\(answer.pool)/\(answer.server) \(words)") + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }
     if !answer.pending.isEmpty {
       Terminal.write(
-        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they follow") + "\n")
+        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply it once reachable")
+          + "\n")
     }
   }
 }

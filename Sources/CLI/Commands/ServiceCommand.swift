@@ -10,14 +10,14 @@ extension APIServiceCommand.Kind: ExpressibleByArgument {}
 
 struct ServiceCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "service", abstract: "Restart the databases of a service, or make a replica anew.",
+    commandName: "service", abstract: "Restart the databases of a service, or rebuild a replica.",
     discussion: """
       restart takes the replicas one after another, moves the service, and then
       restarts the old leader. If max_connections or the like was lowered, the
       leader goes first. With a node, only that database restarts, in its role.
       reinit replaces the data of a replica by a new copy of the leader's.
       Both wait until the databases stream again. If you interrupt the command,
-      the present step still ends.
+      the current step still finishes.
       Examples: afloat service db restart
                 afloat service db reinit n3
       """)
@@ -47,7 +47,7 @@ struct ServiceCommand: ParsableCommand {
   private static let pollInterval = TimeSpan.milliseconds(200)
 
   func validate() throws {
-    if action == .reinit, node == nil { throw ValidationError("reinit needs the node whose replica is made anew") }
+    if action == .reinit, node == nil { throw ValidationError("reinit needs the node whose replica is to be rebuilt") }
   }
 
   func run() throws {
@@ -160,14 +160,14 @@ struct ServiceCommand: ParsableCommand {
     while true {
       let service = try state()
       guard let member = service.members.first(where: { $0.name == node }) else {
-        throw failure("\(node) is no member any more")
+        throw failure("\(node) is no longer a member")
       }
       if try isDone(service, member) { return }
       if Clock.monotonic >= explainAt, member.commandRuns != true {
         say("waiting for \(node): \(member.reason)")
         explainAt = Clock.monotonic + Self.explainInterval
       }
-      guard Clock.monotonic < deadline else { throw failure("\(node) does not \(goal) (\(member.reason))") }
+      guard Clock.monotonic < deadline else { throw failure("\(node) did not \(goal) in time (\(member.reason))") }
       Threads.sleep(Self.pollInterval)
     }
   }

@@ -7,7 +7,7 @@ internal import Kernel
 
 struct ServicesCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "services", abstract: "Show the stateful services: leader, copies, and why each is what it is.")
+    commandName: "services", abstract: "Show the stateful services: leader, replicas, and the reason for each role.")
 
   @Argument(help: "Only this service.")
   var name: String?

@@ -7,7 +7,7 @@ internal import Kernel
 
 struct StatusCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "status", abstract: "Say whether all is well, and who holds what and why.",
+    commandName: "status", abstract: "Show the overall health, and the holder of each VIP and why.",
     discussion: "Exit status: 0 OK, 1 degraded, 2 critical, without quorum, or no agent.")
 
   @OptionGroup var connection: ConnectionOptions

@@ -9,9 +9,9 @@ struct SwitchCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "switch", abstract: "Send a route's traffic to another pool at once, on every node.",
     discussion: """
-      A route is called by its name, LISTENER/INDEX without one; LISTENER/default is the listener's own pool. Requests in
-      flight finish where they are. Kept over reload and restart; a switch to the pool of the configuration ends it, and so
-      does --back, which forgets the switch of a route that is not there any more too.
+      Give the route's name, or LISTENER/INDEX if it has none; LISTENER/default is the listener's own pool. Requests in
+      flight finish where they are. The override survives reloads and restarts. A switch to the configured pool ends it.
+      So does --back, which also clears the override of a route that no longer exists.
       Example: afloat switch web/default green
       """)
 
@@ -21,14 +21,14 @@ struct SwitchCommand: ParsableCommand {
   @Argument(help: "The pool.")
   var pool: String?
 
-  @Flag(help: "Back to the pool of the configuration.")
+  @Flag(help: "Switch back to the configured pool.")
   var back = false
 
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if pool == nil && !back { throw ValidationError("to which pool? (--back: that of the configuration)") }
-    if pool != nil && back { throw ValidationError("either a pool, or --back") }
+    if pool == nil && !back { throw ValidationError("name a pool, or use --back for the configured one") }
+    if pool != nil && back { throw ValidationError("give either a pool or --back, not both") }
   }
 
   func run() throws {
@@ -39,14 +39,15 @@ struct SwitchCommand: ParsableCommand {
     let answer: APISwitchAnswer = try response.value()
     let words =
       answer.pool.isEmpty
-      ? "there is no route \(answer.route) that goes to a pool; a switch of it is forgotten"
+      ? "there is no route \(answer.route) that goes to a pool; any override of it is cleared"
       : "\(answer.route) goes to \(answer.pool)\(answer.configured ? ", as configured" : "")"
     Terminal.write(Words.printable(words) + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }
     if !answer.pending.isEmpty {
       Terminal.write(
-        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they follow") + "\n")
+        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply it once reachable")
+          + "\n")
     }
   }
 }

@@ -10,16 +10,16 @@ struct TopCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "top", abstract: "Watch VIPs, rates, latencies and servers of this node.",
     discussion: """
-      REQ/S and the like are those of the last interval; P50, P90 and P99 are the
-      times from a request to the first byte of its answer in it. Ctrl-C ends it.
+      All rates and times cover the last interval. P50, P90 and P99 are the times
+      from a request to the first byte of its response. Ctrl-C exits.
       A narrow terminal shows the most important columns; a pipe gets all of them.
       """)
 
   @OptionGroup var connection: ConnectionOptions
-  @Flag(help: "Show one interval and end.")
+  @Flag(help: "Show one interval and exit.")
   var once = false
   @Option(
-    help: ArgumentHelp("Between two looks, from 0.2 to 3600 (with --json: a line each).", valueName: "seconds"))
+    help: ArgumentHelp("Time between updates, from 0.2 to 3600 (with --json: a line each).", valueName: "seconds"))
   var interval = 1.0
 
   func validate() throws {

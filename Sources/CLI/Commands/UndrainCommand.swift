@@ -8,10 +8,10 @@ internal import Primitives
 
 struct UndrainCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "undrain", abstract: "Give a drained node work again.",
+    commandName: "undrain", abstract: "Put a drained node back into service.",
     discussion: "Virtual IPs stay where they are unless --rebalance is given. Example: afloat undrain n1")
 
-  @Argument(help: "A member, or a server of the zone (default: the one that is asked).")
+  @Argument(help: "A member, or a server of the zone (default: this node).")
   var node: String?
 
   @Flag(help: "Move the virtual IPs that prefer this node back to it. Exit status 1 if one stays.")
@@ -29,7 +29,8 @@ struct UndrainCommand: ParsableCommand {
   }
 
   private func show(_ answer: APIUndrainAnswer) {
-    Terminal.write(Words.printable("\(answer.node) \(answer.changed ? "takes work again" : "was not drained")") + "\n")
+    Terminal.write(
+      Words.printable("\(answer.node) \(answer.changed ? "is back in service" : "was not drained")") + "\n")
     if let lifted = answer.lifted { Terminal.write("  " + Words.printable("this ends the drain by \(lifted)") + "\n") }
     for vip in answer.moved ?? [] {
       Terminal.write("  " + Words.printable("VIP \(vip) is back on \(answer.node)") + "\n")

@@ -16,7 +16,8 @@ extension Views {
       )
     }
     let shown = rows.sorted { urgency($0) < urgency($1) }.prefix(all ? rows.count : Self.usualCertificateCount)
-    var table = Table(["NAMES", "USED BY", "STATE", "ENDS", "KEY", "ISSUER", "RENEWED BY", "FILE"].map { ($0, .left) })
+    var table = Table(
+      ["NAMES", "USED BY", "STATE", "EXPIRES", "KEY", "ISSUER", "RENEWED BY", "FILE"].map { ($0, .left) })
     var notes = ""
     for row in shown {
       let user = (row.listener ?? row.pool ?? "") + (row.use == .listener ? "" : " (\(row.use.rawValue))")
@@ -30,7 +31,8 @@ extension Views {
     }
     var text = table.fitted(to: width, dispensable: ["KEY", "FILE", "ISSUER"]).text(style)
     if shown.count < rows.count {
-      let counts = Dictionary(rows.map { ($0.state.rawValue, 1) }, uniquingKeysWith: +)
+      let counts = Dictionary(
+        rows.map { ($0.state == .ending ? "expiring" : $0.state.rawValue, 1) }, uniquingKeysWith: +)
       let states = counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }.joined(separator: ", ")
       text += "\(shown.count) of \(rows.count) are shown (\(states)); name a host, or use --all\n"
     }
@@ -38,7 +40,7 @@ extension Views {
   }
 
   func certificateSummary(_ summaries: [APICertificateSummary]) -> String {
-    var table = Table([("LISTENER", .left), ("CERTIFICATES", .right), ("NEXT END", .left), ("OF", .left)])
+    var table = Table([("LISTENER", .left), ("CERTIFICATES", .right), ("NEXT EXPIRY", .left), ("NAME", .left)])
     for one in summaries {
       table.add(Cell(one.listener), "\(one.count)", Cell(end(one.notAfter)), Cell(one.name ?? "-"))
     }
@@ -56,7 +58,8 @@ extension Views {
     case .valid: Cell("valid", .good)
     case .superseded: Cell("superseded", .quiet)
     case .early: Cell("not yet valid", .warning)
-    case .ending, .missing: Cell(row.state.rawValue, .warning)
+    case .ending: Cell("expiring", .warning)
+    case .missing: Cell("missing", .warning)
     case .expired, .unusable: Cell(row.state.rawValue, .bad)
     }
   }

@@ -14,8 +14,8 @@ extension Views {
     }
     if run.state == .stopped {
       lines += [
-        "afloat rolling --resume          goes on at that node, once you have repaired it",
-        "afloat rolling --resume --skip   goes on without it",
+        "afloat rolling --resume          continues at that node, once you have repaired it",
+        "afloat rolling --resume --skip   continues without it",
         "afloat rolling --cancel          ends the run",
       ]
     }

@@ -29,7 +29,8 @@ package struct Views {
     let place =
       status.membership.map(self.place)
       ?? status.cluster.map { "cluster \(Words.printable($0)), seen from \(Words.printable(status.node))" }
-    text += (place ?? "lone balancer \(Words.printable(status.node))") + ", afloat \(Words.printable(status.version))"
+    text +=
+      (place ?? "standalone balancer \(Words.printable(status.node))") + ", afloat \(Words.printable(status.version))"
     if let started = status.started { text += ", started \(Words.ago(started, now: now))" }
     text += "\n"
     if !status.vips.isEmpty { text += "\n" + vips(status.vips) }
@@ -77,7 +78,7 @@ package struct Views {
   }
 
   package func members(_ members: [APIMember]) -> String {
-    guard !members.isEmpty else { return "no members: this is a lone balancer\n" }
+    guard !members.isEmpty else { return "no members: this is a standalone balancer\n" }
     let own = members.first { $0.isSelf }?.configuration
     var table = Table([
       ("MEMBER", .left), ("ADDRESS", .left), ("ROLE", .left), ("STATE", .left), ("ROUND TRIP", .right),
@@ -110,7 +111,7 @@ package struct Views {
     else {
       return Cell(member.state.rawValue, tone)
     }
-    return Cell("dead, heard \(Words.span(seconds: Int64(heard / 1_000))) ago", tone)
+    return Cell("dead, last seen \(Words.span(seconds: Int64(heard / 1_000))) ago", tone)
   }
 
   package func vips(_ vips: [APIVIP]) -> String {

@@ -15,7 +15,7 @@ extension Views {
     guard let interfaces = members.map({ $0.paths.map(\.interface) }).max(by: { $0.count < $1.count }),
       interfaces.count > 1
     else { return "" }
-    var table = Table([("HEARD HERE", .left)] + interfaces.map { ("ON " + Words.printable($0), .left) })
+    var table = Table([("HEARTBEATS FROM", .left)] + interfaces.map { ("ON " + Words.printable($0), .left) })
     for member in members where !member.isSelf {
       let cells = interfaces.map { name in member.paths.first { $0.interface == name }.map(cell) ?? "-" }
       table.rows.append([Cell(member.name, .strong)] + cells)
@@ -28,7 +28,7 @@ extension Views {
     if isHeard { return path.multicast == false ? "by unicast" : Cell("yes", .good) }
     guard let heard = path.lastHeardMilliseconds else { return Cell("never", .bad) }
     guard heard.isFinite, (0..<1e15).contains(heard) else { return Cell("no", .bad) }
-    return Cell("not for \(Words.span(seconds: Int64(heard / 1_000)))", .bad)
+    return Cell("none for \(Words.span(seconds: Int64(heard / 1_000)))", .bad)
   }
 
   /// Why members are not there although their datagrams arrive; each reason once.
@@ -47,7 +47,7 @@ extension Views {
     var text = ""
     // Between two members the table above says it all.
     if (3...Self.largestMatrix).contains(alive.count) {
-      var table = Table([("HEARS", .left)] + alive.map { ("OF " + Words.printable($0.name), .right) })
+      var table = Table([("RECEIVER", .left)] + alive.map { ("FROM " + Words.printable($0.name), .right) })
       for member in alive {
         table.rows.append([Cell(member.name, .strong)] + alive.map { other in cell(member, other) })
       }
@@ -73,11 +73,11 @@ extension Views {
         guard let link = member.links.first(where: { $0.name == other.name }) else { continue }
         let (one, two) = (member.name, other.name)
         switch (link.hears, link.isHeard) {
-        case (false, false): faults.append("\(one) and \(two) do not hear each other")
+        case (false, false): faults.append("\(one) and \(two) receive no heartbeats from each other")
         case (true, false): faults.append(oneWay(hearer: one, deaf: two))
         case (false, true): faults.append(oneWay(hearer: two, deaf: one))
-        case (false, nil): faults.append("\(one) does not hear \(two)")
-        case (nil, false): faults.append("\(two) does not hear \(one)")
+        case (false, nil): faults.append("\(one) receives no heartbeats from \(two)")
+        case (nil, false): faults.append("\(two) receives no heartbeats from \(one)")
         default: break
         }
         if link.hears == true, let loss = link.lossIn, loss >= Self.lossWorthWords {
@@ -92,6 +92,7 @@ extension Views {
   }
 
   private func oneWay(hearer: String, deaf: String) -> String {
-    "\(deaf) does not hear \(hearer), which hears \(deaf): a one-way link (a firewall on \(deaf)? a switch that filters?)"
+    "\(deaf) receives no heartbeats from \(hearer), but the other direction works: a one-way link "
+      + "(check the firewall on \(deaf), and filters on the switch)"
   }
 }

@@ -37,7 +37,7 @@ extension Views {
     return services.map { service in
       let hasCopies = service.members.contains { $0.counts != nil }
       let ofCopies: [(title: String, alignment: Table.Alignment)] =
-        hasCopies ? [("COUNTS", .left), ("POSITION", .left)] : []
+        hasCopies ? [("SYNCHRONOUS", .left), ("POSITION", .left)] : []
       var table = Table([("MEMBER", .left), ("ROLE", .left)] + ofCopies + [("WHY", .left)])
       for member in service.members {
         let tone: Style.Tone? = member.role == "leader" ? .good : member.fit == false ? .warning : nil
@@ -56,7 +56,7 @@ extension Views {
       ("SERVER", .left), ("TIMELINE", .right), ("REPLAY LAG", .right), ("ARCHIVE BACKLOG", .right),
       ("PENDING RESTART", .left),
     ])
-    var slots = Table([("SLOT", .left), ("ON", .left), ("KIND", .left), ("ACTIVE", .left), ("KEEPS", .right)])
+    var slots = Table([("SLOT", .left), ("ON", .left), ("KIND", .left), ("ACTIVE", .left), ("RETAINED WAL", .right)])
     var remarks = ""
     let end = service.members.first { $0.name == service.leader }?.position
     func distance(_ from: UInt64?, to: UInt64?) -> Cell {
@@ -96,7 +96,7 @@ extension Views {
     if let term = service.term { text += ", term \(term)" }
     if let vip = service.vip { text += ", with VIP \(Words.printable(vip))" }
     if let copies = service.acknowledgements {
-      text += "; each write is in \(copies) other \(copies == 1 ? "copy" : "copies") before it is acknowledged"
+      text += "; each write reaches \(Words.count(copies, "replica")) before it is acknowledged"
     }
     if service.paused {
       text +=

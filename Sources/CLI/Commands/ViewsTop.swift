@@ -33,7 +33,7 @@ extension Views {
     var table = Table([
       ("LISTENER", .left), ("CONN", .right), ("NEW/S", .right), ("REQ/S", .right), ("2XX", .right), ("3XX", .right),
       ("4XX", .right), ("5XX", .right), ("REFUSED/S", .right), ("IN/S", .right), ("OUT/S", .right), ("P50", .right),
-      ("P90", .right), ("P99", .right), ("ENDINGS/S", .left),
+      ("P90", .right), ("P99", .right), ("TERMINATIONS/S", .left),
     ])
     for listener in listeners {
       let traffic = listener.traffic
@@ -51,7 +51,7 @@ extension Views {
     }
     return table.fitted(
       to: width,
-      dispensable: ["ENDINGS/S", "3XX", "P90", "IN/S", "2XX", "REFUSED/S", "NEW/S", "OUT/S", "4XX", "P50"]
+      dispensable: ["TERMINATIONS/S", "3XX", "P90", "IN/S", "2XX", "REFUSED/S", "NEW/S", "OUT/S", "4XX", "P50"]
     ).text(style)
   }
 
@@ -165,10 +165,10 @@ extension Views {
       if counted.waiting > 0 { parts.append("\(Words.count(counted.waiting, "client")) waiting for a server now") }
       if counted.queued > 0 {
         parts.append(
-          "\(counted.queued) had to wait (\(counted.queueFull) turned away because too many did, \(counted.queueLate) after"
-            + " too long)")
+          "\(counted.queued) had to wait (\(counted.queueFull) rejected by a full queue, \(counted.queueLate) timed out)"
+        )
       }
-      if counted.retries > 0 { parts.append("\(counted.retries) sent again after a server failed them") }
+      if counted.retries > 0 { parts.append("\(counted.retries) retried after a server failure") }
       if !parts.isEmpty { notes += "pool \(Words.printable(pool.name)): \(parts.joined(separator: ", "))\n" }
     }
     return table.text(style) + (notes.isEmpty ? "" : "\n" + notes)

@@ -87,7 +87,9 @@ package struct Doctor: Sendable {
     findings += judgeAgent(nil) + StateFolderLook.look(folder)
     if agent == nil {
       findings.append(
-        Finding(.members, .warning, "the core does not hear a server without its agent", "systemctl start afloat"))
+        Finding(
+          .members, .warning, "this server is unreachable for the core members until its agent runs",
+          "systemctl start afloat"))
     }
     return Diagnosis(node: agent?.node, findings: findings, stalls: [], members: [])
   }
@@ -163,14 +165,14 @@ package struct Doctor: Sendable {
       if String(repeating: "0", count: 16 - digits.count) + digits != running {
         findings.append(
           Finding(
-            .agent, .warning, "the agent runs another configuration than \(configurationFile)",
+            .agent, .warning, "the agent runs a configuration that differs from \(configurationFile)",
             "afloat reload, or name the agent's file with --config"))
       }
       let others = agent.members.filter { !$0.isSelf && $0.configuration != nil && $0.configuration != running }
       if !others.isEmpty {
         findings.append(
           Finding(
-            .agent, .warning, "\(Spoken.list(others.map(\.name))) run another configuration than this node",
+            .agent, .warning, "\(Spoken.list(others.map(\.name))) run a different configuration from this node",
             "use the same file on every node"))
       }
     }
@@ -202,9 +204,9 @@ package struct Doctor: Sendable {
           }
           let remedy =
             switch error.code {
-            case SystemError.addressInUse: "ss -ltnp says who has it"
+            case SystemError.addressInUse: "ss -ltnp shows the program that uses the port"
             case SystemError.accessDenied: "ports below 1024 need root or CAP_NET_BIND_SERVICE"
-            default: "correct bind of listener \(listener.name)"
+            default: "correct bind: in listener \(listener.name)"
             }
           findings.append(Finding(.listeners, .failure, "listener \(listener.name): \(error)", remedy))
         }
@@ -248,8 +250,8 @@ package struct Doctor: Sendable {
       findings.append(
         Finding(
           .agent, .warning,
-          "another program has UDP port \(cluster.group.port), the heartbeats' (an agent behind another socket?)",
-          "name the agent's socket with --socket, or see ss -lnup for who has the port"))
+          "another program uses the heartbeat port, UDP \(cluster.group.port) (an agent with another socket?)",
+          "name the agent's socket with --socket, or find the program with ss -lnup"))
     }
     // Both at once, for the same time; who is slow to speak must be able to.
     let duration = max(self.duration, cluster.heartbeat * 2 + .milliseconds(500))

@@ -118,7 +118,7 @@ package enum FirewallLook {
       findings.append(
         Finding(
           .firewall, .note, "the rules of nftables could not be read: there is no program nft here",
-          "apt install nftables, or look at the firewall by hand"))
+          "apt install nftables, or check the firewall by hand"))
     }
     // nft does not print the matches of these rules, and a host with ufw often has no nft at all.
     for (family, save, name) in [(IPAddress.Family.v4, "iptables-nft-save", "ip"), (.v6, "ip6tables-nft-save", "ip6")] {
@@ -139,7 +139,7 @@ package enum FirewallLook {
         seen.append(save.replacingSuffix)
       } catch {
         findings.append(
-          Finding(.firewall, .note, "this host has rules of the old iptables, which could not be read: \(error)"))
+          Finding(.firewall, .note, "this host has iptables-legacy rules, which could not be read: \(error)"))
       }
     }
     let faults = judge(Firewall(chains), cluster) + ListenerLook.judge(Firewall(chains), listeners, cluster.vips)
@@ -148,7 +148,8 @@ package enum FirewallLook {
       findings.append(
         Finding(
           .firewall, .ok,
-          "no rule of \(Spoken.list(seen)) stops heartbeats, the channel or a listener's clients (\(count) rules read)")
+          "no rule of \(Spoken.list(seen)) blocks heartbeats, the agents' channel or a listener's clients (\(count) rules read)"
+        )
       )
     }
     return findings + faults
@@ -161,7 +162,7 @@ package enum FirewallLook {
     let done = try Program.run(path, arguments: arguments, limit: outputLimit, timeout: patience)
     guard case .exited(0)? = done.ending else {
       let said = String(decoding: done.output.prefix(200), as: UTF8.self).split(separator: "\n").first.map { ": \($0)" }
-      throw LookFault("\(path) gave \(done.ending?.words ?? "no end of its output")\(said ?? "")")
+      throw LookFault("\(path) failed: \(done.ending?.words ?? "its output did not end")\(said ?? "")")
     }
     return done.output
   }

@@ -115,7 +115,7 @@ package enum InterfacesLook {
     guard interface.link.hasCarrier else {
       return [
         Finding(
-          .interfaces, .failure, "\(name) has no carrier", "look at the cable, the switch's port, or the virtual switch"
+          .interfaces, .failure, "\(name) has no carrier", "check the cable, the switch's port, or the virtual switch"
         )
       ]
     }
@@ -146,7 +146,7 @@ package enum InterfacesLook {
     if cluster.transport == .multicast, interface.takesMulticasts == false {
       faults.append(
         Finding(
-          .interfaces, .failure, "\(name) takes no multicasts",
+          .interfaces, .failure, "\(name) has multicast disabled",
           "ip link set \(name) multicast on, or cluster.transport: unicast"))
     }
     let family = own.flatMap { path < $0.addresses.count ? $0.addresses[path].family : nil }
@@ -161,7 +161,7 @@ package enum InterfacesLook {
       faults.append(
         Finding(
           .interfaces, cluster.transport == .multicast ? .warning : .note,
-          "\(member.name)'s address \(address) is in no network of \(name): multicasts do not pass routers",
+          "\(member.name)'s address \(address) is outside the subnets of \(name): multicasts do not pass routers",
           "correct the address or the interface, or set cluster.transport: unicast"))
     }
     return faults
@@ -180,13 +180,13 @@ package enum InterfacesLook {
     if !vips.isEmpty, interface.link.hardwareAddress == 0 {
       faults.append(
         Finding(
-          .interfaces, .warning, "\(name) has no hardware address: nobody can be told where a VIP is",
+          .interfaces, .warning, "\(name) has no hardware address: VIPs cannot be announced on it",
           "put VIPs on an Ethernet interface"))
     }
     if addresses.contains(where: { $0.address.family == .v4 }), interface.arpIgnore == neverAnswers {
       faults.append(
         Finding(
-          .interfaces, .failure, "arp_ignore is \(neverAnswers) on \(name): it answers for no address, nor for a VIP",
+          .interfaces, .failure, "arp_ignore is \(neverAnswers) on \(name): it answers no ARP requests, even for VIPs",
           "sysctl -w net.ipv4.conf.all.arp_ignore=0 net.ipv4.conf.\(name).arp_ignore=0 (1 and 2 are fine too)"))
     }
     if !agentRuns {
@@ -196,7 +196,7 @@ package enum InterfacesLook {
           faults.append(
             Finding(
               .interfaces, .warning,
-              "the address \(prefix.address) of VIP \(vip.name) is on this machine already, and not by Afloat",
+              "the address \(prefix.address) of VIP \(vip.name) is on this machine already, but Afloat did not add it",
               "remove it from the system's network configuration (keepalived's may stay, with cluster.adopt): "
                 + "the election gives it to its holder"
             ))
@@ -223,14 +223,16 @@ package enum InterfacesLook {
       faults.append(
         Finding(
           .interfaces, .warning,
-          "\(name) and \(twin) are in the same network and both answer for a VIP: clients may learn the wrong hardware address",
+          "\(name) and \(twin) are in the same network and both answer ARP for a VIP: "
+            + "clients may learn the wrong hardware address",
           "sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2"))
     }
     if interface.reversePathFilter == 1 {
       faults.append(
         Finding(
           .interfaces, .warning,
-          "rp_filter is strict on \(name), and \(twin) is in the same network: what comes by the one that the route does not name is dropped",
+          "rp_filter is strict on \(name), and \(twin) is in the same network: "
+            + "packets are dropped if they arrive on an interface other than the route's",
           "sysctl -w net.ipv4.conf.all.rp_filter=2 net.ipv4.conf.\(name).rp_filter=2"))
     }
     return faults

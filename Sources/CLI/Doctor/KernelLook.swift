@@ -37,7 +37,7 @@ package enum KernelLook {
   package static func version(_ release: String?) -> [Finding] {
     let numbers = (release ?? "").split(separator: ".").prefix(2).map { part in Int(part.prefix { $0.isNumber }) ?? 0 }
     guard let release, numbers.count == 2 else {
-      return [Finding(.kernel, .note, "the kernel does not say its version")]
+      return [Finding(.kernel, .note, "the kernel version could not be read")]
     }
     let version = (numbers[0], numbers[1])
     if version < (oldest.major, oldest.minor) {
@@ -93,9 +93,9 @@ package enum KernelLook {
     case .refused(let why):
       Finding(
         .kernel, .warning,
-        "no kernel gate: \(why); a node whose processes are all stopped answers for its VIPs until their addresses expire, "
-          + "for some seconds, and a handover closes connections",
-        "run the agent as root of the machine itself (no user namespace, a container with CAP_BPF and CAP_NET_ADMIN)")
+        "no kernel gate: \(why); a hung node keeps answering on its VIPs for some seconds, until their addresses expire, "
+          + "and a handover closes connections",
+        "run the agent as root outside any user namespace; a container needs CAP_BPF and CAP_NET_ADMIN")
     }
   }
 
@@ -116,7 +116,8 @@ package enum KernelLook {
     let known = members.compactMap { member in member.clockAheadMilliseconds.map { (member.name, $0) } }
     let far = known.filter { abs($0.1) >= farClockMilliseconds }
     if far.isEmpty {
-      return known.isEmpty ? [] : [Finding(.clocks, .ok, "the time of day is that of \(Spoken.list(known.map(\.0)))")]
+      return known.isEmpty
+        ? [] : [Finding(.clocks, .ok, "this node's clock agrees with \(Spoken.list(known.map(\.0)))")]
     }
     return far.map { name, ahead in
       let span = Spoken.span(.milliseconds(Int64(abs(ahead).rounded())))
@@ -132,7 +133,7 @@ package enum KernelLook {
       findings.append(
         Finding(
           .clocks, .failure,
-          "timers are only good to \(Spoken.span(clocks.resolution)): this kernel has no high-resolution timers",
+          "the timer resolution is only \(Spoken.span(clocks.resolution)): this kernel has no high-resolution timers",
           "use a kernel with CONFIG_HIGH_RES_TIMERS, without highres=off"))
     }
     if let source = clocks.source, slowSources.contains(source) {

@@ -49,11 +49,11 @@ package enum PowersLook {
           number: 12, name: "CAP_NET_ADMIN", level: .failure, consequence: "VIPs cannot be added to an interface"),
         NeededCapability(
           number: 13, name: "CAP_NET_RAW", level: .failure,
-          consequence: "VIPs cannot be announced, nor claims of others be seen"),
+          consequence: "VIPs cannot be announced, and address conflicts cannot be detected"),
         NeededCapability(
           number: 39, name: "CAP_BPF", level: .warning,
           consequence:
-            "there is no kernel gate: a node whose processes are all stopped goes on answering for some seconds"),
+            "there is no kernel gate: a hung node keeps answering on its VIPs for some seconds"),
         NeededCapability(
           number: 23, name: "CAP_SYS_NICE", level: .warning,
           consequence: "the elector has no real-time scheduling: a busy host delays heartbeats"),
@@ -65,18 +65,18 @@ package enum PowersLook {
     needed += [
       NeededCapability(
         number: 8, name: "CAP_SETPCAP", level: .failure,
-        consequence: "the children cannot give up their powers, and do not start"),
+        consequence: "the agent's child processes cannot drop their privileges, and do not start"),
       NeededCapability(
-        number: 7, name: "CAP_SETUID", level: .warning, consequence: "the children keep the agent's user"),
+        number: 7, name: "CAP_SETUID", level: .warning, consequence: "child processes keep the agent's user"),
       NeededCapability(
-        number: 6, name: "CAP_SETGID", level: .warning, consequence: "the children keep the agent's groups"),
+        number: 6, name: "CAP_SETGID", level: .warning, consequence: "child processes keep the agent's groups"),
     ]
     let lowest = configuration.listeners.flatMap(\.bind).map { Int($0.port) }.min()
     if let lowest, lowest < firstFreePort {
       needed.append(
         NeededCapability(
           number: 10, name: "CAP_NET_BIND_SERVICE", level: .failure,
-          consequence: "nobody can listen on port \(lowest)"))
+          consequence: "the agent cannot listen on port \(lowest)"))
     }
     return needed
   }
@@ -86,8 +86,8 @@ package enum PowersLook {
     if !facts.isRoot {
       findings.append(
         Finding(
-          .permissions, .note, "this is not root: what follows is what this user may do, not what the agent may",
-          "run the doctor as the agent runs, as root"))
+          .permissions, .note, "not running as root: these results show this user's privileges, not the agent's",
+          "run afloat doctor as root, like the agent"))
     }
     if let configuration, let effective = facts.effective {
       // CAP_SYS_ADMIN does for CAP_BPF.
@@ -103,7 +103,7 @@ package enum PowersLook {
           ))
       }
       if missing.isEmpty {
-        findings.append(Finding(.permissions, .ok, "every capability that the configuration needs"))
+        findings.append(Finding(.permissions, .ok, "every capability that the configuration needs is present"))
       }
     }
     if !facts.hasUser {
@@ -131,7 +131,7 @@ package enum PowersLook {
       if isScheduling, holdsNice {
         return Finding(
           .realTime, .warning,
-          "cannot get real-time scheduling in spite of CAP_SYS_NICE: this control group has no share of real time; "
+          "cannot get real-time scheduling in spite of CAP_SYS_NICE: this control group has no real-time budget; "
             + "on a busy host heartbeats come late",
           "give it one (cpu.rt_runtime_us), or run the agent in the root control group of the cpu controller")
       }

@@ -281,7 +281,7 @@ struct Probing {
     var findings: [Finding] = []
     for words in faults {
       findings.append(
-        Finding(.members, .failure, words, "look at the interface, its address, and the firewall's output rules"))
+        Finding(.members, .failure, words, "check the interface, its address, and the firewall's output rules"))
     }
     if ownNameHeard > 0 {
       findings.append(
@@ -303,7 +303,8 @@ struct Probing {
       default:
         findings.append(
           Finding(
-            .members, .note, "\(count) datagrams from strangers at port \(group.port) were refused (\(reason.words))"))
+            .members, .note,
+            "\(count) datagrams from unknown senders at port \(group.port) were refused (\(reason.words))"))
       }
     }
     return findings

@@ -102,7 +102,8 @@ package enum ReachWords {
     if reach.doesNotListUs {
       return [
         Finding(
-          .members, .failure, "\(reach.name): heard here, and its configuration does not list this node as a member",
+          .members, .failure,
+          "\(reach.name): its heartbeats arrive, but its configuration does not list this node as a member",
           "stop the agent here, or add this node to the configuration of \(reach.name) and reload it there")
       ]
     }
@@ -117,7 +118,7 @@ package enum ReachWords {
     let remedy =
       switch most.key {
       case "unknown key", "wrong key or altered":
-        "copy the key file of a node that is right to the other one (afloat keygen was run on both?)"
+        "copy the correct key file to the other node (was afloat keygen run on both?)"
       case "other cluster": "give both the same cluster.name"
       case "unknown protocol version": "install the same version of Afloat on both"
       default: "look for a program that sends to the heartbeats' port"
@@ -139,14 +140,15 @@ package enum ReachWords {
     if reach.agentHears == true, reach.agentIsHeard == false {
       return [
         Finding(
-          .members, .failure, "\(reach.name): heard here, and does not hear this node: a one-way link",
-          "look at the firewall of \(reach.name) (UDP port \(setting.port)), at this node's, and at the switch")
+          .members, .failure,
+          "\(reach.name): its heartbeats arrive, but it receives none from this node: a one-way link",
+          "check the firewalls of \(reach.name) and this node (UDP port \(setting.port)), and the switch")
       ]
     }
     if state == .dead { return [judgeSilence(reach, setting)] }
     if state == .starting {
       return [
-        Finding(.members, .note, "\(reach.name): its agent has just started and claims nothing yet")
+        Finding(.members, .note, "\(reach.name): its agent has just started and claims no VIP yet")
       ]
     }
     var faults: [Finding] = []
@@ -178,7 +180,7 @@ package enum ReachWords {
     if !faults.isEmpty { return faults }
     let trip = reach.rttMilliseconds.map { ", round trip \(Spoken.span(.nanoseconds(Int64($0 * 1_000_000))))" } ?? ""
     let way = setting.usesMulticasts ? "multicast" : "unicast"
-    return [Finding(.members, .ok, "\(reach.name): heard, and hears this node, by \(way)\(trip)")]
+    return [Finding(.members, .ok, "\(reach.name): heartbeats pass in both directions by \(way)\(trip)")]
   }
 
   /// With several interfaces one may be dead without anybody noticing.
@@ -189,14 +191,14 @@ package enum ReachWords {
       faults.append(
         Finding(
           .members, .warning,
-          "\(reach.name): its multicasts to \(setting.way) do not arrive on \(name), only on others",
+          "\(reach.name): its multicasts to \(setting.way) do not arrive on \(name), only on other interfaces",
           multicastRemedy(at: "this node", from: reach.name)))
     }
     for name in all where reach.hearsMulticastsOn.map({ !$0.contains(name) }) ?? false {
       faults.append(
         Finding(
           .members, .warning,
-          "\(reach.name): does not get this node's multicasts to \(setting.way) by \(name), only by others",
+          "\(reach.name): does not get this node's multicasts to \(setting.way) on \(name), only on other interfaces",
           multicastRemedy(at: reach.name, from: "this node")))
     }
     return faults
@@ -221,19 +223,19 @@ package enum ReachWords {
         faults.append(
           Finding(
             .members, reach.hearsUnicasts == true ? .warning : .failure,
-            "\(reach.name): the doctor there does not hear this node's multicasts to \(setting.way)",
+            "\(reach.name): afloat doctor there does not receive this node's multicasts to \(setting.way)",
             multicastRemedy(at: reach.name, from: "this node")))
       } else if !setting.usesMulticasts, reach.hearsUnicasts == false {
         faults.append(
           Finding(
-            .members, .failure, "\(reach.name): the doctor there does not hear this node",
-            "look at the firewall of \(reach.name) (UDP port \(setting.port)), and at this node's"))
+            .members, .failure, "\(reach.name): afloat doctor there receives no probes from this node",
+            "check the firewalls of \(reach.name) and this node (UDP port \(setting.port))"))
       }
       if !faults.isEmpty { return faults }
       return [
         Finding(
           .members, .ok,
-          "\(reach.name): the doctors of both nodes hear each other by \(setting.usesMulticasts ? "multicast" : "unicast")"
+          "\(reach.name): probes pass in both directions by \(setting.usesMulticasts ? "multicast" : "unicast")"
         )
       ]
     }
@@ -242,8 +244,8 @@ package enum ReachWords {
     return faults + [
       Finding(
         .members, .note,
-        "\(reach.name): its heartbeats arrive here by \(way); whether it hears this node cannot be told without an agent here",
-        "start the agent and ask again, or run `afloat doctor` there at the same time")
+        "\(reach.name): its heartbeats arrive here by \(way); the other direction cannot be checked without an agent here",
+        "start the agent and check again, or run `afloat doctor` there at the same time")
     ]
   }
 
@@ -254,25 +256,26 @@ package enum ReachWords {
     case .connects:
       return Finding(
         .members, .failure,
-        "\(reach.name): its agent runs (\(address) takes connections on port \(setting.port)), and none of its heartbeats arrives",
-        "look at the firewalls of both (UDP port \(setting.port)), at the switch"
+        "\(reach.name): its agent runs (\(address) accepts connections on port \(setting.port)), "
+          + "but none of its heartbeats arrives",
+        "check the firewalls of both nodes (UDP port \(setting.port)), the switch"
           + (setting.usesMulticasts ? " (IGMP snooping without a querier)" : "")
-          + ", and at cluster.group and cluster.interface of both")
+          + ", and cluster.group and cluster.interface of both")
     case .refused:
       return Finding(
         .members, setting.agentRuns ? .warning : .note,
-        "\(reach.name): the host answers at \(address), and no agent runs there",
+        "\(reach.name): the host answers at \(address), but no agent runs there",
         setting.agentRuns
           ? "start its agent"
-          : "start its agent, or run `afloat doctor` there at the same time: both then try the way between them")
+          : "start its agent, or run `afloat doctor` there at the same time: both then test the path between them")
     case .failed:
       return Finding(
         .members, .failure,
-        "\(reach.name): nothing is heard of it, and \(reach.channelFault ?? "it cannot be reached")",
-        "look at the address, the interface and the route")
+        "\(reach.name): no heartbeats arrive from it, and \(reach.channelFault ?? "it cannot be reached")",
+        "check the address, the interface and the route")
     case .silent, nil:
       return Finding(
-        .members, .failure, "\(reach.name): nothing is heard of it, and \(address) does not answer",
+        .members, .failure, "\(reach.name): no heartbeats arrive from it, and \(address) does not answer",
         "is the host up, is the address right, and does a firewall drop port \(setting.port)?")
     }
   }
@@ -288,12 +291,13 @@ package enum ReachWords {
       }
     return Finding(
       .members, .warning,
-      "\(reach.name): \(reach.addresses.first ?? reach.name) \(what) on TCP port \(setting.port): drains and server states do not get there",
+      "\(reach.name): \(reach.addresses.first ?? reach.name) \(what) on TCP port \(setting.port): "
+        + "drains and server states do not reach it",
       "let TCP port \(setting.port) pass between the members")
   }
 
   private static func multicastRemedy(at hearer: String, from sender: String) -> String {
-    "look at the firewall of \(hearer), at that of \(sender), and at the switch: IGMP snooping needs a querier; "
+    "check the firewalls of \(hearer) and \(sender), and the switch: IGMP snooping needs a querier; "
       + "or set cluster.transport: unicast"
   }
 }

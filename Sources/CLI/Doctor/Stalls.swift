@@ -70,13 +70,13 @@ package enum Stalls {
   package static func judge(_ figures: [StallFigure], _ timing: (heartbeat: TimeSpan, deadAfter: Int)?) -> Finding {
     func span(_ milliseconds: Double) -> TimeSpan { .nanoseconds(Int64(milliseconds * 1_000_000)) }
     guard let worst = figures.max(by: { $0.worstMilliseconds < $1.worstMilliseconds }), worst.wakeUpCount > 0 else {
-      return Finding(.scheduling, .note, "how late this host wakes a program could not be measured")
+      return Finding(.scheduling, .note, "this host's scheduling latency could not be measured")
     }
     let most = span(worst.worstMilliseconds)
     let usual = span(figures.map(\.p99Milliseconds).max() ?? 0)
     let realTime = figures.allSatisfy(\.isRealTime)
     let measured =
-      "a timer woke \(Spoken.span(most)) late at the worst (core \(worst.core)), 99 of 100 within \(Spoken.span(usual))"
+      "a timer woke \(Spoken.span(most)) late at worst (core \(worst.core)), 99% within \(Spoken.span(usual))"
       + (realTime ? "" : ", without real-time scheduling")
     guard let timing else { return Finding(.scheduling, .ok, measured) }
     let detection = timing.heartbeat * Int64(timing.deadAfter)
@@ -86,7 +86,7 @@ package enum Stalls {
     let better = max(10, (most.milliseconds * 3 / 10 + 1) * 10)
     let remedy =
       (realTime ? "" : "allow real-time scheduling (CAP_SYS_NICE); ")
-      + "find what holds the processors (steal time of a virtual machine, firmware, other real-time programs), "
+      + "find the cause of the CPU stalls (steal time of a virtual machine, firmware, other real-time programs), "
       + "or set cluster.heartbeat to \(better)ms or more"
     if usual >= detection {
       return Finding(

@@ -24,7 +24,7 @@ package enum StateFolderLook {
       }
       return []
     } catch {
-      return [Finding(.state, .failure, "\(error)", "name another folder with --state-dir")]
+      return [Finding(.state, .failure, "\(error)", "name another directory with --state-dir")]
     }
   }
 
@@ -35,20 +35,22 @@ package enum StateFolderLook {
     _ facts: FolderFacts, _ path: String, exists: Bool, user: UInt32, name: (UInt32) -> String
   ) -> [Finding] {
     guard facts.isFolder else {
-      return [Finding(.state, .failure, "\(path) is no folder", "remove it, or name another one with --state-dir")]
+      return [
+        Finding(.state, .failure, "\(path) is not a directory", "remove it, or name another one with --state-dir")
+      ]
     }
     if facts.isReadOnly {
       return [
         Finding(
           .state, .failure, "\(path) is on a file system that is mounted read-only",
-          "mount it for writing, or give the agent another folder with --state-dir")
+          "mount it for writing, or give the agent another directory with --state-dir")
       ]
     }
     if let fault = facts.fault {
       return [
         Finding(
           .state, user == 0 ? .failure : .note, "user \(name(user)) cannot write in \(path): \(fault)",
-          user == 0 ? "name another folder with --state-dir" : "run the doctor as the agent runs, as root")
+          user == 0 ? "name another directory with --state-dir" : "run afloat doctor as root, like the agent")
       ]
     }
     var findings = exists ? judgeOwner(facts, path, user, name) : []
@@ -57,11 +59,11 @@ package enum StateFolderLook {
       findings.append(
         Finding(
           .state, .warning,
-          "\(path) is in memory (\(system)): a reboot ends drains and switches, and loses the events",
-          "give the agent a folder on a disk with --state-dir"))
+          "\(path) is in memory (\(system)): a reboot loses drains, overrides and events",
+          "give the agent a directory on a disk with --state-dir"))
     }
     if findings.isEmpty {
-      let state = exists ? "can be written" : "will be made when the agent starts"
+      let state = exists ? "can be written" : "will be created when the agent starts"
       findings.append(Finding(.state, .ok, "\(path) \(state), \(size(facts.freeByteCount)) are free"))
     }
     return findings
@@ -75,13 +77,13 @@ package enum StateFolderLook {
       return [
         Finding(
           .state, .warning,
-          "\(path) belongs to \(name(facts.owner)), who can change the drains and switches of this node",
+          "\(path) belongs to \(name(facts.owner)), who can change the drains and overrides of this node",
           "chown -R root: \(path)")
       ]
     }
     if facts.mode & 0o022 != 0 {
       return [
-        Finding(.state, .warning, "others than its owner may change files in \(path)", "chmod 700 \(path)")
+        Finding(.state, .warning, "users other than its owner may change files in \(path)", "chmod 700 \(path)")
       ]
     }
     return []
@@ -94,7 +96,7 @@ package enum StateFolderLook {
       Finding(
         .state, isFull ? .failure : .warning,
         "\(size(facts.freeByteCount)) are free for \(path): \(isFull ? "drains and events cannot be kept" : "events need up to 16 MiB")",
-        "make room there, or give the agent another folder with --state-dir")
+        "free some space there, or give the agent another directory with --state-dir")
     ]
   }
 

@@ -22,7 +22,7 @@ package enum ZoneLook {
       return [
         Finding(
           .firewall, isSure ? .failure : .note,
-          "\(rule) \(isSure ? "drops" : "may drop") connections of servers to TCP port \(port) (judged for \(source))",
+          "\(rule) \(isSure ? "drops" : "may drop") connections of servers to TCP port \(port) (checked for \(source))",
           "let TCP port \(port) pass from the zone's servers")
       ]
     }
@@ -32,10 +32,12 @@ package enum ZoneLook {
   package static func judge(_ membership: APIMembership) -> [Finding] {
     let level: Finding.Level = membership.core.contains { $0.fault == nil } ? .warning : .failure
     return membership.core.map { member in
-      guard let fault = member.fault else { return Finding(.members, .ok, "\(member.name) hears this server") }
+      guard let fault = member.fault else {
+        return Finding(.members, .ok, "\(member.name) is connected to this server")
+      }
       return Finding(
-        .members, level, "\(member.name) does not hear this server: \(fault)",
-        "see that its agent runs, and that both firewalls let TCP to \(member.address) pass")
+        .members, level, "\(member.name) has no contact with this server: \(fault)",
+        "check that its agent runs, and that both firewalls let TCP to \(member.address) pass")
     }
   }
 }

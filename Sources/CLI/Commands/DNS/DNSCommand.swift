@@ -12,7 +12,7 @@ struct DNSCommand: ParsableCommand {
 
   struct Show: ParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Show each name's answer with its reason, and each site's health.",
+      abstract: "Show where each name points and why, and each site's health.",
       discussion: "Exit status: 0 if the first line says OK, else 1.")
     @OptionGroup var connection: ConnectionOptions
 

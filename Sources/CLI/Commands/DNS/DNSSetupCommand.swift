@@ -12,7 +12,7 @@ struct DNSSetupCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "setup", abstract: "Print the records to paste at your DNS host, and check them.",
     discussion: """
-      Asks the parent zone's name servers for the delegation, each site for the zone, and a resolver for every name. It
+      Asks the parent's name servers for the delegation, each site for the DNS zone, and a resolver for every name. It
       changes nothing, needs no running agent, and takes at most 20 s. The checks need the package libldns3.
 
       Exit status: 0 all is right, 1 there is a problem, 2 the file is wrong (or wrong usage).
@@ -76,7 +76,7 @@ struct DNSSetupCommand: ParsableCommand {
       return SetupFacts.resolvers(in: String(decoding: (try? Files.read("/etc/resolv.conf")) ?? [], as: UTF8.self))
     }
     guard let endpoint = IPAddress(resolver).map({ Endpoint(address: $0, port: SetupFacts.port) }) ?? Endpoint(resolver)
-    else { throw ValidationError("--resolver \(resolver) is no address, such as 192.0.2.53 or [2001:db8::53]:5353") }
+    else { throw ValidationError("--resolver \(resolver) is not an address such as 192.0.2.53 or [2001:db8::53]:5353") }
     return [endpoint]
   }
 
@@ -95,13 +95,13 @@ struct DNSSetupCommand: ParsableCommand {
   private static func finding(ofKeyOf update: DNSConfiguration.Update, _ names: [DNSConfiguration.Name]) -> SetupFinding
   {
     let path = update.keyFile
-    guard Files.exists(path) else { return .note("the TSIG key \(path) is not here") }
+    guard Files.exists(path) else { return .note("the TSIG key \(path) is missing on this machine") }
     if let fault = ZoneUpdate.faultOfKey(at: path) { return .problem(fault, nil) }
     for name in names {
       let fault = ZoneUpdate.send(
         name: name.fullName, ttlSeconds: 0, target: nil, to: update, user: Privileges.serviceUser())
       if let fault { return .problem("an update of \(name.fullName) would fail: \(fault)", nil) }
     }
-    return .ok("\(update.server) takes updates with the key \(path)")
+    return .ok("\(update.server) accepts updates with the key \(path)")
   }
 }

@@ -48,7 +48,9 @@ struct DNSSetupReport: Encodable {
       lines += healthChecks.map { ";   \($0.name) at \($0.site): \($0.url)" }
       if healthChecks.isEmpty { lines.append(";   none, since this file has no name or no HTTP listener") }
     }
-    if plan.dns.isWitness { lines.append("; A witness knows no names. Run this on a site to get their records too.") }
+    if plan.dns.isWitness {
+      lines.append("; A witness has no names configured. Run this on a site to get their records too.")
+    }
     if let warning = plan.dns.delegationWarning { lines.append("; Warning: \(warning).") }
     let records = plan.records
     if !records.isEmpty { lines.append("; Paste these records at your DNS host:") }

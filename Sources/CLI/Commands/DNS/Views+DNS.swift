@@ -10,17 +10,17 @@ extension Views {
       switch name.state {
       case .served:
         let health = name.candidates.first { $0.site == name.site }?.health ?? .fit
-        return health == .fit ? nil : "\(name.fullName) points to a site that is \(health.rawValue)"
+        return health == .fit ? nil : "\(name.fullName) points to a site that is \(health.shown)"
       case .lastResort: return "\(name.fullName) points to its last resort"
-      case .allDown: return "\(name.fullName) has no fit site"
-      case .waiting, .unknown: return "\(name.fullName) has no answer"
+      case .allDown: return "\(name.fullName) has no healthy site"
+      case .waiting, .unknown: return "\(name.fullName) points to no site"
       }
     }
     let unheard = dns.sites.filter { $0.state != .here && $0.state != .heard }
-    return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not heard yet" : $0.state.rawValue)" }
+    return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not seen yet" : $0.state.shown)" }
       + dns.sites.filter { $0.state == .heard }.compactMap { site in site.fault.map { "\(site.name): \($0)" } }
       + Set(dns.names.flatMap(\.candidates).filter { $0.health == .unfit }.map(\.site)).sorted().map {
-        "\($0) is unfit"
+        "\($0) is unhealthy"
       }
       + (dns.updates?.fault == nil ? [] : ["updates fail"])
   }
@@ -32,8 +32,9 @@ extension Views {
       troubles.isEmpty
       ? style.paint("OK", .good)
       : style.paint("DEGRADED", .warning) + ": " + Words.printable(troubles.joined(separator: "; "))
-    let speaker = dns.speaker.map { "\($0) speaks for it" } ?? "no node speaks for it"
-    text += "\n" + Words.printable("zone \(dns.zone), when_split \(dns.whenSplit), seen from \(dns.site) (\(speaker))")
+    let speaker = dns.speaker.map { "represented by \($0)" } ?? "no node represents this site"
+    text +=
+      "\n" + Words.printable("DNS zone \(dns.zone), when_split \(dns.whenSplit), seen from \(dns.site) (\(speaker))")
     text += "\n"
     if !dns.names.isEmpty { text += "\n" + answers(dns.names) + "\n" + candidates(dns.names) }
     text += "\n" + sites(dns.sites)
@@ -42,7 +43,7 @@ extension Views {
   }
 
   package func siteSummary(_ dns: APIDNS) -> String {
-    let sites = dns.sites.map { style.paint(Words.printable("\($0.name) \($0.state.rawValue)"), tone($0.state)) }
+    let sites = dns.sites.map { style.paint(Words.printable("\($0.name) \($0.state.shown)"), tone($0.state)) }
     let answers = dns.names.map(place)
     var places: [Cell] = []
     for cell in answers where !places.contains(where: { $0.text == cell.text }) { places.append(cell) }
@@ -91,7 +92,7 @@ extension Views {
         let tone: Style.Tone = candidate.health == .fit ? .good : candidate.health == .unknown ? .warning : .bad
         table.add(
           Cell(index == 0 ? name.name : "", .strong), Cell(candidate.site + (candidate.active ? " (active)" : "")),
-          Cell(candidate.health.rawValue, tone),
+          Cell(candidate.health.shown, tone),
           Cell(Self.span(candidate.failbackMilliseconds, .up).map { "in \($0)" } ?? "-"),
           Cell(candidate.cause.isEmpty ? "-" : candidate.cause))
       }
@@ -101,13 +102,13 @@ extension Views {
 
   private func sites(_ sites: [APIDNS.Site]) -> String {
     var table = Table([
-      ("SITE", .left), ("ADDRESSES", .left), ("STATE", .left), ("ROUND TRIP", .right), ("FAULT", .left),
+      ("SITE", .left), ("ADDRESSES", .left), ("STATE", .left), ("ROUND TRIP", .right), ("ERROR", .left),
     ])
     for site in sites {
       let heard = site.state == .silent ? Self.span(site.lastHeardMilliseconds, .down) : nil
       table.add(
         Cell(site.name, .strong), Cell(site.addresses.joined(separator: ", ")),
-        Cell(site.state.rawValue + (heard.map { ", heard \($0) ago" } ?? ""), tone(site.state)),
+        Cell(site.state.shown + (heard.map { ", last seen \($0) ago" } ?? ""), tone(site.state)),
         Cell(Words.milliseconds(site.rttMilliseconds)), Cell(site.fault ?? "-", site.fault == nil ? nil : .warning))
     }
     return table.text(style)
@@ -130,12 +131,35 @@ extension Views {
     let counts = figures.answers.filter { $0.value > 0 }.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
     let limited = figures.limited > 0 ? "; \(figures.limited) over the rate limit" : ""
     return Words.printable(
-      "answers of this node: \(counts.isEmpty ? "none" : counts.joined(separator: ", "))\(limited)")
+      "DNS responses of this node: \(counts.isEmpty ? "none" : counts.joined(separator: ", "))\(limited)")
       + "\n"
   }
 
   private static func span(_ milliseconds: Double?, _ rule: FloatingPointRoundingRule) -> String? {
     guard let milliseconds, (0..<1e15).contains(milliseconds) else { return nil }
     return Words.span(seconds: Int64((milliseconds / 1_000).rounded(rule)))
+  }
+}
+
+extension APIDNS.Site.State {
+  /// The word for people; JSON keeps the raw value.
+  fileprivate var shown: String {
+    switch self {
+    case .heard: "reachable"
+    case .silent: "unreachable"
+    case .here, .suspect, .unknown: rawValue
+    }
+  }
+}
+
+extension APIDNS.Candidate.Health {
+  /// The word for people; JSON keeps the raw value.
+  fileprivate var shown: String {
+    switch self {
+    case .fit: "healthy"
+    case .unfit: "unhealthy"
+    case .silent: "unreachable"
+    case .unknown: rawValue
+    }
   }
 }

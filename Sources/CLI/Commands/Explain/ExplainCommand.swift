@@ -10,8 +10,8 @@ struct ExplainCommand: ParsableCommand {
   enum Kind: String, CaseIterable, ExpressibleByArgument { case vip, service, server, node }
 
   static let configuration = CommandConfiguration(
-    commandName: "explain", abstract: "Say why a VIP, service, server or node is as it is, and what would change that.",
-    discussion: "The answer is this node's view. Examples: afloat explain vip web; afloat explain server app/s1")
+    commandName: "explain", abstract: "Explain the state of a VIP, service, server or node, and what would change it.",
+    discussion: "It shows this node's view. Examples: afloat explain vip web; afloat explain server app/s1")
 
   @Argument(help: "The kind of thing.") var kind: Kind
   @Argument(help: "Its name; POOL/SERVER for a server.") var name: String
@@ -37,7 +37,7 @@ struct ExplainCommand: ParsableCommand {
 
   private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
     let tooOld = CommandFailure(
-      "the running agent (\(status.version)) is too old to explain (restart it with this version)")
+      "the running agent (\(status.version)) is too old for afloat explain (restart it with this version)")
     if status.conditions.isEmpty, !(status.reasons + status.warnings).isEmpty { throw tooOld }
     do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) { throw tooOld }
   }

@@ -13,12 +13,12 @@ extension Explainer {
     } else if name == status.node || name == status.membership?.name {
       result = begin(
         "node", name, state: "alive",
-        "\(name) is " + (status.membership == nil ? "a lone balancer" : "a server of a zone"))
+        "\(name) is " + (status.membership == nil ? "a standalone balancer" : "a server of a zone"))
       result.why = ["its status is \(status.verdict.rawValue)"] + status.reasons
       if let dns = status.dns {
         result.changes = [
           dns.names.isEmpty
-            ? "if it fails, the sites keep their majority while they hear each other"
+            ? "if it fails, the sites keep their majority while they can reach each other"
             : "if it fails, another site takes its names (see afloat dns)"
         ]
       } else if status.membership == nil {
@@ -41,7 +41,7 @@ extension Explainer {
           + drain.blocking.map { "the drain waits for \($0.kind.rawValue) \($0.name) on \($0.node): \($0.detail)" },
         at: 0)
       result.changes.insert(
-        "afloat undrain \(name)\(drain.untilReboot ? " or its reboot" : "") gives it work again", at: 0)
+        "afloat undrain \(name)\(drain.untilReboot ? " or its reboot" : "") puts it back into service", at: 0)
     } else if member(name).map(isHeard) ?? inZone?.heard ?? false {
       result.changes.append("afloat drain \(name) empties it; --check shows the steps first")
     }
@@ -88,20 +88,21 @@ extension Explainer {
   private func hearing(of member: APIMember) -> [String] {
     var lines = member.fault.map { [$0] } ?? []
     if member.isSelf {
-      lines.append("this node answers; its longest stall was \(Words.milliseconds(member.worstStallMilliseconds))")
+      lines.append("this is the local node; its longest stall was \(Words.milliseconds(member.worstStallMilliseconds))")
     } else if let silence = member.lastHeardMilliseconds {
       let limit =
-        member.detectionMilliseconds.map { "; it counts as dead after \(Words.milliseconds($0)) of silence" } ?? ""
-      lines.append("it was last heard \(Words.milliseconds(silence)) ago\(limit)")
+        member.detectionMilliseconds.map { "; it counts as dead after \(Words.milliseconds($0)) without a heartbeat" }
+        ?? ""
+      lines.append("it was last seen \(Words.milliseconds(silence)) ago\(limit)")
     } else if member.state == .dead, member.configuration != nil {
-      lines.append("it was heard until its agent or its elector ended")
+      lines.append("it was reachable until its agent or its elector stopped")
     } else {
-      lines.append("it has not been heard since this agent's start")
+      lines.append("it has been unreachable since this agent started")
     }
     guard isHeard(member) else { return lines }
     let (unheard, deaf) = (member.links.filter { $0.hears == false }, member.links.filter { $0.isHeard == false })
-    if !unheard.isEmpty { lines.append("it does not hear \(list(unheard.map(\.name)))") }
-    if !deaf.isEmpty { lines.append("it is not heard by \(list(deaf.map(\.name)))") }
+    if !unheard.isEmpty { lines.append("it receives no heartbeats from \(list(unheard.map(\.name)))") }
+    if !deaf.isEmpty { lines.append("its heartbeats do not reach \(list(deaf.map(\.name)))") }
     if (member.lossIn ?? 0) + (member.lossOut ?? 0) > 0 {
       lines.append("lost heartbeats: \(Words.percent(member.lossIn)) from it, \(Words.percent(member.lossOut)) to it")
     }
@@ -111,7 +112,7 @@ extension Explainer {
   private func explain(_ server: APIZoneServer) -> Explanation {
     var result = begin(
       "node", server.name, state: server.state.rawValue,
-      "server \(server.name) (\(server.address ?? "no address")) is \(server.state.rawValue)")
+      "server \(server.name) (\(server.address ?? "no address")) is \(server.state.shown)")
     result.why = [
       server.lastHeardMilliseconds.map { "its agent last reported \(Words.milliseconds($0)) ago" }
         ?? "its agent has not reported yet",

@@ -31,7 +31,7 @@ extension Explainer {
       return result
     }
     if vip.holders.count > 1 {
-      result.changes.append("the lower in rank yields once the holders hear each other (afloat doctor)")
+      result.changes.append("the lower-ranked holder releases it once the holders can reach each other (afloat doctor)")
     }
     if let holder = vip.holder {
       result.changes.append("if \(holder) fails, \(fate(of: vip))")
@@ -75,7 +75,7 @@ extension Explainer {
   }
 
   private func obstacle(of member: APIMember, _ vip: APIVIP) -> String {
-    if !isHeard(member) { return member.fault ?? "it is not heard" }
+    if !isHeard(member) { return member.fault ?? "it is unreachable" }
     if let drain = drain(of: member.name) { return words(drain) }
     if member.isSelf, let cause = vip.ineligible { return cause }
     return member.state == .starting
@@ -96,7 +96,7 @@ extension Explainer {
     }
     result.why += result.conditions.map(\.text) + majority + service.members.map(part)
     if let count = service.acknowledgements {
-      result.why.append("each write waits for \(count) other \(count == 1 ? "copy" : "copies")")
+      result.why.append("each write waits for \(Words.count(count, "synchronous replica"))")
     }
     let able = successors(of: service)
     if let leader = service.leader {
@@ -118,12 +118,12 @@ extension Explainer {
     if rules.services[service.name]?.automatic == false {
       return "failover is manual: afloat move \(service.name) NODE chooses the leader"
     }
-    return "a node leads once its obstacle above is gone; afloat resume --help covers copies that are lost"
+    return "a node becomes leader once its problem above is fixed; for lost replicas, see afloat resume --help"
   }
 
   func part(_ member: APIServiceMember) -> String {
     let notes: [String?] = [
-      member.role, member.counts.map { $0 ? "its copy counts" : "its copy does not count" },
+      member.role, member.counts.map { $0 ? "synchronous" : "not synchronous" },
       member.streaming == false ? "not streaming" : nil, member.behindBytes.map { "\($0) bytes behind" },
       member.reason.isEmpty ? nil : member.reason,
     ]
@@ -148,6 +148,6 @@ extension Explainer {
     guard !able.isEmpty else { return "\(vacant), since no other node is ready" }
     if service.acknowledgements == nil { return "service \(service.name) goes to \(able.joined(separator: " or "))" }
     return
-      "service \(service.name) goes to a copy that is sure to have every acknowledged write (candidates: \(list(able)))"
+      "service \(service.name) goes to a replica that is sure to have every acknowledged write (candidates: \(list(able)))"
   }
 }

@@ -18,8 +18,8 @@ extension Explainer {
       "server", name, state: server.state.rawValue, "server \(name) (\(server.address)) is \(words(server.state))")
     // Users cannot put "@" into the name of a pool.
     if pool.name.contains("@") {
-      result.why = ["it is the way to site \(server.name), and is down while that site is silent"]
-      result.changes = ["it gets clients while this site may not serve them and that one does (see afloat dns)"]
+      result.why = ["it forwards to site \(server.name), and is down while that site is unreachable"]
+      result.changes = ["it gets clients while that site is active and this one may not serve them (see afloat dns)"]
       return result
     }
     let rule = rules.pools[pool.name]
@@ -65,7 +65,7 @@ extension Explainer {
     case .down where server.exclusion == .ejected:
       return ["it returns when its ejection ends, if its checks pass"]
     case .down where server.exclusion == .agentUnreachable:
-      return ["it returns when its agent is heard again (afloat explain node \(server.member ?? server.name))"]
+      return ["it returns when its agent is reachable again (afloat explain node \(server.member ?? server.name))"]
     case .down where rule.checked:
       return [
         "it comes up after \(Words.count(rule.rise, "passed check")) in a row (checked every \(span(rule.downMilliseconds)))"
@@ -81,11 +81,11 @@ extension Explainer {
       result.why.insert(words(nodeDrain) + ", and the server runs there", at: 0)
       result.changes.append("afloat undrain \(nodeDrain.node) ends that drain")
     } else if server.state == .drain || server.state == .maint {
-      result.why.insert("an operator ordered \(command) \(server.state.rawValue)", at: 0)
+      result.why.insert("an operator ran \(command) \(server.state.rawValue)", at: 0)
       result.changes.append("\(command) ready puts it back")
     } else {
       result.changes.append(
-        server.state == .down ? "\(command) maint keeps it out" : "\(command) drain takes it out gently")
+        server.state == .down ? "\(command) maint keeps it out" : "\(command) drain takes it out gracefully")
     }
     if server.weight == 0 {
       result.why.append("its weight is 0, so it gets no new clients")

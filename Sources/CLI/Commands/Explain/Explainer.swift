@@ -96,13 +96,14 @@ package struct Explainer {
 
   var majority: [String] {
     [
-      "it needs \(voters.count / 2 + 1) of \(voters.count) voters; heard here: \(list(voters.filter(isHeard).map(\.name)))"
+      "it needs \(voters.count / 2 + 1) of \(voters.count) voters; reachable from here: \(list(voters.filter(isHeard).map(\.name)))"
     ]
       + status.conditions.filter { $0.subject == .voters }.map(\.text)
   }
 
   var majorityRemedy: String {
-    "more voters must be heard (missing: \(list(voters.filter { !isHeard($0) }.map(\.name)))); if they are lost for good, see afloat recover --help"
+    "more voters must be reachable (missing: \(list(voters.filter { !isHeard($0) }.map(\.name)))); "
+      + "if they are lost for good, see afloat recover --help"
   }
 
   /// `able`: the nodes that could take over now.

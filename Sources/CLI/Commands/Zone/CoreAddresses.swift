@@ -43,7 +43,7 @@ package enum CoreAddresses {
       let parts = entry.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
       guard HostName.isValid(parts[0]), let port = parts.count == 1 ? usual : Endpoint.parsePort(parts[1]) else {
         throw CommandFailure(
-          "\"\(Words.printable(String(entry.prefix(48))))\" is no address or name of a core member "
+          "\"\(Words.printable(String(entry.prefix(48))))\" is not an address or name of a core member "
             + "(write 192.0.2.11, n1.example:7077 or [2001:db8::11]:7077)", exitStatus: 2)
       }
       switch NameLookup.addresses(of: String(parts[0])) {

@@ -7,7 +7,7 @@ internal import Kernel
 
 struct ForgetCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "forget", abstract: "Take servers out of the zone: their keys end and their names are free.",
+    commandName: "forget", abstract: "Remove servers from the zone, revoke their keys and free their names.",
     discussion: "Run it on a core member. Drain a server first if it has clients. Example: afloat forget web-117")
 
   @Argument(help: "The servers.")

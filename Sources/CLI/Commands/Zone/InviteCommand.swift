@@ -10,24 +10,24 @@ struct InviteCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "invite", abstract: "Print the command by which servers join the zone.",
     discussion: """
-      Run it on a core member. Any number of machines can join with the line until it ends, so keep it secret.
+      Run it on a core member. Any number of machines can join with the line until it expires, so keep it secret.
       Example: afloat invite --label app --for 1h
       """)
 
   @Option(help: ArgumentHelp("A label for the servers that join; may be repeated.", valueName: "label"))
   var label: [String] = []
 
-  @Option(name: .customLong("for"), help: ArgumentHelp("How long it lasts, from 1s to 366d.", valueName: "duration"))
+  @Option(name: .customLong("for"), help: ArgumentHelp("How long it is valid, from 1s to 366d.", valueName: "duration"))
   var duration = "1h"
 
-  @Flag(help: "End all earlier invitations. Servers that have joined stay.")
+  @Flag(help: "Revoke all earlier invitations. Servers that have joined stay.")
   var revoke = false
 
   @OptionGroup var connection: ConnectionOptions
 
   private func seconds() throws -> Int64 {
     guard let seconds = Quantities.longSeconds(duration), (1...366 * 86_400).contains(seconds) else {
-      throw ValidationError("--for \(duration) is no duration from 1s to 366d, for instance 1h")
+      throw ValidationError("--for \(duration) is not a duration from 1s to 366d, for instance 1h")
     }
     return seconds
   }
@@ -45,7 +45,7 @@ struct InviteCommand: ParsableCommand {
     if Terminal.outputIsTerminal {
       Terminal.write("Run this as root on each new server before \(answer.ends). Keep it secret.\n", toError: true)
     }
-    if revoke { Terminal.write("earlier invitations are void\n", toError: true) }
+    if revoke { Terminal.write("earlier invitations are revoked\n", toError: true) }
     connection.warn(answer.warnings)
   }
 }

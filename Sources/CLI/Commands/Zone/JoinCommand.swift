@@ -12,8 +12,8 @@ struct JoinCommand: ParsableCommand {
     commandName: "join", abstract: "Make this machine a server of a zone.",
     discussion: """
       Paste the line that `afloat invite` prints on a core member, as root. It needs no configuration file, starts the
-      agent where systemd runs it, and waits up to 10 s for the server to get clients. The same line again changes nothing.
-      Exit status: 0 joined; 1 not joined, or the agent fails or is not heard; 2 usage.
+      agent where systemd runs it, and waits up to 10 s for the server to get clients. Running it again changes nothing.
+      Exit status: 0 joined; 1 not joined, or the agent fails or cannot reach the core; 2 usage.
       """)
 
   private static let patience = TimeSpan.seconds(10)
@@ -34,7 +34,7 @@ struct JoinCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The agent's state folder (default: that of the agent that runs here, else /var/lib/afloat).",
+      "The agent's state directory (default: that of the agent that runs here, else /var/lib/afloat).",
       valueName: "directory"))
   var stateDir: String?
 
@@ -114,7 +114,7 @@ struct JoinCommand: ParsableCommand {
       return true
     } catch {
       throw CommandFailure(
-        Words.printable("joined \(report.cluster) as \(report.name), but the agent needs a new start: \(error)"))
+        Words.printable("joined \(report.cluster) as \(report.name), but the agent needs a restart: \(error)"))
     }
   }
 

@@ -33,10 +33,12 @@ package struct JoinReport: Encodable {
     labels = membership.labels
     heardBy = membership.core.filter { $0.fault == nil }.map(\.name)
     missing = membership.core.compactMap { member in
-      member.fault.map { "\(member.name) (\(member.address)) does not hear it: \($0)" }
+      member.fault.map { "\(member.name) (\(member.address)) has no contact with it: \($0)" }
     }
     pools = membership.seen?.pools ?? pools
-    guard let pools else { return missing.append("the core has not told its pools yet (afloat members shows them)") }
+    guard let pools else {
+      return missing.append("the core has not reported this server's pools yet (afloat members shows them)")
+    }
     let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
     missing += idle.map { pool, state in
       let remedy =
@@ -51,12 +53,12 @@ package struct JoinReport: Encodable {
   package var text: String {
     var parts = ["joined \(cluster) as \(name)" + (labels.isEmpty ? "" : " (\(labels.joined(separator: ", ")))")]
     if !heardBy.isEmpty {
-      parts.append("\(heardBy.joined(separator: ", ")) \(heardBy.count == 1 ? "hears" : "hear") it")
+      parts.append("connected to \(heardBy.joined(separator: ", "))")
     }
     if let servingMilliseconds {
       parts.append("serving after \(Words.decimal(servingMilliseconds / 1_000, 1)) s")
     } else if let pools {
-      parts.append(pools.isEmpty ? "no pool takes it" : "not serving yet")
+      parts.append(pools.isEmpty ? "no pool selects it" : "not serving yet")
     }
     return ([parts.joined(separator: "; ")] + missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()
   }

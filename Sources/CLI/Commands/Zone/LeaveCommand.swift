@@ -17,12 +17,12 @@ struct LeaveCommand: ParsableCommand {
   @Flag(help: "Do not drain first.")
   var now = false
 
-  @Flag(help: "Only discard the key, and tell the core nothing: for a copied machine, or a core that is gone.")
+  @Flag(help: "Only delete the key, without telling the core members: for a cloned machine, or if they are gone.")
   var force = false
 
   @Option(
     help: ArgumentHelp(
-      "With --force and no agent: the state folder (default: /var/lib/afloat).", valueName: "directory"))
+      "With --force and no agent: the state directory (default: /var/lib/afloat).", valueName: "directory"))
   var stateDir: String?
 
   @OptionGroup var connection: ConnectionOptions
@@ -45,7 +45,8 @@ struct LeaveCommand: ParsableCommand {
       answer = try client.ask(Endpoints.drain, request).value()
     } catch let fault as ClientFault {
       let status = DrainCommand.exitStatus(of: fault)
-      let remedy = status == DrainCommand.Exit.refused ? "--now leaves without a drain" : "--force needs no core"
+      let remedy =
+        status == DrainCommand.Exit.refused ? "--now leaves without a drain" : "--force works without the core members"
       throw CommandFailure("\(fault); afloat leave \(remedy)", exitStatus: status)
     }
     do { try DrainCommand.watch(answer, connection, printsResult: false) } catch let status as ExitCode {
@@ -60,13 +61,13 @@ struct LeaveCommand: ParsableCommand {
     do { try Files.remove(local.keyPath) } catch { throw CommandFailure("\(error) (run as root)") }
     guard hadKey else {
       throw CommandFailure(
-        "this machine has not joined a zone: there is no \(local.keyPath) (--state-dir names another folder)")
+        "this machine has not joined a zone: there is no \(local.keyPath) (--state-dir names another directory)")
     }
     let answer = APIZoneAnswer(
       names: [],
       warnings: [
-        "the core was not told: it lists the name until afloat forget NAME "
-          + "(run that unless this machine was a copy: it would remove the original)"
+        "the core members were not told: they list this server until afloat forget NAME "
+          + "(do not run that if this machine is a clone: it would remove the original)"
       ])
     if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }
   }

@@ -54,6 +54,6 @@ struct LocalNode {
     if case .exited(5)? = result.ending { return false }
     let said = String(decoding: result.output.prefix { $0 != 10 }, as: UTF8.self)
     throw CommandFailure(
-      "systemctl start afloat failed: \(said.isEmpty ? "no answer" : said) (see journalctl -u afloat)")
+      "systemctl start afloat failed: \(said.isEmpty ? "no output" : said) (see journalctl -u afloat)")
   }
 }

@@ -25,12 +25,12 @@ extension Views {
       (zone.alive, .alive), (zone.starting, .starting), (zone.draining, .draining), (zone.drained, .drained),
       (zone.silent, .silent),
     ]
-    let parts = counts.filter { $0.count > 0 }.map { style.paint("\($0.count) \($0.state.rawValue)", tone($0.state)) }
+    let parts = counts.filter { $0.count > 0 }.map { style.paint("\($0.count) \($0.state.shown)", tone($0.state)) }
     var text = "servers: " + parts.joined(separator: ", ")
     if !zone.someSilent.isEmpty {
       let named = zone.someSilent.map { server in server.name + (silence(server).map { ", \($0)" } ?? "") }
       text += ": " + Words.printable(named.joined(separator: "; "))
-      if zone.silent > named.count { text += "; … (afloat members --state silent)" }
+      if zone.silent > named.count { text += "; … (afloat members --state unreachable)" }
     }
     text += "\n"
     let labels = zone.labels.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.map { "\($0.key) \($0.value)" }
@@ -55,8 +55,8 @@ extension Views {
       ("VERSION", .left),
     ])
     for server in servers {
-      var state = server.state.rawValue
-      if !server.heard, let silence = silence(server) { state += ", heard \(silence) ago" }
+      var state = server.state.shown
+      if !server.heard, let silence = silence(server) { state += ", last seen \(silence) ago" }
       if server.oldKey { state += ", old key" }
       let pools = server.pools.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value.rawValue)" }
       table.add(
@@ -83,7 +83,7 @@ extension Views {
     for member in membership.core {
       table.add(
         Cell(member.name, .strong), Cell(member.address),
-        member.fault.map { Cell($0, .bad) } ?? Cell("hears this server", .good))
+        member.fault.map { Cell($0, .bad) } ?? Cell("connected", .good))
     }
     return table.text(style)
   }
@@ -130,4 +130,9 @@ extension Views {
     case .silent: .bad
     }
   }
+}
+
+extension APIZoneServer.State {
+  /// The word in tables and in `--state`; the API keeps the raw value.
+  var shown: String { self == .silent ? "unreachable" : rawValue }
 }
