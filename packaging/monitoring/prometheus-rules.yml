@@ -32,7 +32,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Nobody holds VIP {{ $labels.vip }}"
+          summary: "VIP {{ $labels.vip }} has no holder"
           description: "Run afloat explain vip {{ $labels.vip }}."
       - alert: AfloatVIPWithTwoHolders
         expr: sum by (job, vip) (afloat_vip_held_here) > 1
@@ -60,7 +60,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "No node hears member {{ $labels.member }}"
+          summary: "Member {{ $labels.member }} is unreachable from all nodes"
           description: "Run afloat members."
       - alert: AfloatHeartbeatsLost
         expr: afloat_member_loss_in_ratio > 0.05 and afloat_member_alive == 1
@@ -97,5 +97,5 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.name }} ends within 7 days"
+          summary: "The certificate of {{ $labels.name }} expires within 7 days"
           description: "Run afloat certificates."

@@ -215,3 +215,15 @@ def test_a_frozen_agent_is_not_shown_as_live_and_the_page_recovers(site, page):
     finally:
         os.kill(site["n1"].pid, signal.SIGCONT)
     page.wait_for("header", "Live")
+
+
+def test_causes_are_listed_before_their_consequences(site, page):
+    site.lan.cut([site.lan["n2"], site.lan["n3"]], [site.lan["n1"]])
+    try:
+        chain = ("n3 is dead", "no majority of the voters", "service queue")
+        for words in chain:
+            page.wait_for("#verdict > ul", words)
+        text = page.text("#verdict > ul")
+        assert sorted(chain, key=text.index) == list(chain), text
+    finally:
+        site.lan.heal()

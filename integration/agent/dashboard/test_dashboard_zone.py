@@ -15,6 +15,11 @@ def site():
         yield zone.start()
 
 
+@pytest.fixture(scope="module")
+def crowd(site):
+    return Crowd(site, 1000)
+
+
 def test_nothing_is_shown_without_the_token(site, page):
     page.wait_for("h1", "Sign in")
     assert "n1" not in page.text("body")
@@ -26,8 +31,7 @@ def test_nothing_is_shown_without_the_token(site, page):
     page.wait_for("h1", "Sign in")
 
 
-def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, page):
-    crowd = Crowd(site, 1000)
+def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, page, crowd):
     page.wait_for("h1", "Sign in")
     page.press(site.token + ENTER)
     page.wait_for("#pools", "1,000 up")
@@ -45,3 +49,22 @@ def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, p
     page.click('[aria-label="Drain a server"]')
     page.press(crowd.names[876])
     page.wait_for("dialog", f"app/{crowd.names[876]} takes no new clients")
+
+
+def test_the_servers_of_the_zone_are_listed_page_by_page(site, page, crowd):
+    page.wait_for("h1", "Sign in")
+    page.press(site.token + ENTER)
+    page.wait_for("#zone", "Page 1 · up to 10 servers per page")
+    assert page.text("#zone thead") == "Server State Address Labels Version"
+    assert page.value("[...document.querySelectorAll('#zone tbody th')].map((cell) => cell.innerText)") == crowd.names[:10]
+    page.tab_to("Next page")
+    page.press(ENTER)
+    page.wait_for("#zone tbody tr", f"{crowd.names[10]} alive")
+    assert page.focused() == "Next page" and page.text('#zone td[data-label="Labels"]') == "app"
+    page.inspect("zone-servers")
+    page.inspect("zone-servers-phone-dark", PHONE, "dark")
+    page.click('[aria-label="Name starts with"]')
+    page.press(crowd.names[876])
+    page.wait_for("#zone tbody tr", crowd.names[876])
+    assert page.text("#zone tbody").count("web-") == 1
+    assert page.value("document.querySelectorAll('#zone button[aria-disabled]').length") == 2

@@ -20,9 +20,10 @@ package struct RequestOrigin: Sendable {
     // With TLS the browser holds the name against the certificate.
     if !isSecure, !namesLoopback {
       return Refusal(
-        .forbidden, "without TLS the Host must be localhost or a loopback address (set it so, or add api.tls)")
+        .forbidden,
+        "without TLS the Host must be localhost or a loopback address (use such a host name, or add api.tls)")
     }
-    return isOrder && isForeign ? Refusal(.forbidden, "orders from the pages of other sites are refused") : nil
+    return isOrder && isForeign ? Refusal(.forbidden, "cross-origin commands are refused") : nil
   }
 
   /// Browsers always send a Host.

@@ -9,9 +9,9 @@ extension RouteAccess {
     if self == .open || self == .metrics && api.metrics == .open || self == .view && api.view == .open { return nil }
     guard hasToken else {
       return Refusal(
-        .unauthorized, "this needs the token (send the content of api.token as Authorization: Bearer TOKEN)")
+        .unauthorized, "this request needs the token (send the content of api.token as Authorization: Bearer TOKEN)")
     }
     return self == .local || self == .root
-      ? Refusal(.forbidden, "this is not offered on the network (run the command on the node)") : nil
+      ? Refusal(.forbidden, "this endpoint is not available over the network (run the command on the node)") : nil
   }
 }

@@ -20,7 +20,7 @@ extension APIRoutes {
     var since: APITime?
     if let text = parameters["since"] {
       guard let time = APITime(String(text)) else {
-        throw Refusal(.invalid, "since is not a time as 2026-11-21T01:02:03Z: \(text)")
+        throw Refusal(.invalid, "since is not a time such as 2026-11-21T01:02:03Z: \(text)")
       }
       since = time
     }
@@ -35,7 +35,7 @@ extension APIRoutes {
     switch request.uri.queryParameters[name]?.lowercased() ?? "false" {
     case "", "true", "1": return true
     case "false", "0": return false
-    default: throw Refusal(.invalid, "\(name) stands alone, or is true or false")
+    default: throw Refusal(.invalid, "\(name) takes no value, or true or false")
     }
   }
 }

@@ -76,10 +76,11 @@ extension APIRoutes {
     }
     if let service, let services = environment.services { return .service(service, services) }
     guard let elector = environment.controls.view.elector else {
-      throw Refusal(.unavailable, "the elector of this node does not run, so the holder of \(request.vip) is not known")
+      throw Refusal(
+        .unavailable, "the elector of this node is not running, so the holder of \(request.vip) is not known")
     }
     guard let holder = elector.vips.first(where: { $0.name == request.vip })?.holder else {
-      throw Refusal(.conflict, "nobody holds \(request.vip), so there is nothing to move; see afloat status")
+      throw Refusal(.conflict, "\(request.vip) has no holder, so there is nothing to move; see afloat status")
     }
     if holder.text == request.to { throw Refusal(.conflict, "\(request.to) holds \(request.vip) already") }
     return .holder(holder)
@@ -96,7 +97,9 @@ extension APIRoutes {
   static func preflight(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> Preflight {
     let (_, pool) = try await plan(request, environment)
     return Preflight(
-      steps: ["on every node, route \(request.route) " + (pool.isEmpty ? "loses its switch" : "goes to pool \(pool)")],
+      steps: [
+        "on every node, route \(request.route) " + (pool.isEmpty ? "loses its override" : "goes to pool \(pool)")
+      ],
       warnings: [shortage(of: pool, await environment.sources())].compactMap { $0 })
   }
 
@@ -107,7 +110,7 @@ extension APIRoutes {
     let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
     let goesBack = request.back == true
     guard (request.pool == nil) == goesBack else {
-      throw Refusal(.invalid, "either pool, or back: true for the pool of the configuration")
+      throw Refusal(.invalid, "send either pool, or back: true to return to the configured pool")
     }
     let configured = routes[request.route]
     let isKept = await environment.overrides.switches().contains { $0.route == request.route }
@@ -146,7 +149,7 @@ extension APIRoutes {
 
   private static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
     guard let detour = configuration.dns?.detours.first(where: { $0.via == pool }) else { return }
-    throw Refusal(.conflict, "\(detour.via) is the way to site \(detour.site), and takes no orders (see afloat dns)")
+    throw Refusal(.conflict, "\(detour.via) forwards to site \(detour.site), and cannot be overridden (see afloat dns)")
   }
 
   static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
@@ -161,7 +164,7 @@ extension APIRoutes {
       : PoolConfiguration.Discovery.isServerName(request.server)
     guard isKnown else {
       if let name = pool.discovery?.name {
-        throw Refusal(.notFound, "the servers of pool \(request.pool) are called by the addresses of \(name)")
+        throw Refusal(.notFound, "the servers of pool \(request.pool) are named after the addresses of \(name)")
       }
       let names = pool.servers.map(\.name)
       let known = pool.labelled == nil ? names.joined(separator: ", ") : names.shortList
@@ -171,7 +174,7 @@ extension APIRoutes {
       throw Refusal(.invalid, "state (drain, maint or ready) or weight is missing")
     }
     guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
-      throw Refusal(.invalid, "a weight is 0 to 1000, or -1 for what the configuration says")
+      throw Refusal(.invalid, "a weight is 0 to 1000, or -1 for the configured weight")
     }
   }
 }

@@ -97,7 +97,7 @@ extension APIRoutes {
       throw Refusal(.notFound, "there is no service or VIP \(name)")
     }
     guard leader == environment.node else {
-      throw Refusal(.unavailable, "\(leader?.text ?? "no node that is known here") \(verb) \(name)")
+      throw Refusal(.unavailable, "\(leader?.text ?? "no known node") \(verb) \(name)")
     }
     return APILeader(name: name, leader: environment.node.text)
   }

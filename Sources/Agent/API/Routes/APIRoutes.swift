@@ -40,7 +40,7 @@ struct APIRoutes: HTTPResponder {
       let known = routes.map { "\($0.method.rawValue) \($0.path)" }.joined(separator: ", ")
       throw Refusal(.notFound, "there is no \(path); there are GET /, GET /openapi.json, \(known)")
     }
-    var response = try Self.refuse(Refusal(.wrongMethod, "\(path) answers to \(allowed) only"))
+    var response = try Self.refuse(Refusal(.wrongMethod, "\(path) accepts only \(allowed)"))
     response.headers[.allow] = allowed
     return response
   }
@@ -50,7 +50,7 @@ struct APIRoutes: HTTPResponder {
       guard let route = route(for: request) else { return try refuseUnknown(request.uri.path) }
       if let refusal = await context.refusal(of: route.access) { throw refusal }
       if route.method == .post, request.uri.queryParameters["check"] != nil {
-        throw Refusal(.invalid, "check belongs into the body, so nothing is done (send \"check\": true)")
+        throw Refusal(.invalid, "check belongs in the body, so nothing was done (send \"check\": true)")
       }
       return try await route.handler(request, context)
     } catch let refusal as Refusal {
@@ -73,7 +73,7 @@ struct APIRoutes: HTTPResponder {
     do {
       return try JSONDecoder().decode(Body.self, from: Data(buffer.readableBytesView))
     } catch let error as DecodingError {
-      throw Refusal(.invalid, "the body is not what \(request.uri.path) takes: \(describe(error))")
+      throw Refusal(.invalid, "the body is not valid for \(request.uri.path): \(describe(error))")
     }
   }
 

@@ -15,7 +15,8 @@ extension Preflight {
     guard vip.eligible.contains(order.to) else {
       let members = sources.configuration.cluster?.members ?? []
       throw Refusal(
-        .conflict, MoveAdvice.words(vip.name, to: target, why: "it may not hold it", sources.view.elector, members))
+        .conflict,
+        MoveAdvice.words(vip.name, to: target, why: "that node is not eligible", sources.view.elector, members))
     }
     self.init(steps: ["\(vip.holder ?? "the holder") hands VIP \(vip.name) to \(target), which announces it"])
     if vip.fence == FenceLevel.kernelGate.rawValue {
@@ -35,7 +36,7 @@ extension Preflight {
   package init(_ order: APIServerRequest, _ sources: APISources) {
     var effects: [String] = []
     switch order.state {
-    case .drain: effects.append("gets no new clients and keeps those that it has")
+    case .drain: effects.append("gets no new clients and keeps its current ones")
     case .maint: effects.append("gets no new requests, not even from clients that stick to it")
     case .ready: effects.append("gets clients while it passes its checks")
     case nil: break
@@ -55,7 +56,7 @@ extension Preflight {
     self.init(
       steps: [
         "the drain of \(node) by \(drain.by) ends" + (drain.reason.isEmpty ? "" : " (\(drain.reason))"),
-        "\(node) gets work again",
-      ], warnings: sources.members.contains { $0.name == node && $0.state == .dead } ? ["\(node) is not heard"] : [])
+        "\(node) returns to service",
+      ], warnings: sources.members.contains { $0.name == node && $0.state == .dead } ? ["\(node) is unreachable"] : [])
   }
 }

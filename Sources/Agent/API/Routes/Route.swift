@@ -51,11 +51,11 @@ final class RouteList: RouteTable {
       if let nothing = NoBody() as? Body { return try APIRoutes.json(await handler(nothing, call)) }
       let order: Order<Body> = try await APIRoutes.body(of: request)
       if case .network = caller, let field = order.mistypedCheck {
-        throw Refusal(.invalid, "there is no field \"\(field)\", so nothing is done (did you mean \"check\"?)")
+        throw Refusal(.invalid, "there is no field \"\(field)\", so nothing was done (did you mean \"check\"?)")
       }
       if order.needsPreflight {
         guard let preflight else {
-          throw Refusal(.invalid, "\(endpoint.path) has no preflight, so nothing is done (remove check)")
+          throw Refusal(.invalid, "\(endpoint.path) has no preflight, so nothing was done (remove check)")
         }
         return try APIRoutes.json(await preflight(order.body))
       }

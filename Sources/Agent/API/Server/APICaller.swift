@@ -27,7 +27,7 @@ enum APICaller: InitializableFromSource, Sendable {
   func refusal(of access: RouteAccess) async -> Refusal? {
     if case .network(_, let hasToken, let api) = self { return access.refusalOnNetwork(hasToken: hasToken, api) }
     guard access == .root, await !isRoot else { return nil }
-    return Refusal(.forbidden, "only root may ask for this, since the agent carries it out as root (use sudo)")
+    return Refusal(.forbidden, "only root may send this command, because the agent runs it as root (use sudo)")
   }
 
   /// The order with the user of the connection as its author.

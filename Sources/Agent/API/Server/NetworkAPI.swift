@@ -49,7 +49,7 @@ package actor NetworkAPI: AgentPart {
       do { try ListeningSocket.checkIsFree(endpoint) } catch { throw Refusal(.conflict, Self.words(error)) }
     }
     if !tokens.isEmpty, !loaded.apiTokens.isEmpty, tokens != loaded.apiTokens {
-      reload.changes.append("api: other tokens")
+      reload.changes.append("api: tokens changed")
     }
     return PreparedReload(commit: { await self.take(loaded) })
   }

@@ -99,7 +99,7 @@ final class NetworkGate: Sendable {
 
   private func answer(_ head: HTTPRequestHead, _ body: ByteBuffer, _ connection: Connection) async throws -> Response {
     guard let request = Request(head, body) else {
-      return try APIRoutes.refuse(Refusal(.invalid, "the target is not a path in ASCII"))
+      return try APIRoutes.refuse(Refusal(.invalid, "the request target is not an ASCII path"))
     }
     let origin = RequestOrigin(
       host: head.headers.first(name: "host"), origin: head.headers.first(name: "origin"),
@@ -138,7 +138,7 @@ final class NetworkGate: Sendable {
     try await turnstile.pass { [self] in
       guard unsentByteCount.load(ordering: .relaxed) <= Self.maximumUnsentByteCount else {
         return try APIRoutes.refuse(
-          Refusal(.unavailable, "too many answers wait for slow clients (try again, or send the token)"))
+          Refusal(.unavailable, "too many responses are waiting for slow clients (try again, or send the token)"))
       }
       return try await routes.respond(to: request, context: caller)
     }

@@ -157,7 +157,7 @@ extension APISources {
     guard let process = view.processes.first(where: { $0.name == name }) else { return nil }
     switch process.state {
     case "running": return nil
-    case "starting": return process.restarts == 0 ? nil : "the \(name) is starting again"
+    case "starting": return process.restarts == 0 ? nil : "the \(name) is restarting"
     default: return "the \(name) is down: \(process.state)"
     }
   }
@@ -166,7 +166,7 @@ extension APISources {
 extension APIAdoption {
   fileprivate func amend(_ shown: inout APIVIP) {
     guard phase == .watching, let vip = vips.first(where: { $0.name == shown.name }) else { return }
-    let place = vip.keepalived.isEmpty ? "no member that reports" : vip.keepalived.joined(separator: " and ")
+    let place = vip.keepalived.isEmpty ? "no reachable member" : vip.keepalived.joined(separator: " and ")
     shown.cause = "keepalived holds it on \(place); Afloat would choose \(vip.afloat ?? "no node")"
     shown.fence = "none"
     shown.keepalived = vip.keepalived

@@ -82,7 +82,8 @@ extension MetricsText {
   private mutating func node(_ sources: APISources) {
     let status = sources.status
     one(
-      "build_info", .gauge, "What runs here; always 1.", [("version", sources.version), ("node", sources.node.text)],
+      "build_info", .gauge, "Version and node name as labels; always 1.",
+      [("version", sources.version), ("node", sources.node.text)],
       "1")
     one(
       "start_time_seconds", .gauge, "When the agent was started.", [],
@@ -112,7 +113,7 @@ extension MetricsText {
   private mutating func cluster(_ sources: APISources) {
     let members = sources.members
     each(
-      "member_alive", .gauge, "Whether this node takes the member for alive.", members, { [("member", $0.name)] },
+      "member_alive", .gauge, "Whether this node considers the member alive.", members, { [("member", $0.name)] },
       { [.dead, .starting].contains($0.state) ? 0 : 1 })
     let measured = members.filter { !$0.isSelf }
     func seconds(_ milliseconds: Double?) -> String? { milliseconds.map { "\($0 / 1_000)" } }
@@ -121,29 +122,29 @@ extension MetricsText {
       each(name, .gauge, help, known, { [("member", $0.0)] }, { $0.1 })
     }
     perMember("member_round_trip_seconds", "Round trip of heartbeats.") { seconds($0.rttMilliseconds) }
-    perMember("member_loss_in_ratio", "Share of the member's heartbeats that do not come.") {
+    perMember("member_loss_in_ratio", "Share of the member's heartbeats that this node misses.") {
       $0.lossIn.map { "\($0)" }
     }
     perMember("member_loss_out_ratio", "Share of our heartbeats that the member misses.") { $0.lossOut.map { "\($0)" } }
-    perMember("member_detection_seconds", "How long the member may be silent before it is taken for dead.") {
+    perMember("member_detection_seconds", "Time without heartbeats after which the member counts as dead.") {
       seconds($0.detectionMilliseconds)
     }
     let paths = measured.flatMap { member in member.paths.map { (member: member.name, path: $0) } }
     each(
-      "member_heard", .gauge, "Whether this node hears the member on the interface.", paths,
+      "member_heard", .gauge, "Whether the member's heartbeats arrive on the interface.", paths,
       { [("member", $0.member), ("interface", $0.path.interface)] }, { $0.path.heard == true ? 1 : 0 })
     if let own = members.first(where: \.isSelf), let stall = seconds(own.worstStallMilliseconds) {
-      one("elector_worst_stall_seconds", .gauge, "Longest time that the elector was kept from running.", [], stall)
+      one("elector_worst_stall_seconds", .gauge, "Longest stall of the elector.", [], stall)
     }
     let vips = sources.vips
     each(
-      "vip_held", .gauge, "Whether somebody holds the virtual IP, as far as this node knows.", vips,
+      "vip_held", .gauge, "Whether the virtual IP has a holder, as far as this node knows.", vips,
       { [("vip", $0.name)] }, { $0.holder == nil ? 0 : 1 })
     each(
       "vip_held_here", .gauge, "Whether this node holds the virtual IP.", vips, { [("vip", $0.name)] },
       { $0.holder == sources.node.text ? 1 : 0 })
     each(
-      "vip_eligible_here", .gauge, "Whether this node may hold the virtual IP.", vips, { [("vip", $0.name)] },
+      "vip_eligible_here", .gauge, "Whether this node is eligible for the virtual IP.", vips, { [("vip", $0.name)] },
       { $0.ineligible == nil ? 1 : 0 })
     each(
       "vip_failovers_total", .counter, "Times that this node took the virtual IP from a holder that had failed.",
@@ -163,12 +164,12 @@ extension MetricsText {
     each("listener_accepted_total", .counter, "Connections that were accepted.", all, labels) { $0.accepted }
     each("listener_requests_total", .counter, "Requests; connections in TCP mode.", all, labels) { $0.requests }
     each("listener_refused_total", .counter, "Requests and connections that were refused.", all, labels) { $0.refused }
-    responses("listener_responses_total", "Answers by class of status.", all, labels) { $0.traffic.responses }
+    responses("listener_responses_total", "Responses by status class.", all, labels) { $0.traffic.responses }
     bytes("listener_bytes_total", "Bytes from and to clients.", all, labels) { $0.traffic }
     each("listener_spliced_bytes_total", .counter, "Bytes passed on without being copied, both ways.", all, labels) {
       $0.splicedBytes
     }
-    family("listener_endings_total", .counter, "Exchanges that a server did not simply answer, by cause.")
+    family("listener_endings_total", .counter, "Requests that did not end with a server's complete response, by cause.")
     for listener in all {
       for (cause, count) in listener.endings.sorted(by: { $0.key < $1.key }) {
         sample("listener_endings_total", labels(listener) + [("cause", cause)], "\(count)")
@@ -180,21 +181,21 @@ extension MetricsText {
         sample("listener_tls_handshakes_total", labels(listener) + [("kind", kind)], "\(count)")
       }
     }
-    histogram("listener_first_byte_seconds", "From the request to the first byte of its answer.", all, labels) {
+    histogram("listener_first_byte_seconds", "Time from the request to the first response byte.", all, labels) {
       $0.traffic.firstByte
     }
-    histogram("listener_duration_seconds", "From the request, or the connection, to its end.", all, labels) {
+    histogram("listener_duration_seconds", "Total time of a request or TCP connection.", all, labels) {
       $0.traffic.total
     }
   }
 
   private mutating func routes(_ figures: BalancerFigures) {
     let labels = { (route: RouteFigures) in [("listener", route.listener), ("route", route.name)] }
-    each("route_requests_total", .counter, "Requests that a route took, and that are over.", figures.routes, labels) {
+    each("route_requests_total", .counter, "Finished requests that matched the route.", figures.routes, labels) {
       $0.requests
     }
     each("route_denied_total", .counter, "Requests over the route's rate limit.", figures.routes, labels) { $0.denied }
-    responses("route_responses_total", "Answers by class of status.", figures.routes, labels) { $0.responses }
+    responses("route_responses_total", "Responses by status class.", figures.routes, labels) { $0.responses }
   }
 
   private mutating func pools(_ figures: BalancerFigures) {
@@ -202,19 +203,19 @@ extension MetricsText {
     let labels = { (pool: PoolFigures) in [("pool", pool.name)] }
     each("pool_waiting", .gauge, "Clients that wait for a server.", all, labels) { $0.waiting }
     each("pool_queued_total", .counter, "Clients that had to wait for a server.", all, labels) { $0.queued }
-    each("pool_queue_full_total", .counter, "Clients turned away because too many waited.", all, labels) {
+    each("pool_queue_full_total", .counter, "Clients rejected because the queue was full.", all, labels) {
       $0.queueFull
     }
-    each("pool_queue_late_total", .counter, "Clients turned away because they waited too long.", all, labels) {
+    each("pool_queue_late_total", .counter, "Clients rejected because they waited too long.", all, labels) {
       $0.queueLate
     }
     each("pool_retries_total", .counter, "Requests sent again after a server failed them.", all, labels) { $0.retries }
-    responses("pool_responses_total", "Answers of servers by class of status.", all, labels) { $0.traffic.responses }
+    responses("pool_responses_total", "Responses of servers by status class.", all, labels) { $0.traffic.responses }
     bytes("pool_bytes_total", "Bytes from clients to servers and back.", all, labels) { $0.traffic }
-    histogram("pool_first_byte_seconds", "From the request to the first byte of its answer.", all, labels) {
+    histogram("pool_first_byte_seconds", "Time from the request to the first response byte.", all, labels) {
       $0.traffic.firstByte
     }
-    histogram("pool_duration_seconds", "From the request, or the connection, to its end.", all, labels) {
+    histogram("pool_duration_seconds", "Total time of a request or TCP connection.", all, labels) {
       $0.traffic.total
     }
   }
@@ -229,18 +230,20 @@ extension MetricsText {
     each(
       "server_state", .gauge, "Always 1; the state is a label.", all,
       { labels($0) + [("state", $0.server.state.rawValue)] }, { _ in 1 })
-    each("server_weight", .gauge, "The weight that is in force.", all, labels) { $0.server.weight }
+    each("server_weight", .gauge, "The server's effective weight.", all, labels) { $0.server.weight }
     each("server_connections", .gauge, "Requests in flight and open tunnels.", all, labels) { $0.server.connections }
-    each("server_requests_total", .counter, "Requests and connections sent to it.", all, labels) { $0.server.requests }
-    each("server_failures_total", .counter, "Requests and connections that it failed.", all, labels) {
+    each("server_requests_total", .counter, "Requests and connections sent to the server.", all, labels) {
+      $0.server.requests
+    }
+    each("server_failures_total", .counter, "Requests and connections that failed on the server.", all, labels) {
       $0.server.failures
     }
-    responses("server_responses_total", "Its answers by class of status.", all, labels) { $0.server.traffic.responses }
-    bytes("server_bytes_total", "Bytes from clients to it and back.", all, labels) { $0.server.traffic }
-    histogram("server_first_byte_seconds", "From the request to the first byte of its answer.", all, labels) {
+    responses("server_responses_total", "Responses by status class.", all, labels) { $0.server.traffic.responses }
+    bytes("server_bytes_total", "Bytes from clients to the server and back.", all, labels) { $0.server.traffic }
+    histogram("server_first_byte_seconds", "Time from the request to the first response byte.", all, labels) {
       $0.server.traffic.firstByte
     }
-    histogram("server_duration_seconds", "From the request, or the connection, to its end.", all, labels) {
+    histogram("server_duration_seconds", "Total time of a request or TCP connection.", all, labels) {
       $0.server.traffic.total
     }
   }

@@ -11,15 +11,15 @@ package enum MoveAdvice {
     guard let seen = status?.vips.first(where: { $0.name == vip }), !seen.eligible.contains(target),
       let member = status?.members.first(where: { $0.name == target }), member.state == .alive, !member.draining
     else { return "\(vip) cannot be moved to \(target): \(why)" }
-    let refusal = "\(vip) cannot be moved: \(target) may not hold it"
+    let refusal = "\(vip) cannot be moved: \(target) is not eligible"
     if let role = members.first(where: { $0.name == target })?.role, role != .voter {
       return "\(refusal), as its role is \(role.rawValue) (cluster.members)"
     }
     let own = status?.members.first { $0.name != target && $0.configurationDigest != nil }?.configurationDigest
     let files =
       member.configurationDigest != nil && own != nil && member.configurationDigest != own
-      ? ", and its configuration file is another one" : ""
+      ? ", and its configuration file differs" : ""
     return
-      "\(refusal): it misses something that \(vip) requires\(files) (run afloat vips on \(target), which says what)"
+      "\(refusal): it fails a requirement of \(vip)\(files) (run afloat vips on \(target) to see which)"
   }
 }

@@ -9,8 +9,8 @@ package enum SwitchNotes {
   package static func warnings(_ switches: [RouteSwitch], _ configuration: Configuration) -> [String] {
     switches.compactMap { change in
       change.obstacle(in: configuration).map { obstacle in
-        "the switch of route \(change.route) to pool \(change.pool) is not in force: \(words(obstacle, change)) "
-          + "(afloat switch \(change.route) --back forgets it)"
+        "the switch of route \(change.route) to pool \(change.pool) is not in effect: \(words(obstacle, change)) "
+          + "(afloat switch \(change.route) --back removes it)"
       }
     }
   }
@@ -18,7 +18,7 @@ package enum SwitchNotes {
   private static func words(_ obstacle: SwitchObstacle, _ change: RouteSwitch) -> String {
     switch obstacle {
     case .noRoute: "there is no such route that goes to a pool"
-    case .otherRoute: "at that place is a route for other requests now"
+    case .otherRoute: "the route at that position now matches different requests"
     case .noPool: "there is no such pool"
     case .misfit(let misfit): "\(misfit.fault) (\(misfit.remedy))"
     }
@@ -43,7 +43,7 @@ package enum SwitchNotes {
       case .noRoute where change.identity == nil: return nil
       case .noRoute, .otherRoute:
         return
-          "\(start), and in this file that is not the route for the same requests any more: \(back), or keep its place "
+          "\(start), but in this file that route matches different requests: \(back), or keep its position "
           + "(routes with a name may move)"
       case .misfit(let misfit): return "\(start): \(misfit.fault) (\(misfit.remedy)): \(back)"
       }
@@ -60,13 +60,13 @@ package enum SwitchNotes {
       if was && isNow {
         let (old, new) = (before.pool(ofRoute: change.route), after.pool(ofRoute: change.route))
         return old == new || new == change.pool
-          ? nil : "route \(change.route) stays with pool \(change.pool), as an operator switched it before"
+          ? nil : "route \(change.route) stays with pool \(change.pool), because of an earlier afloat switch"
       }
       if was == isNow { return nil }
       return isNow
-        ? "route \(change.route) goes to pool \(change.pool), as an operator switched it before "
-          + "(afloat switch \(change.route) --back ends that)"
-        : "the switch of route \(change.route) to pool \(change.pool) is no longer in force"
+        ? "route \(change.route) goes to pool \(change.pool), because of an earlier afloat switch "
+          + "(afloat switch \(change.route) --back undoes that)"
+        : "the switch of route \(change.route) to pool \(change.pool) is no longer in effect"
     } + orders.compactMap { returning($0, before, after) }
   }
 
@@ -88,8 +88,8 @@ package enum SwitchNotes {
       remedies.append("afloat server \(name) weight default")
     }
     if words.isEmpty { return nil }
-    return "server \(name) \(words.joined(separator: " and ")), as an operator asked before "
-      + "(\(remedies.joined(separator: ", ")) ends that)"
+    return "server \(name) \(words.joined(separator: " and ")), because of an earlier override "
+      + "(\(remedies.joined(separator: ", ")) undoes that)"
   }
 }
 

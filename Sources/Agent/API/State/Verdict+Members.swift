@@ -13,8 +13,8 @@ extension Verdict {
     guard let voters = elector.voters else {
       return add(
         .degraded, .votersNotAgreed, .voters,
-        "the voters have not agreed yet whose votes count: all of them must be there once, with the same members in their "
-          + "files and a version that knows quorum")
+        "the voters have not agreed yet on the voter set: all of them must be up together once, with the same members in their "
+          + "files and a version that supports quorum")
     }
     if let span = voters.missingFor {
       let names = voters.silent.map(\.text)
@@ -22,20 +22,21 @@ extension Verdict {
       add(
         .critical, .noMajority, .voters,
         "no majority of the voters for \(Elapsed.words(APISources.milliseconds(span))): "
-          + (names.isEmpty ? needed : "\(needed), and \(names.joined(separator: ", ")) cannot be heard"), nodes: names)
+          + (names.isEmpty ? needed : "\(needed), and \(names.joined(separator: ", ")) cannot be reached"), nodes: names
+      )
     }
     if !sources.formerVoters.isEmpty {
       let names = sources.formerVoters.map(\.text)
       add(
         .degraded, .formerVoterCounts, .voters,
-        "a majority still counts the vote of \(names.joined(separator: ", ")): that ends once all members run, and have reloaded",
+        "the vote of \(names.joined(separator: ", ")) still counts after its removal, until all members run and have reloaded",
         nodes: names)
     }
     if !voters.uncounted.isEmpty {
       let names = voters.uncounted.map(\.text)
       add(
         .degraded, .voteNotCounted, .voters,
-        "the vote of \(names.joined(separator: ", ")) does not count yet: its state folder is a new one", nodes: names)
+        "the vote of \(names.joined(separator: ", ")) does not count yet: its state directory is new", nodes: names)
     }
   }
 
@@ -66,7 +67,7 @@ extension Verdict {
       var tolerated = max(0, min(serving - 1, votesToSpare ?? serving))
       var cause = ""
       if let (pool, spare) = sources.thinnestPool, spare < tolerated {
-        (tolerated, cause) = (spare, " (by pool \(pool))")
+        (tolerated, cause) = (spare, " (limited by pool \(pool))")
       }
       add(.degraded, .failureMargin, .cluster, "tolerates \(tolerated) failure\(tolerated == 1 ? "" : "s")\(cause)")
     }
@@ -81,9 +82,9 @@ extension Verdict {
     case .dead:
       return condition(.memberDead, "is dead\(member.lastHeardMilliseconds.map { " (\(Elapsed.words($0)))" } ?? "")")
     case .starting where !member.isSelf && member.lastHeardMilliseconds == nil:
-      return condition(.memberStarting, "has not been heard yet")
+      return condition(.memberStarting, "has not sent a heartbeat yet")
     case .starting where member.isSelf && sources.view.processes.contains { $0.name == "elector" && $0.restarts > 0 }:
-      return condition(.memberStarting, "is rejoining, since its elector has stalled or ended")
+      return condition(.memberStarting, "is rejoining, because its elector stalled or exited")
     case .starting:
       let isRejoining =
         sources.view.elector?.members.contains { $0.name.text == member.name && $0.isRejoining } ?? false
@@ -102,12 +103,13 @@ extension Verdict {
       let lost = heard.filter { path($0)?.heard == false }
       let isAll = lost.count > 1 && lost.count == heard.count
       for group in isAll ? [lost] : lost.map({ [$0] }) {
-        let who = isAll ? "no member is" : "\(group[0].name) is not"
-        let since = group.compactMap { path($0)?.lastHeardMilliseconds }.min().map(Elapsed.words) ?? "never was"
+        let who = isAll ? "all members are" : "\(group[0].name) is"
+        let since = group.compactMap { path($0)?.lastHeardMilliseconds }.min().map(Elapsed.words) ?? "never reached"
         let left = group.map { member in member.paths.count { $0.heard == true } }.min() ?? 0
         add(
           .degraded, .heartbeatPathLost, .node(isAll ? sources.node.text : group[0].name),
-          "\(who) heard on \(interface) (\(since)): heartbeats have \(left == 1 ? "one interface" : "\(left) interfaces") left"
+          "\(who) unreachable on \(interface) (\(since)): heartbeats have "
+            + "\(left == 1 ? "one interface" : "\(left) interfaces") left"
         )
       }
     }
@@ -121,7 +123,7 @@ extension Verdict {
       add(
         .degraded, .configurationFallback, .node(node.text),
         "\(node) has refused its configuration file, and runs on the last accepted one",
-        remedy: "afloat status there says why")
+        remedy: "run afloat status on that node for the cause")
     }
     for (member, words) in sources.network.closedPorts.sorted(by: { $0.key < $1.key }) {
       let holds = sources.vips.contains { $0.holder == member.text && $0.follows == nil }

@@ -19,7 +19,7 @@ extension Verdict {
           add(
             .critical, .poolUnreachable, .pool(pool.name),
             "\(holder) holds a VIP and reaches no server of pool \(pool.name)",
-            remedy: "drain it, and look at its network", nodes: [holder.text])
+            remedy: "drain that node, and check its network", nodes: [holder.text])
         }
       }
       let down = pool.servers.filter { $0.state == .down }
@@ -45,7 +45,7 @@ extension Verdict {
     }
     if pool.servers.contains(where: \.takesNewClients) { return nil }
     if sources.view.balancer?.pools.first(where: { $0.name == pool.name })?.isBeingLookedUp == true {
-      return condition(.poolStarting, "pool \(pool.name): names not looked up yet")
+      return condition(.poolStarting, "pool \(pool.name): its host names are not resolved yet")
     }
     if pool.servers.contains(where: { $0.state == .starting }) {
       return condition(.poolStarting, "pool \(pool.name): no server has passed its checks yet")
@@ -57,7 +57,7 @@ extension Verdict {
         "has no server: none has the label \(label) (afloat invite --label \(label))"
       } else if sources.configuration.pools.contains(where: { $0.name == pool.name && $0.ofService?.role == .replica })
       {
-        "has no replica that streams within its lag and is not drained"
+        "has no usable replica: each one is drained, not streaming or lagging too far"
       } else if !pool.servers.isEmpty, pool.servers.allSatisfy({ $0.state == .drain || $0.state == .maint }) {
         "takes no new clients: all its servers are drained or in maintenance"
       } else {
@@ -65,12 +65,12 @@ extension Verdict {
       }
     let words = "pool \(pool.name) \(why)"
     if let site = site(standingInFor: pool.name, sources) {
-      return condition(.poolOnFallback, "\(words); site \(site) stands in")
+      return condition(.poolOnFallback, "\(words); its clients go to site \(site)")
     }
     let standIn = sources.configuration.pools.standIns(behind: pool.name).dropFirst().first { standIn in
       sources.pools.contains { $0.name == standIn.name && $0.servers.contains(where: \.takesNewClients) }
     }
-    return standIn.map { condition(.poolOnFallback, "\(words); pool \($0.name) stands in") }
+    return standIn.map { condition(.poolOnFallback, "\(words); its clients go to fallback pool \($0.name)") }
       ?? condition(.poolOutage, words)
   }
 

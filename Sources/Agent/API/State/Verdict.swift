@@ -51,11 +51,12 @@ struct Verdict {
       if elector.vips.contains(where: { $0.name == vip.name && $0.isHeldByDeafMember }) {
         add(
           .critical, .vipHolderUnreachable, .vip(vip.name),
-          "VIP \(vip.name) is held by a member that does not hear \(sources.node)", nodes: [sources.node.text])
+          "VIP \(vip.name) is held by a member that receives no heartbeats from \(sources.node)",
+          nodes: [sources.node.text])
         continue
       }
-      let why = vip.ineligible.map { ", and this node may not: \($0)" } ?? ""
-      add(.critical, .vipUnheld, .vip(vip.name), "nobody holds VIP \(vip.name)\(why)")
+      let why = vip.ineligible.map { ", and this node is not eligible: \($0)" } ?? ""
+      add(.critical, .vipUnheld, .vip(vip.name), "VIP \(vip.name) has no holder\(why)")
     }
     let voters = sources.members.filter { $0.role == "voter" }
     for vip in vips { if let holder = vip.holder { judge(vip, heldBy: holder, voters) } }
@@ -66,7 +67,8 @@ struct Verdict {
     let allAreHere = voters.allSatisfy { $0.state == .alive || $0.state == .suspect }
     if let witness = vip.holderToldBy {
       add(
-        .degraded, .vipHolderIndirect, subject, "\(holder) holds VIP \(vip.name), as \(witness) says (not heard here)",
+        .degraded, .vipHolderIndirect, subject,
+        "\(holder) holds VIP \(vip.name) according to \(witness), but is unreachable from this node",
         nodes: [holder, witness])
     } else if vip.follows != nil {
       // The service decides about the holder of this VIP.
@@ -74,13 +76,13 @@ struct Verdict {
       // Kept because nobody else may have it (or until it is handed over).
       if let why = vip.ineligible {
         add(
-          .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) is kept by a node that should not hold it: \(why)",
+          .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) stays on this node, which is not eligible: \(why)",
           nodes: [holder])
       }
     } else if allAreHere, !vip.eligible.contains(holder) {
       add(
-        .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) is kept by \(holder), which should not hold it",
-        remedy: "afloat vips there says why", nodes: [holder])
+        .degraded, .vipHolderIneligible, subject, "VIP \(vip.name) stays on \(holder), which is not eligible",
+        remedy: "run afloat vips on that node for the cause", nodes: [holder])
     }
     if let other = vip.claimedBy, vip.holders.count < 2 {
       add(
@@ -88,7 +90,7 @@ struct Verdict {
         remedy: "remove the duplicate address from that machine")
     }
     if vip.follows == nil, voters.count > 1, allAreHere, !vip.eligible.contains(where: { $0 != holder }) {
-      add(.degraded, .vipNoStandby, subject, "no other node may take VIP \(vip.name)")
+      add(.degraded, .vipNoStandby, subject, "no other node is eligible for VIP \(vip.name)")
     }
   }
 
@@ -97,7 +99,8 @@ struct Verdict {
     let alone = sources.configuration.cluster?.members.count ?? 0 <= 1
     if !alone, sources.electorDown != nil, !sources.electorsRunElsewhere {
       add(
-        .critical, .noElector, .cluster, "no elector is known to run, here or on another node: nobody may hold the VIPs"
+        .critical, .noElector, .cluster,
+        "no elector is known to run, here or on another node: no node can hold the VIPs"
       )
     }
     for case (let name, let reason?) in [("elector", sources.electorDown), ("balancer", sources.balancerDown)] {
@@ -132,7 +135,9 @@ struct Verdict {
     }
     for member in view.elector?.members ?? [] where member.name != sources.node {
       if let digest = member.configurationDigest, digest != configuration.digest {
-        add(.warning, .configurationDiffers, .node(member.name.text), "\(member.name) runs another configuration file")
+        add(
+          .warning, .configurationDiffers, .node(member.name.text), "\(member.name) runs a different configuration file"
+        )
       }
     }
   }

@@ -24,7 +24,7 @@ export function drain(node) {
     fields: node ? [reason] : [{ name: "node", label: "Name", required: true }, reason],
     path: "v1/drain",
     body: { node },
-    outcome: (answer) => `The drain of ${answer.node} has begun. Maintenance shows its progress.`,
+    outcome: (answer) => `The drain of ${answer.node} has begun. The Maintenance section shows its progress.`,
   };
 }
 

@@ -9,7 +9,7 @@ const ORDER_TIMEOUT_MS = 120_000;
 /** An answer that is not 2xx. */
 export class Refusal extends Error {
   constructor(status, body) {
-    super(body?.error ?? `the answer has status ${status}`);
+    super(body?.error ?? `the response has status ${status}`);
     this.status = status;
     this.override = body?.override;
     // A proxy's error says nothing about the fate of an order.

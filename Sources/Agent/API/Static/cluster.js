@@ -2,8 +2,9 @@
 
 import * as actions from "./actions.js";
 import { h } from "./dom.js";
+import { SERVERS_PER_PAGE } from "./feed.js";
 import { actionButton, card, firstOf, mark, nameCell, note, stateMark, table, toneOf, worstFirst } from "./parts.js";
-import { NOTHING, count, plural, shortList, span } from "./words.js";
+import { NOTHING, count, plural, shortList, span, stateWord } from "./words.js";
 
 const FIRST_ROWS = 8;
 
@@ -34,8 +35,8 @@ function vipRow(page, vip) {
     // Only the holder knows the cause of its gain.
     gain?.node === vip.holder && !vip.holder_told_by ? `took it: ${gain.cause}` : vip.cause,
     vip.claimed_by && h("div.fault", `also claimed by ${vip.claimed_by}`),
-    note(vip.follows ? `follows service ${vip.follows}` : `${shortList(spare) || "no other node"} may take over`),
-    !vip.follows && vip.ineligible && note(`${page.feed.status.node} may not: ${vip.ineligible}`),
+    note(vip.follows ? `follows service ${vip.follows}` : `${shortList(spare) || "no other node"} can take over`),
+    !vip.follows && vip.ineligible && note(`${page.feed.status.node} is not eligible: ${vip.ineligible}`),
   ];
   const holder = [mark(tone, vip.holders.join(" and ") || "nobody"), note(age(page, vip.since))];
   const move = !vip.follows && moveButton(page, vip.name, vip.holder);
@@ -70,10 +71,10 @@ function memberRow(page, member, { members, vips, services, drains }) {
   const differs = (field) => member[field] && member[field] !== own?.[field];
   const work = [...vips.filter((vip) => vip.holders.includes(member.name)), ...services.filter((one) => one.leader === member.name)];
   const remarks = [
-    member.fault ?? (member.state === "dead" && member.last_heard_ms != null && `last heard ${span(member.last_heard_ms)} ago`),
+    member.fault ?? (member.state === "dead" && member.last_heard_ms != null && `last seen ${span(member.last_heard_ms)} ago`),
     member.role !== "voter" && member.role,
     differs("version") && `version ${member.version}`,
-    differs("configuration") && "runs another configuration",
+    differs("configuration") && "runs a different configuration",
   ];
   const action = drains.some((drain) => drain.node === member.name) ? actions.undrain : actions.drain;
   const cells = [
@@ -110,10 +111,41 @@ export function maintenanceView(page, { drains, rolling }) {
     longTable(page, "drains", ["Node", "State", "Reason", "Actions"], drains.map((drain) => drainRow(page, drain))));
 }
 
+function serverRow({ name, state, heard, address, labels, version }) {
+  // The state of a server with a drain says nothing about its reports.
+  const isMissing = !heard && ["draining", "drained"].includes(state);
+  const cells = [
+    h("th", { scope: "row" }, name),
+    [stateMark(state), isMissing && note("unreachable")],
+    address ?? NOTHING, shortList(labels) || NOTHING, version || NOTHING,
+  ];
+  return { key: name, tone: toneOf(state), cells };
+}
+
+function serverList({ servers: pages, phase }) {
+  const failure = pages.hasFailed && h("p", mark("warn", "The list of servers cannot be updated. This page keeps trying."));
+  if (!pages.shown) return failure;
+  const { servers, next, cursors } = pages.shown;
+  const label = "Name starts with";
+  const oninput = (event) => pages.search(event.target.value);
+  // A button with `disabled` would lose the keyboard's focus on the first and last page.
+  const turn = (text, target) => (target && phase === "live"
+    ? h("button", { onclick: () => pages.open(target) }, text)
+    : h("button", { "aria-disabled": true }, text));
+  return [
+    h("input", { type: "search", "aria-label": label, placeholder: label, value: pages.prefix, oninput }),
+    table(["Server", "State", "Address", "Labels", "Version"], servers.map(serverRow)) || h("p", "No server matches."),
+    h("div.line", { key: "pages" },
+      turn("Previous page", cursors.length > 1 && cursors.slice(0, -1)), turn("Next page", next && [...cursors, next]),
+      h("div.note", { role: "status" }, `Page ${count(cursors.length)} · up to ${SERVERS_PER_PAGE} servers per page, by name`)),
+    failure,
+  ];
+}
+
 export function zoneView(page, { zone, membership }) {
   if (membership) {
     const row = ({ name, address, fault }) => ({
-      key: name, tone: fault ? "bad" : "good", cells: [nameCell(name, address), fault ?? mark("good", "hears this server")],
+      key: name, tone: fault ? "bad" : "good", cells: [nameCell(name, address), fault ?? mark("good", "connected")],
     });
     return card("zone", `Server of ${membership.cluster}`, note(shortList(membership.labels)),
       longTable(page, "core", ["Core member", "State"], membership.core.map(row)));
@@ -123,7 +155,8 @@ export function zoneView(page, { zone, membership }) {
   const labels = Object.entries(zone.labels).map(([label, number]) => `${label} (${count(number)})`);
   const silent = zone.some_silent.map((server) => server.name);
   return card("zone", "Servers of the zone", actionButton(page, actions.drain()),
-    h("p.line", states.map((state) => mark(toneOf(state), `${count(zone[state])} ${state}`))),
-    silent.length > 0 && h("p.note", `Silent: ${silent.join(", ")}${zone.silent > silent.length ? ", …" : ""}`),
-    labels.length > 0 && h("p.note", `Labels: ${shortList(labels, 12)}`));
+    h("p.line", states.map((state) => mark(toneOf(state), `${count(zone[state])} ${stateWord(state)}`))),
+    silent.length > 0 && h("p.note", `Unreachable: ${silent.join(", ")}${zone.silent > silent.length ? ", …" : ""}`),
+    labels.length > 0 && h("p.note", `Labels: ${shortList(labels, 12)}`),
+    serverList(page.feed));
 }

@@ -11,11 +11,11 @@ const PHASES = {
   incomplete: ["idle", "Fill in the fields"],
   checking: ["idle", "Checking…"],
   checked: ["good", "Preflight passed. Nothing has changed yet."],
-  sending: ["idle", "Waiting for the answer…"],
+  sending: ["idle", "Waiting for the response…"],
   done: ["good", "Done"],
   refused: ["bad", "Refused"],
-  unanswered: ["bad", "The agent does not answer. Nothing has changed."],
-  unknown: ["warn", "No confirmation came. The order may have been carried out: see the time-line."],
+  unanswered: ["bad", "The agent does not respond. Nothing has changed."],
+  unknown: ["warn", "No confirmation arrived. The command may have been applied: see the timeline."],
 };
 
 const element = document.getElementById("dialog");

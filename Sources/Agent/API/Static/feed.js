@@ -7,8 +7,48 @@ import { Traffic } from "./traffic.js";
 const MOST_EVENTS = 1000;
 const RETRY_MS = 2000;
 const ACTIVITY_MS = 2000;
+export const SERVERS_PER_PAGE = 10;
 
 const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
+
+/** The page of GET /v1/zone that the reader has chosen. */
+class ServerPages {
+  /** The last page that has arrived: its `servers` and `next`, and the `cursors` of all pages up to it. */
+  shown = null;
+  hasFailed = false;
+  /** Only names that start with this are listed. */
+  prefix = "";
+  #cursors = [""];
+  #request = null;
+  #changed;
+
+  constructor(changed) {
+    this.#changed = changed;
+  }
+
+  search(prefix) {
+    this.prefix = prefix;
+    this.open([""]);
+  }
+
+  refresh() {
+    if (!this.#request) this.open(this.#cursors);
+  }
+
+  async open(cursors) {
+    this.#cursors = cursors;
+    const query = new URLSearchParams({ limit: SERVERS_PER_PAGE, name: this.prefix.trim(), after: cursors.at(-1) });
+    const request = get(`v1/zone?${query}`).catch(() => null);
+    this.#request = request;
+    const page = await request;
+    // A later choice has replaced this one.
+    if (this.#request !== request) return;
+    this.#request = null;
+    this.hasFailed = !page;
+    if (page) this.shown = { ...page, cursors };
+    this.#changed();
+  }
+}
 
 export class Feed {
   /** connecting, live, lost or locked. */
@@ -19,6 +59,7 @@ export class Feed {
   /** The arrival of that status, by the browser's clock. */
   heardAt = 0;
   traffic = new Traffic();
+  servers = new ServerPages(() => this.#changed());
   #events = new Map();
   #clockAhead = 0;
   #isPolling = false;
@@ -84,6 +125,7 @@ export class Feed {
     if (document.hidden) this.traffic = new Traffic();
     if (this.phase !== "live" || this.#isPolling || document.hidden) return;
     this.#isPolling = true;
+    if (this.status.zone) this.servers.refresh();
     try {
       const activity = await get("v1/activity");
       this.#clockAhead = Date.parse(activity.time) - Date.now();

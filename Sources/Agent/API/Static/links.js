@@ -10,11 +10,11 @@ const NOTABLE_LOSS = 0.02;
 /** The tone of a link, its text and a remark. */
 function describe(hearer, other) {
   if (hearer === other) return ["self"];
-  if (hearer.self && other.state === "dead") return ["bad", other.fault ? "refused" : "not heard"];
+  if (hearer.self && other.state === "dead") return ["bad", other.fault ? "refused" : "no link"];
   const link = hearer.links.find((one) => one.name === other.name);
   if (link?.hears == null) return ["idle", "unknown"];
-  if (!link.hears) return ["bad", "not heard", link.heard && "one-way"];
-  const time = link.rtt_ms == null ? "heard" : milliseconds(link.rtt_ms);
+  if (!link.hears) return ["bad", "no link", link.heard && "one-way"];
+  const time = link.rtt_ms == null ? "up" : milliseconds(link.rtt_ms);
   const paths = hearer.self ? other.paths : [];
   const lost = paths.find((path) => path.heard === false);
   if (lost) return ["warn", time, `not on ${lost.interface}`];
@@ -34,11 +34,11 @@ export function linksView(page, { members }) {
   if (members.length < 2) return null;
   const [shown, more] = firstOf(page, "links", ordered(members), FIRST_MEMBERS);
   const cell = ([tone, text, remark]) => h(`td.${tone}`, text, remark && h("small", remark));
-  const row = (hearer) => h("tr", h("th", { scope: "row" }, `${hearer.name} hears`), shown.map((one) => cell(describe(hearer, one))));
+  const row = (hearer) => h("tr", h("th", { scope: "row" }, `to ${hearer.name}`), shown.map((one) => cell(describe(hearer, one))));
   return card("links", "Links", note("round trips of heartbeats"),
     h("div.scroll", { tabindex: 0, role: "group", "aria-label": "Matrix of links" },
       h("table.matrix",
-        h("thead", h("tr", h("td"), shown.map((member) => h("th", { scope: "col" }, member.name)))),
+        h("thead", h("tr", h("td"), shown.map((member) => h("th", { scope: "col" }, `from ${member.name}`)))),
         h("tbody", shown.map(row)))),
     more);
 }

@@ -2,7 +2,7 @@
 
 import { signIn } from "./client.js";
 import { h } from "./dom.js";
-import { count, spaced } from "./words.js";
+import { count, stateWord } from "./words.js";
 
 // A long list grows by this many rows at a time.
 const MORE_ROWS = 50;
@@ -15,7 +15,7 @@ const STATES = {
 
 export const toneOf = (state) => Object.keys(STATES).find((tone) => STATES[tone].includes(state)) ?? "idle";
 export const mark = (tone, text) => h(`span.mark.${tone}`, text);
-export const stateMark = (state) => mark(toneOf(state), spaced(state));
+export const stateMark = (state) => mark(toneOf(state), stateWord(state));
 export const note = (...text) => h("div.note", text);
 export const nameCell = (name, detail) => h("th", { scope: "row" }, name, note(detail));
 
@@ -72,14 +72,14 @@ export function tokenForm(page, accepted, ...buttons) {
       await signIn(field.value.trim());
       accepted();
     } catch (error) {
-      const fault = error.status ? error.message : "The agent does not answer.";
+      const fault = error.status ? error.message : "The agent does not respond.";
       page.choose("token fault", error.status === 401 ? "This token is wrong." : fault);
       field.select();
     }
   }
   return h("form", { key: "token", onsubmit },
     h("label", "Token", h("input", { name: "token", type: "password", required: true, autocomplete: "current-password" })),
-    note("It is in the file that ", h("code", "api.token"), " names in the configuration. Only this tab keeps it."),
+    note("The token is in the file named by ", h("code", "api.token"), " in the configuration. Only this tab stores it."),
     h("div.fault", { role: "alert" }, page.choice("token fault")),
     h("div.buttons", h("button.primary", "Sign in"), buttons));
 }

@@ -46,8 +46,8 @@ function waysView(page, ways) {
   const rows = ways.flatMap((way) => way.found.map((server) => row(way, server)));
   const [shown, more] = firstOf(page, "ways", worstFirst(rows, (one) => one.tone), FIRST_ROWS);
   return rows.length > 0 && h("div.pool", { id: "ways" },
-    h("div.line", h("h3", "Ways to other sites"), note("for the clients of a name that is served there")),
-    table(["Way", ...HEADINGS.slice(1, -1)], shown), more);
+    h("div.line", h("h3", "Forwarding to other sites"), note("for the clients of a name that is served there")),
+    table(["Pool", ...HEADINGS.slice(1, -1)], shown), more);
 }
 
 function curve(rates) {
@@ -68,7 +68,7 @@ function poolView(page, pool) {
     h("div.line",
       h("dl",
         figure("Requests/s", rate(figures?.rate)), figure("5xx", percent(figures?.errorShare)),
-        figure("Median", milliseconds(figures?.quantile(0.5))), figure("99 % within", milliseconds(figures?.quantile(0.99)))),
+        figure("Median", milliseconds(figures?.quantile(0.5))), figure("99th percentile", milliseconds(figures?.quantile(0.99)))),
       curve(page.feed.traffic.curve(pool.name))),
     table(HEADINGS, shown.map((server) => serverRow(page, pool, server))),
     more);
@@ -85,7 +85,7 @@ export function poolsView(page, { pools, node }) {
     more,
     waysView(page, found.filter(isWay)),
     missing.length > 0 && h("p", mark("warn", `Traffic through ${shortList(missing)} is not fully counted.`)),
-    h("p.note", `States are those of ${node}. Traffic is that of all members in the last 10 s, timed to the first byte.`));
+    h("p.note", `Server states as ${node} sees them. Traffic of all members in the last 10 s; times are to the first byte.`));
 }
 
 export function listenersView(page, { listeners, certificates }) {

@@ -2,13 +2,13 @@
 
 import { h } from "./dom.js";
 import { card, firstOf, mark, matching, nameCell, note, searchField, table, worstFirst } from "./parts.js";
-import { count, milliseconds, plural, shortList, spaced, span } from "./words.js";
+import { count, milliseconds, plural, shortList, spaced, span, stateWord } from "./words.js";
 
 const FIRST_NAMES = 6;
 const SEARCH = "Find a name";
 const LINK_TONES = { heard: "good", suspect: "warn", silent: "bad" };
 const HEALTH_TONES = { fit: "good", unfit: "bad", silent: "bad" };
-const WITHOUT_SITE = { last_resort: "last resort", waiting: "waiting", unknown: "no answer" };
+const WITHOUT_SITE = { last_resort: "last resort", waiting: "waiting", unknown: "no DNS answer" };
 
 /** A pool such as `app@helsinki` carries the forwarded clients of `app` to that site. */
 export const isWay = (pool) => pool.name.includes("@");
@@ -20,28 +20,29 @@ function placeView({ names, speaker }, site) {
   // A single name says more than its number.
   const some = (found) => (found.length === 1 ? found[0].name : plural(found.length, "name"));
   return h(`div.place${isHere ? ".here" : ""}${site.is_witness ? ".witness" : ""}`,
-    h("div.heading", h("h3", site.name), note([isHere && "here", site.is_witness && "only votes"].filter(Boolean).join(" · "))),
+    h("div.heading", h("h3", site.name), note([isHere && "here", site.is_witness && "witness"].filter(Boolean).join(" · "))),
     note(site.addresses.join(", ")),
-    named.length > 0 && h("div", "answer for ", h("strong", some(named))),
-    unfit.length > 0 && h("div", mark("bad", `unfit for ${some(unfit)}`)),
-    isHere && (speaker ? note(`${speaker} speaks for it`) : h("div", mark("warn", "no node speaks for it"))),
+    named.length > 0 && h("div", "active for ", h("strong", some(named))),
+    unfit.length > 0 && h("div", mark("bad", `unhealthy for ${some(unfit)}`)),
+    isHere && (speaker ? note(`represented by ${speaker}`) : h("div", mark("warn", "no node represents this site"))),
     site.fault && h("div.fault", site.fault));
 }
 
 function linkView({ names }, { name, state, rtt_ms: trip, last_heard_ms: silence }) {
   const forwarded = names.filter((one) => one.forwarded_to === name);
-  const lastHeard = silence == null ? "never heard" : `last heard ${silence < 1000 ? milliseconds(silence) : span(silence)} ago`;
+  const lastHeard = silence == null ? "never reached" : `last seen ${silence < 1000 ? milliseconds(silence) : span(silence)} ago`;
   return h("div.link",
-    h("div", mark(LINK_TONES[state] ?? "idle", state), forwarded.length > 0 && note(`forwards ${plural(forwarded.length, "name")}`)),
+    h("div", mark(LINK_TONES[state] ?? "idle", stateWord(state)),
+      forwarded.length > 0 && note(`forwards ${plural(forwarded.length, "name")}`)),
     note(state === "heard" ? trip != null && `round trip ${milliseconds(trip)}` : lastHeard));
 }
 
 function figuresText(node, { answers, limited }) {
   const total = Object.values(answers).reduce((sum, number) => sum + number, 0);
   return [
-    `The name server of ${node} has given ${plural(total, "answer")}`,
+    `The name server of ${node} has sent ${plural(total, "response")}`,
     answers.servfail > 0 && `, ${count(answers.servfail)} of them SERVFAIL`,
-    limited > 0 && `, and limited ${plural(limited, "question")}`, ".",
+    limited > 0 && `, and rate-limited ${plural(limited, "request")}`, ".",
   ];
 }
 
@@ -66,8 +67,8 @@ export function sitesView(page, { dns, node }) {
 
 function candidateView({ site, health, active, cause, failback_ms: wait }) {
   return h("li", { key: site },
-    mark(HEALTH_TONES[health] ?? "idle", `${site}: ${health}`), active && [", ", h("strong", "active")],
-    cause && note(cause), wait != null && note(`takes it back in ${span(wait)}`));
+    mark(HEALTH_TONES[health] ?? "idle", `${site}: ${stateWord(health)}`), active && [", ", h("strong", "active")],
+    cause && note(cause), wait != null && note(`fails back in ${span(wait)}`));
 }
 
 function nameRow({ name, full_name, state, site, answer, ttl_seconds, reason, forwarded_to, candidates }) {
@@ -76,7 +77,7 @@ function nameRow({ name, full_name, state, site, answer, ttl_seconds, reason, fo
     nameCell(name, full_name),
     [
       mark(tone, WITHOUT_SITE[state] ?? site ?? spaced(state)),
-      state === "all_down" && note("no site is fit"),
+      state === "all_down" && note("no site is healthy"),
       answer.length > 0 && [note(shortList(answer, 4)), note(`TTL ${count(ttl_seconds)} s`)],
     ],
     [reason, forwarded_to && h("div", mark("warn", `clients here are forwarded to ${forwarded_to}`))],

@@ -10,6 +10,17 @@ const STEPS = ["detect", "decide", "activate"];
 // A longer run of like events is folded into its newest one.
 const LONGEST_RUN = 2;
 const RUN_GAP_MS = 60_000;
+// The kinds of events that people know by other words.
+const KIND_WORDS = {
+  network_fault: "network problem",
+  network_mended: "network recovered",
+  server_ordered: "override changed",
+  two_holders: "split brain",
+  one_holder: "split brain ended",
+  key_differs_no_more: "key mismatch ended",
+  intents_written: "overrides saved",
+  process_ended: "process exited",
+};
 
 function tone(kind) {
   if (/(dead|down|failed|silent|refused|differs|fault|two_holders|process_ended|path_lost|core_lost|site_lost)$/.test(kind)) return "bad";
@@ -22,13 +33,13 @@ function title({ kind, node, subject }) {
     case "vip_gained": return `${node} took ${subject}`;
     case "vip_lost": return `${node} gave up ${subject}`;
     case "service_leading": return `${node} leads ${subject}`;
-    case "site_lost": return `${subject} fell silent`;
-    case "site_back": return `${subject} is heard again`;
+    case "site_lost": return `${subject} is unreachable`;
+    case "site_back": return `${subject} is reachable again`;
     case "dns_answer": return `${subject}: new DNS answer`;
     case "dns_forwarding": return `${subject}: forwarding changed`;
     case "dns_updated": return `${subject}: DNS updated`;
     case "dns_update_failed": return `${subject}: DNS update failed`;
-    default: return `${subject}: ${spaced(kind)}`;
+    default: return `${subject}: ${KIND_WORDS[kind] ?? spaced(kind).replace("silent", "unreachable")}`;
   }
 }
 
@@ -72,6 +83,6 @@ function runView(page, [event, ...others]) {
 export function timelineView(page) {
   const events = matching(page, SEARCH, page.feed.events, (one) => `${one.kind} ${one.node} ${title(one)} ${one.cause}`);
   const [shown, more] = firstOf(page, "events", page.choice(SEARCH) ? events.map((one) => [one]) : runs(events), FIRST_EVENTS);
-  return card("timeline", "Time-line", searchField(page, SEARCH),
+  return card("timeline", "Timeline", searchField(page, SEARCH),
     shown.length ? h("ol", shown.map((run) => runView(page, run))) : h("p", "No event matches."), more);
 }

@@ -1,4 +1,4 @@
-// The top of the page: one word for the cluster, and everything that is wrong, worst first.
+// The top of the page: one word for the cluster, and everything that is wrong, causes before their consequences.
 
 import { isWithKeepalived } from "./cluster.js";
 import { h } from "./dom.js";
@@ -7,6 +7,15 @@ import { isWay } from "./sites.js";
 import { count, percent, plural, shortList, span, timeOfDay } from "./words.js";
 
 const FIRST_FAULTS = 6;
+// A shortened list keeps this many critical conditions, however many causes precede them.
+const KEPT_CRITICAL = 3;
+// Each of these codes can cause the later ones. All other conditions follow in the agent's order, which is worst first.
+const CAUSES = [
+  "member_refused", "member_dead", "link_broken", "host_problem", "process_down", "member_starting", "member_drained",
+  "core_unreachable", "servers_unreachable", "site_unreachable",
+  "voters_not_agreed", "no_majority", "no_elector", "split_brain",
+  "certificate_unusable", "service_member_problem", "service_no_leader", "servers_down", "server_down", "pool_outage",
+];
 
 // The margin is a consequence of the other reasons, so it belongs to the summary.
 const isMargin = (condition) => condition.code === "failure_margin";
@@ -14,18 +23,19 @@ const isWarning = (condition) => condition.severity === "warning";
 // This warning changes no verdict, but it must stand out from remarks about the host's setup.
 const standsOut = (condition) => condition.code === "multicast_blocked";
 const inWords = ({ message, remedy }) => (remedy ? `${message} (${remedy})` : message);
+const rank = ({ code }) => (CAUSES.includes(code) ? CAUSES.indexOf(code) : CAUSES.length);
 
 /** The tone and the words of the heading, and the faults and warnings below it. */
 export function judge({ phase, status, traffic }) {
   if (phase === "lost") return { tone: "lost", title: "No connection" };
   if (phase !== "live") return { tone: "idle", title: phase === "locked" ? "Sign in" : "Connecting" };
-  const matching = (test) => status.conditions.filter(test).map(inWords);
+  const matching = (test) => status.conditions.filter(test);
   const faults = [
-    ...matching((one) => !isWarning(one) && !isMargin(one)),
-    ...status.pools.flatMap((pool) => failingServers(pool, traffic)),
+    ...matching((one) => !isWarning(one) && !isMargin(one)).sort((one, other) => rank(one) - rank(other)),
+    ...status.pools.flatMap((pool) => failingServers(pool, traffic)).map((message) => ({ message })),
     ...matching(standsOut),
   ];
-  const findings = { faults, warnings: matching((one) => isWarning(one) && !standsOut(one)) };
+  const findings = { faults, warnings: matching((one) => isWarning(one) && !standsOut(one)).map(inWords) };
   if (status.verdict === "OK" && faults.length) return { tone: "warn", title: "Needs attention", ...findings };
   return { tone: { OK: "good", DEGRADED: "warn" }[status.verdict] ?? "bad", title: status.verdict, ...findings };
 }
@@ -42,10 +52,11 @@ function summary({ members, vips, services, pools, conditions, dns }) {
   const servers = pools.filter((pool) => !isWay(pool)).flatMap((pool) => pool.servers);
   return [
     share(dns?.names ?? [], "names served", (name) => name.state === "served"),
-    share(dns?.sites.filter((site) => !site.is_witness) ?? [], "sites heard", (site) => !["silent", "unknown"].includes(site.state)),
+    share(dns?.sites.filter((site) => !site.is_witness) ?? [], "sites reachable",
+      (site) => !["silent", "unknown"].includes(site.state)),
     share(vips, "VIPs held", (vip) => vip.holder || isWithKeepalived(vip)),
-    share(services, "services led", (service) => service.leader),
-    share(members, "members at work", (member) => ["alive", "suspect"].includes(member.state)),
+    share(services, "services with a leader", (service) => service.leader),
+    share(members, "members in service", (member) => ["alive", "suspect"].includes(member.state)),
     share(servers, "servers up", (server) => ["up", "backup"].includes(server.state)),
     conditions.find(isMargin)?.message,
   ].filter(Boolean).join(" · ");
@@ -55,21 +66,23 @@ function loss({ status, heardAt, now, refusal }) {
   const others = status?.members.filter((member) => !member.self).map((member) => `${member.name} (${member.address})`) ?? [];
   return [
     h("p", status
-      ? `${status.node} has not been heard for ${span(Date.now() - heardAt)}. Everything below is from ${timeOfDay(now)} UTC.`
+      ? `${status.node} has been unreachable for ${span(Date.now() - heardAt)}. Everything below is from ${timeOfDay(now)} UTC.`
       : "The agent sends no status."),
     refusal && h("p", `Refused: ${refusal}`),
-    h("p.note", "This page keeps trying.", others.length > 0 && ` Other members may answer: ${shortList(others)}.`),
+    h("p.note", "This page keeps trying.", others.length > 0 && ` Try another member: ${shortList(others)}.`),
   ];
 }
 
 // The agent words a fault as "fact: cause or remedy".
-function faultView(text) {
-  const [fact, ...rest] = text.split(/(?=: )/);
+function faultView(fault) {
+  const [fact, ...rest] = inWords(fault).split(/(?=: )/);
   return h("li", h("strong", fact), rest.join(""));
 }
 
 export function verdictView(page, { tone, title, faults = [], warnings = [] }) {
-  const [shown, more] = firstOf(page, "faults", faults, FIRST_FAULTS);
+  const critical = faults.filter((fault) => fault.severity === "critical").slice(0, KEPT_CRITICAL);
+  const [chosen, more] = firstOf(page, "faults", [...new Set([...critical, ...faults])], FIRST_FAULTS);
+  const shown = faults.filter((fault) => chosen.includes(fault));
   return h(`section.${tone}`, { id: "verdict", "aria-label": "Verdict" },
     h("div.heading",
       h("h1.mark", { "aria-live": "polite" }, title),

@@ -2,11 +2,15 @@
 
 export const NOTHING = "–";
 
+// The API's values that people know by another word.
+const STATE_WORDS = { silent: "unreachable", heard: "reachable", fit: "healthy", unfit: "unhealthy" };
+
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 
 export const count = (number) => whole.format(number);
 export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 export const spaced = (name) => name.replaceAll("_", " ");
+export const stateWord = (state) => STATE_WORDS[state] ?? spaced(state);
 export const timeOfDay = (moment) => new Date(moment).toISOString().slice(11, 19);
 
 export function rate(number) {

@@ -39,8 +39,8 @@ package struct DrainAdmission: Sendable {
     }
     if left.isEmpty {
       return Refusal(
-        ofDrain: node, "no other node is alive and may hold its VIPs",
-        advice: "override with \(Refusal.drainOverride), clients are then not served")
+        ofDrain: node, "no other node is alive and eligible for its VIPs",
+        advice: "override with \(Refusal.drainOverride): clients are then not served")
     }
     let present = members.filter { $0.alive && voters.contains($0.name) && drains[$0.name] == nil }.map(\.name)
     if present.contains(node), 2 * (present.count - 1) <= voters.count {
@@ -55,7 +55,7 @@ package struct DrainAdmission: Sendable {
       return Refusal(
         ofDrain: node, "service \(service) is strict, and would have no synchronous replica without \(node)",
         advice:
-          "set strict: no for the time, or override with \(Refusal.drainOverride): commits then wait while \(node) is off"
+          "set strict: no temporarily, or override with \(Refusal.drainOverride): commits then wait while \(node) is off"
       )
     }
     return PoolLoss.refusal(ofDrain: node, losses, remedy: "override with \(Refusal.drainOverride)")

@@ -54,14 +54,14 @@ extension DrainTracker {
       try store.updateAtStart { try $0.setDrain(nil, of: node, author: node) }
       controls.record("undrained", subject: node.text, cause: "the machine was restarted (drain --until-reboot)")
     } catch {
-      controls.record("warning", subject: node.text, cause: "the drain until restart could not be ended: \(error)")
+      controls.record("warning", subject: node.text, cause: "cannot end the drain --until-reboot: \(error)")
     }
   }
 
   static func note(_ drain: DrainIntent, _ boot: DrainBoot, _ controls: any NodeControls) {
     do { try boot.note(drain) } catch {
       controls.record(
-        "warning", subject: "drain", cause: "the machine's start is not noted for the drain until restart: \(error)")
+        "warning", subject: "drain", cause: "cannot store the boot ID for drain --until-reboot: \(error)")
     }
   }
 }

@@ -34,7 +34,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
     var steps = existing == nil ? [] : ["\(node) is being drained already, since \(time(existing))"]
     if intent == existing, isForeign(intent, to: origin) {
-      steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member changes it")
+      steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member can change it")
     }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
@@ -45,7 +45,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   func admitDrain(of node: NodeName, from origin: NodeName) throws {
     if let phase = controls.view.adoption?.phase, phase != .adopted, !view.isServer(node) {
       throw Refusal(
-        .conflict, "cannot drain \(node): keepalived decides about its VIPs (run afloat adopt keepalived first)")
+        .conflict, "cannot drain \(node): keepalived still manages its VIPs (run afloat adopt keepalived first)")
     }
     let refusal =
       view.isServer(node) ? view.registry?.refusal(ofDrain: node, from: origin) : refusal(ofMember: node, from: origin)
@@ -164,7 +164,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
       let longest: Int64 = 366 * 24 * 3_600_000
-      guard (0...longest).contains(deadline) else { throw Refusal(.invalid, "a deadline is at most a year away") }
+      guard (0...longest).contains(deadline) else { throw Refusal(.invalid, "the deadline is over a year away") }
       // On the clock that `since` is of, which may be another node's.
       let passed = existing == nil ? 0 : cluster.drainClock.elapsed(of: node, now: Clock.monotonic).nanoseconds
       intent.deadlineUnixNanoseconds =
@@ -214,7 +214,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     let text = "recorded on \(all - missing.count) of \(all) nodes"
     let unreached = missing.filter { $0.fault == nil }.map(\.node.text)
     return missing.compactMap(\.words)
-      + [unreached.isEmpty ? text : text + " (\(unreached.joined(separator: ", ")): as soon as reached)"]
+      + [unreached.isEmpty ? text : text + " (\(unreached.joined(separator: ", ")) will follow once reachable)"]
   }
 
   private func time(_ drain: DrainIntent?) -> String {

@@ -99,7 +99,7 @@ extension DrainTracker {
         guard ending.fault != "\(error)" else { continue }
         ending.fault = "\(error)"
         controls.record(
-          "warning", subject: node.text, cause: "what is left at the deadline of its drain cannot be ended: \(error)")
+          "warning", subject: node.text, cause: "cannot reset the connections left at the drain's deadline: \(error)")
       }
     }
     cluster.steps.post()

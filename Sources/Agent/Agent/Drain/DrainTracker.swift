@@ -138,7 +138,7 @@ actor DrainTracker: AgentPart, ClusterReading {
       let isMember = plan.cluster.members.contains { $0.name == node } || view.isServer(node)
       let by = undrainedBy.removeValue(forKey: node) ?? "an operator"
       controls.record(
-        "undrained", subject: node.text, cause: isMember ? "asked by \(by)" : "it is no member any more")
+        "undrained", subject: node.text, cause: isMember ? "asked by \(by)" : "the node is no longer a member")
     }
   }
 

@@ -40,9 +40,9 @@ package final class GateWarden: Sendable {
       let all = fault.map { [$0] } ?? (blindness.map { [$0] } ?? []) + faults.sorted { $0.key < $1.key }.map(\.value)
       let ofServices = parts.services.isEmpty ? nil : gate == nil ? fault : ports.fault
       return (parts.vips.isEmpty && !parts.services.isEmpty ? [] : all).map {
-        "VIPs are not behind the kernel gate, only their addresses expire: \($0)"
+        "the kernel gate does not fence the VIPs, so only address expiry protects them: \($0)"
       }
-        + (ofServices.map { ["services are not led here, since their ports are not behind the kernel gate: \($0)"] }
+        + (ofServices.map { ["this node cannot lead services: the kernel gate does not fence their ports: \($0)"] }
           ?? [])
     }
 
@@ -263,7 +263,7 @@ package final class GateWarden: Sendable {
     guard deadlines != nil else { return }
     try Threads.start("gate") { [self] in
       do { try keepAttached(since: first, news: news, changed: changed) } catch {
-        news("nobody looks after the kernel gate: \(error)")
+        news("the agent has stopped monitoring the kernel gate: \(error)")
       }
     }
   }

@@ -115,7 +115,7 @@ package final class AccessLogKeeper: AgentPart {
       }
       if isCurrent { hand(next) }
     } catch {
-      let words = "there is no access log: \(error)"
+      let words = "the access log is not being written: \(error)"
       let isNew = state.withLock { state in
         // A reload may have had another idea meanwhile.
         guard state.target == target, state.failure != words else { return false }

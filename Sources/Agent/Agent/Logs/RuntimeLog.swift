@@ -54,7 +54,7 @@ package final class LogSink: Sendable {
     }
     queue.async { [self] in
       let lost = dropped.exchange(0, ordering: .relaxed)
-      if lost > 0 { put("(\(lost) log lines dropped: nobody read them)\n") }
+      if lost > 0 { put("(\(lost) log lines dropped: the log output was blocked)\n") }
       put(line + "\n")
       waiting.subtract(1, ordering: .relaxed)
     }

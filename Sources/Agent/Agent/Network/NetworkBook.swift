@@ -71,13 +71,13 @@ package struct NetworkBook: Sendable {
       closedPorts[probe.member, default: []].insert(probe.port)
     }
     faults.closedPorts = byMember.mapValues { probes in
-      "\(probes[0].member) could not serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
-        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there judges its firewall)"
+      "\(probes[0].member) cannot serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
+        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there checks its firewall)"
     }
     for holder in byMember.keys { shareBlame(of: holder, sights) }
     let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
     gaps = Self.lasting(told, &gapSince, now).reduce(into: [:]) { $0[$1.member] = $1.cause }
-    for (member, cause) in gaps { faults.closedPorts[member] = "\(member) could not serve clients: \(cause)" }
+    for (member, cause) in gaps { faults.closedPorts[member] = "\(member) cannot serve clients: \(cause)" }
     return Self.change("listeners", before.closedPorts.values.min(), faults.closedPorts.values.min())
       + Self.change("links", before.links.first?.message, faults.links.first?.message)
       + Self.change("multicast", before.multicast, faults.multicast)
@@ -116,7 +116,7 @@ package struct NetworkBook: Sendable {
   private static func change(_ subject: String, _ before: String?, _ after: String?) -> [DisputeBook.Event] {
     guard (before == nil) != (after == nil) else { return [] }
     let kind = after == nil ? "network_mended" : "network_fault"
-    return [DisputeBook.Event(kind: kind, subject: subject, cause: after ?? "the fault is no longer seen")]
+    return [DisputeBook.Event(kind: kind, subject: subject, cause: after ?? "the problem has cleared")]
   }
 
   private static func words(broken: Set<Way>, among known: [LinkStatus]) -> [NetworkFaults.BrokenLink] {
@@ -124,11 +124,11 @@ package struct NetworkBook: Sendable {
     let links = broken.filter { !isMutual($0) || $0.from < $0.to }.sorted { ($0.to, $0.from) < ($1.to, $1.from) }
     func message(_ way: Way) -> String {
       if isMutual(way) {
-        return "\(way.from) and \(way.to) do not hear each other: look at their firewalls and at the switch"
+        return "\(way.from) and \(way.to) receive no heartbeats from each other: check their firewalls and the switch"
       }
       let worksBack = known.contains { $0.hearer == way.from && $0.other == way.to && $0.isHeard }
       let kind = worksBack ? "a one-way link" : "a one-way or cut link"
-      return "\(way.to) does not hear \(way.from), \(kind): look at the firewall of \(way.to) and at the switch"
+      return "\(way.to) receives no heartbeats from \(way.from), \(kind): check \(way.to)'s firewall and the switch"
     }
     let named = links.prefix(maximumNamedCount).map { NetworkFaults.BrokenLink(message($0), nodes: [$0.from, $0.to]) }
     return links.count > named.count ? named + [.init("\(links.count) links are broken in all")] : named
@@ -140,6 +140,6 @@ package struct NetworkBook: Sendable {
     let hearers = Set(unicast.map(\.to.text)).sorted().shortList
     let place = senders == hearers ? "between \(senders)" : "from \(senders) to \(hearers)"
     return "multicast is blocked \(place): heartbeats go by unicast instead; "
-      + "look at firewalls and at the switch's IGMP snooping, or set cluster.transport to unicast"
+      + "check the firewalls and the switch's IGMP snooping, or set cluster.transport to unicast"
   }
 }

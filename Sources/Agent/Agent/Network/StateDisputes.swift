@@ -42,7 +42,7 @@ package struct DisputeBook: Sendable {
       guard holders.count > 1 else {
         since[vip.name] = nil
         if before.contains(where: { $0.vip == vip.name }) {
-          let cause = holders.first.map { "\($0) holds it alone" } ?? "nobody holds it"
+          let cause = holders.first.map { "\($0) is the only holder" } ?? "the VIP has no holder"
           events.append(Event(kind: "one_holder", subject: vip.name, cause: cause))
         }
         continue
@@ -67,7 +67,7 @@ package struct DisputeBook: Sendable {
       Event(kind: "key_differs", subject: $0.subject.text, cause: "\($0.words): \($0.remedy)")
     }
     let ended = keysTold.subtracting(subjects).sorted().map {
-      Event(kind: "key_differs_no_more", subject: $0.text, cause: "nothing comes in another key any more")
+      Event(kind: "key_differs_no_more", subject: $0.text, cause: "heartbeats with a different key have stopped")
     }
     keysTold = subjects
     return begun + ended
@@ -103,15 +103,15 @@ package struct DisputeBook: Sendable {
     for (position, one) in holders.enumerated() {
       for other in holders[(position + 1)...] {
         switch (hears(one, other), hears(other, one)) {
-        case (false, true): return "\(one) does not hear \(other)"
-        case (true, false): return "\(other) does not hear \(one)"
-        case (false, nil): return "\(one) does not hear \(other)"
-        case (nil, false): return "\(other) does not hear \(one)"
+        case (false, true): return "\(one) receives no heartbeats from \(other)"
+        case (true, false): return "\(other) receives no heartbeats from \(one)"
+        case (false, nil): return "\(one) receives no heartbeats from \(other)"
+        case (nil, false): return "\(other) receives no heartbeats from \(one)"
         default: continue
         }
       }
     }
-    return "they do not hear each other"
+    return "they receive no heartbeats from each other"
   }
 }
 

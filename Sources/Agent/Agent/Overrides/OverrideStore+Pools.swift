@@ -65,6 +65,6 @@ extension APIServerRequest {
 
 extension RouteSwitch {
   static func words(to pool: String?, by: String?) -> String {
-    (pool.map { "to pool \($0)" } ?? "back to the pool of the configuration") + (by.map { " by \($0)" } ?? "")
+    (pool.map { "to pool \($0)" } ?? "back to the configured pool") + (by.map { " by \($0)" } ?? "")
   }
 }

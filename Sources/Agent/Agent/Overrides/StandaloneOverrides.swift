@@ -28,7 +28,7 @@ package actor StandaloneOverrides: PoolOverrides, AgentPart {
 
   private static func read<Element>(_ file: StateFile<[Element]>) throws -> [Element] {
     do { return try file.read().value ?? [] } catch {
-      throw StartFailure("cannot read \(file.path): \(error) (repair it, or remove it and give its commands again)")
+      throw StartFailure("cannot read \(file.path): \(error) (repair it, or remove it and set the overrides again)")
     }
   }
 
@@ -62,6 +62,6 @@ package actor StandaloneOverrides: PoolOverrides, AgentPart {
   package func serverOrders() -> [ServerOrder] { orders }
 
   private func record<Value>(_ value: Value, in file: StateFile<Value>) throws {
-    do { try file.write(value) } catch { throw Refusal(.unavailable, "the order could not be recorded: \(error)") }
+    do { try file.write(value) } catch { throw Refusal(.unavailable, "the override could not be recorded: \(error)") }
   }
 }

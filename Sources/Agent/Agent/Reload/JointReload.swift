@@ -56,7 +56,7 @@ package actor JointReload: AgentPart {
 
   func reloadAll(_ request: APIJointReloadRequest) async throws -> APIJointReloadAnswer {
     guard cluster != nil else {
-      throw Refusal(.conflict, "this node is no member of a cluster (use afloat reload without --all)")
+      throw Refusal(.conflict, "this node is not a member of a cluster (use afloat reload without --all)")
     }
     guard !isLeading else { throw Refusal(.unavailable, "another reload of all members is under way") }
     isLeading = true
@@ -94,7 +94,7 @@ package actor JointReload: AgentPart {
     guard member != node else { return await answer(step, id, from: node) }
     if let report = cluster?.reports[member]?.report, report.reloadsJointly != true {
       return .refusal(
-        Refusal(.conflict, "its version does not know reload --all (upgrade it, or run afloat reload on each member)"))
+        Refusal(.conflict, "its version lacks reload --all (upgrade it, or run afloat reload on each member)"))
     }
     let deadline = Clock.monotonic + (step == .finish ? .seconds(1) : Self.answerTime)
     while Clock.monotonic < deadline {
@@ -127,13 +127,13 @@ package actor JointReload: AgentPart {
       if let part, part.leader != leader, Clock.monotonic < part.since + Self.reservation,
         part.leader == node || cluster?.peers.connected.contains(part.leader) == true
       {
-        throw Refusal(.unavailable, "\(part.leader) leads another reload of all members (try again)")
+        throw Refusal(.unavailable, "\(part.leader) is running another reload of all members (try again)")
       }
       part = Part(id: id, leader: leader, file: file)
       return try await reloader.check(file, isForced: isForced ?? true)
     case .commit(let by):
       let known = try known(id)
-      guard known.revert == nil else { throw Refusal(.conflict, "the reload was taken back") }
+      guard known.revert == nil else { throw Refusal(.conflict, "the reload was rolled back") }
       let task = known.commit ?? Task { [reloader] in try await reloader.apply(known.file, by: by) }
       part?.commit = task
       return try await task.value.answer.get()

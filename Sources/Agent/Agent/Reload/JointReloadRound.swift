@@ -30,7 +30,7 @@ package struct JointReloadRound: Sendable {
       case .recorded?: break
       case .refused(_, let error)?: faults += (error.lines ?? [error.error]).map { "\(member): \($0)" }
       default:
-        faults.append("\(member): its agent does not answer (start it, or run afloat reload on each of the others)")
+        faults.append("\(member): its agent does not respond (start it, or run afloat reload on each of the others)")
       }
     }
   }
@@ -59,7 +59,7 @@ package struct JointReloadRound: Sendable {
     }
     return Refusal(
       .unavailable,
-      "the reload failed half-way, and some members may run the new file (afloat members shows each one's)",
-      lines: faults + revert.faults.map { "not taken back on \($0)" })
+      "the reload failed half-way, and some members may run the new file (afloat members shows each member's file)",
+      lines: faults + revert.faults.map { "not rolled back on \($0)" })
   }
 }

@@ -39,8 +39,8 @@ enum ReloadKeys {
     }.map(\.name).sorted()
     guard !deaf.isEmpty else { return nil }
     let verb = deaf.count == 1 ? "does" : "do"
-    return "cluster.key: \(MemberFault.list(deaf)) \(verb) not accept the new key, and this node would be alone. "
-      + "Keep the old key in a file of its own, then node by node, with afloat reload on each: first "
+    return "cluster.key: \(MemberFault.list(deaf)) \(verb) not accept the new key, and this node would be isolated. "
+      + "Keep the old key in its own file, and rotate in two steps with afloat reload on each node: first "
       + "key: [file:new, file:old] everywhere, and after that key: file:new"
   }
 }

@@ -20,7 +20,7 @@ enum ReloadObstacles {
       let own = { (elector: ElectorConfiguration) in elector.members.first { $0.name == elector.node }?.addresses }
       if let old = own(before), let new = own(after) { compare("this node's address", old, new) }
     } else if plan.elector != nil || next.elector != nil {
-      found.append(plan.elector == nil ? "a lone balancer becomes a cluster" : "the cluster becomes a lone balancer")
+      found.append(plan.elector == nil ? "a standalone node joins a cluster" : "a cluster member becomes standalone")
     }
     guard let before = plan.balancer else { return found }
     // It goes on without listeners, so that what is connected can finish.
@@ -30,7 +30,7 @@ enum ReloadObstacles {
     after.threads = before.threads
     let sockets = after.threads * after.listeners.reduce(0) { $0 + $1.bind.count }
     if sockets > AgentProgram.maximumSockets {
-      found.append("\(sockets) listening sockets are more than \(AgentProgram.maximumSockets)")
+      found.append("\(sockets) listening sockets exceed the limit of \(AgentProgram.maximumSockets)")
     }
     next.balancer = after
     return found

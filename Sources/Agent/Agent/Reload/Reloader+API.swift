@@ -28,6 +28,6 @@ extension Reloader {
     }
     sources.conditions += LoadedConfiguration.faultsOfSecrets(
       of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
-    ).map { Condition(.degraded, .startWouldFail, node, "the agent would not start again: \($0)") }
+    ).map { Condition(.degraded, .startWouldFail, node, "the agent would fail at its next start: \($0)") }
   }
 }

@@ -46,7 +46,7 @@ extension Reloader {
     guard let file else {
       throw Refusal(.conflict, "the former configuration is not known (see afloat config rollback)")
     }
-    _ = try await apply(file, by: "\(leader), which takes a reload back")
+    _ = try await apply(file, by: "\(leader), which rolls back a reload")
     noteRefusal(Refusal(.conflict, "another member could not apply its file"))
   }
 }

@@ -60,7 +60,7 @@ actor Reloader: AgentPart, PlanControl {
       try history.keep(file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds)
       return nil
     } catch {
-      let words = "the accepted configuration is not kept, and cannot be rolled back to: \(error)"
+      let words = "cannot save the accepted configuration for later rollbacks: \(error)"
       events.record("warning", subject: plan.node.text, cause: words, level: .warning)
       return words
     }
@@ -105,7 +105,7 @@ actor Reloader: AgentPart, PlanControl {
     let more = (refusal.body.lines?.count ?? 1) - 1
     let words = first + (more > 0 ? " (and \(more) more; see afloat check)" : "")
     let time = APITime(unixNanoseconds: Clock.unixNanoseconds)
-    board.refuse("the configuration was refused at \(time) and the one before is in force: \(words)")
+    board.refuse("the configuration was refused at \(time) and the previous one stays in effect: \(words)")
     events.record("reload_refused", subject: plan.node.text, cause: words, level: .warning)
   }
 
@@ -168,7 +168,7 @@ actor Reloader: AgentPart, PlanControl {
       if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
       var reload = Reload(loaded, path: path, before: board.configuration, configuration: configuration, plan: next)
       reload.needsRestart = !obstacles.isEmpty
-      let restart = "\(obstacles.joined(separator: "; ")): restart the agent for that, one node after another"
+      let restart = "\(obstacles.joined(separator: "; ")): this needs a restart of the agent, one node at a time"
       return (reload, obstacles.isEmpty ? nil : Refusal(.conflict, restart))
     }
   }
@@ -184,9 +184,9 @@ actor Reloader: AgentPart, PlanControl {
     var asWritten = before
     asWritten.pools = written
     reload.changes = asWritten.changes(to: reload.loaded.configuration)
-    if plan.elector?.keys != next.elector?.keys { reload.changes.append("cluster: other keys") }
+    if plan.elector?.keys != next.elector?.keys { reload.changes.append("cluster: keys changed") }
     if plan.siteKeys != next.siteKeys, !plan.siteKeys.isEmpty, !next.siteKeys.isEmpty {
-      reload.changes.append("dns: other keys")
+      reload.changes.append("dns: keys changed")
     }
     reload.changes += SwitchNotes.changes(switches, orders, before, after)
     let inUse = Set(switches.applied(to: after.listeners, after.pools).flatMap(\.pools))
@@ -278,7 +278,7 @@ actor Reloader: AgentPart, PlanControl {
     if let restart = trial.restart {
       // The restart reads the file.
       throw Refusal(
-        .conflict, "\(options.configurationFile) is rolled back, and not in force yet: \(restart)",
+        .conflict, "\(options.configurationFile) is rolled back, but not applied yet: \(restart)",
         lines: try rollback.write())
     }
     let warnings = try rollback.write()
@@ -339,7 +339,7 @@ actor Reloader: AgentPart, PlanControl {
     do { try await announcing(pools) { try await supervisor.changeServers(next) } } catch {
       if !(error is CancellationError), exchange(&followingFault, with: "\(error)") != "\(error)" {
         events.record(
-          "warning", subject: "zone", cause: "the pools do not follow the register: \(error)", level: .warning)
+          "warning", subject: "zone", cause: "cannot update the pools from the registry: \(error)", level: .warning)
       }
       return false
     }

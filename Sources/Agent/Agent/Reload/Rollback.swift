@@ -50,10 +50,10 @@ struct Rollback {
   func writeOffline() throws -> APIReloadAnswer {
     let loaded: LoadedConfiguration
     do throws(SettingsError) { loaded = try ConfigurationFiles.load(path, text: text, mayLackPages: true) } catch {
-      throw Refusal(.conflict, "configuration \(number) has errors by now: \(error.lines.joined(separator: "; "))")
+      throw Refusal(.conflict, "configuration \(number) is no longer valid: \(error.lines.joined(separator: "; "))")
     }
     return APIReloadAnswer(
-      applied: true, changes: ["\(path) holds configuration \(number)"],
+      applied: true, changes: ["\(path) now contains configuration \(number)"],
       warnings: try write() + ["no agent runs here (systemctl start afloat starts it)"],
       configuration: APISources.hexadecimal(loaded.configuration.digest))
   }

@@ -90,7 +90,7 @@ final class HookLoop {
       runner.logger.info("hook of VIP \(vip): \(line)", metadata: metadata)
     } else if count == HookRunner.maximumLines {
       runner.logger.warning(
-        "hook of VIP \(vip): prints more than \(count) lines, the rest is left out", metadata: metadata)
+        "hook of VIP \(vip): prints more than \(count) lines, the rest is not logged", metadata: metadata)
     }
   }
 
@@ -108,7 +108,7 @@ final class HookLoop {
     let running = lanes.values.compactMap { lane in lane.run.map { ($0, lane.event) } }
     for (run, event) in running {
       _ = run.end()
-      if let event { runner.failed(event, "the agent stops and it was killed") }
+      if let event { runner.failed(event, "it was killed because the agent is stopping") }
     }
     for (run, _) in running { run.abandon(poller) }
   }

@@ -97,7 +97,7 @@ package final class HookRunner: Sendable {
     self.logger = logger
     self.timeLimit = timeLimit
     try Threads.start("hooks") { [self] in
-      do { try HookLoop(runner: self).run() } catch { logger.error("hooks are not run: \(error)") }
+      do { try HookLoop(runner: self).run() } catch { logger.error("cannot run hooks: \(error)") }
       ended.signal()
     }
   }

@@ -183,7 +183,7 @@ final class RequirementLoop {
     for (path, file) in files {
       if let askedAt = file.askedAt {
         guard now >= askedAt + Self.filePatience else { continue }
-        answer(.file(path), met: false, "its file system does not answer")
+        answer(.file(path), met: false, "its file system does not respond")
         // Not asked again before it has answered.
         files[path]?.askedAt = .distantFuture - Self.filePatience
       } else if now >= file.nextAt {
@@ -196,7 +196,7 @@ final class RequirementLoop {
   private func lookedAt(_ path: String, _ exists: Bool) {
     guard files[path] != nil else { return }
     files[path]?.askedAt = nil
-    answer(.file(path), met: exists, exists ? "it is there" : "it is not there")
+    answer(.file(path), met: exists, exists ? "it exists" : "it does not exist")
   }
 
   // MARK: Processes

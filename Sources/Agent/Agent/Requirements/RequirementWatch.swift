@@ -38,7 +38,7 @@ package final class RequirementWatch: RequirementWatching {
         try RequirementLoop(watch: self).run()
       } catch {
         // Nothing is watched then; what is required stays as it was last seen.
-        Console.error("afloat agent: requirements are not watched: \(error)")
+        Console.error("afloat agent: cannot monitor the VIPs' requirements: \(error)")
       }
       ended.signal()
     }
@@ -105,6 +105,6 @@ package struct RiseAndFall: Equatable, Sendable {
       against = 0
       return ""
     }
-    return " (\(against) of \(needed) \(good ? "good" : "bad") results that change it)"
+    return " (\(against) of \(needed) \(good ? "passes" : "failures") needed to change the state)"
   }
 }

@@ -54,6 +54,6 @@ struct VIPHooks {
         HookEvent(
           vip: vip.name, kind: kind, cause: cause, path: path,
           addresses: vip.addresses.map(\.description).joined(separator: " "), interface: vip.interface))
-    } catch { logger.error("the hook of VIP \(vip.name) is not run: \(error)") }
+    } catch { logger.error("cannot run the hook of VIP \(vip.name): \(error)") }
   }
 }

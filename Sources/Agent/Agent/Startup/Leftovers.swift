@@ -11,7 +11,7 @@ enum Leftovers {
   static func remove(runDirectory: String) throws -> [String] {
     try Files.makeDirectories(runDirectory, mode: 0o755)
     guard let lock = try Files.lock(runDirectory + "/afloat.lock") else {
-      throw StartFailure("an agent runs in \(runDirectory): its addresses are no leftovers (stop it first)")
+      throw StartFailure("an agent is running in \(runDirectory), so its addresses are still in use (stop it first)")
     }
     defer { withExtendedLifetime(lock) {} }
     let netlink = try NetlinkConnection()

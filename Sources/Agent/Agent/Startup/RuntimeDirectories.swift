@@ -32,7 +32,7 @@ package final class Directories: Sendable {
       try Files.makeDirectories(self.state, mode: 0o700)
       guard let lock = try Files.lock(self.run + "/afloat.lock") else {
         throw StartFailure(
-          "another agent runs in \(self.run) (stop it; one that is to run beside it needs its own network namespace, with "
+          "another agent runs in \(self.run) (stop it; a second agent needs its own network namespace, with "
             + "another --run-dir and --state-dir)")
       }
       self.lock = lock
@@ -54,7 +54,7 @@ package final class Directories: Sendable {
     let path = state + "/cookie.key"
     if let bytes = try Files.readIfThere(path, limit: 16) {
       if bytes.count == 16 { return bytes }
-      throw StartFailure("\(path) does not hold a key of 16 bytes (remove it; clients then choose servers anew once)")
+      throw StartFailure("\(path) does not hold a key of 16 bytes (remove it; sticky clients are then rebalanced once)")
     }
     let key = SecureRandom.bytes(16)
     try Files.replace(path, with: key, mode: 0o600)

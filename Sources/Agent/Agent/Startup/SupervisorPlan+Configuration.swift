@@ -21,7 +21,7 @@ extension SupervisorPlan {
       let binds = configuration.listeners.reduce(0) { $0 + $1.bind.count }
       guard binds <= AgentProgram.maximumSockets else {
         throw StartFailure(
-          "\(binds) addresses to listen on are more than \(AgentProgram.maximumSockets)", exitStatus: 2)
+          "\(binds) listen addresses exceed the limit of \(AgentProgram.maximumSockets)", exitStatus: 2)
       }
       settings.threads = min(settings.threads, AgentProgram.maximumSockets / max(1, binds))
       balancer = settings
@@ -45,7 +45,7 @@ extension SupervisorPlan {
     let folder = own.lastIndex(of: "/").map { String(own[..<$0]) } ?? "."
     let places = ["\(folder)/\(name)", "\(folder)/../libexec/afloat/\(name)"]
     guard let found = places.first(where: Files.isExecutable) else {
-      throw StartFailure("\(name) is missing: it is neither \(places[0]) nor \(places[1])")
+      throw StartFailure("\(name) is missing: it is neither at \(places[0]) nor at \(places[1])")
     }
     return found
   }

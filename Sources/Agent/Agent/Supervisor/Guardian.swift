@@ -31,8 +31,8 @@ struct GuardianReport: Sendable {
 
   /// The end of the elector in words.
   func describe(_ reason: String) -> String {
-    let how = hung ? "did not move any more and was killed" : reason
-    return resigned ? "\(how); resigned in its name" : how
+    let how = hung ? "hung and was killed" : reason
+    return resigned ? "\(how); the agent resigned on its behalf" : how
   }
 }
 
@@ -60,7 +60,7 @@ final class Guardian: Sendable {
       do {
         try GuardianLoop(guardian: self, configuration: configuration, gate: gate, report: report).run()
       } catch {
-        report(.warning("nobody guards the elector: \(error)"))
+        report(.warning("the elector's watchdog has stopped: \(error)"))
       }
     }
   }

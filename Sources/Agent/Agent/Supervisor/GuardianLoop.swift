@@ -52,7 +52,7 @@ final class GuardianLoop {
   }
 
   func run() throws {
-    if let refusal = Privileges.becomeRealTime(priority: Self.priority) { report(.warning("guardian: \(refusal)")) }
+    if let refusal = Privileges.becomeRealTime(priority: Self.priority) { report(.warning("watchdog: \(refusal)")) }
     try poller.add(guardian.wakeUpDescriptor, .read, token: Token.next.rawValue)
     try poller.add(timer.descriptor.raw, .read, token: Token.timer.rawValue)
     while true {
@@ -78,7 +78,7 @@ final class GuardianLoop {
     prepare()
     // Becomes readable at once if it has ended meanwhile.
     do { try poller.add(new.process.raw, .read, token: Token.process.rawValue) } catch {
-      report(.warning("the elector's end will be noticed late: \(error)"))
+      report(.warning("the watchdog will be slow to notice an exit of the elector: \(error)"))
     }
     scheduleWakeUp(Clock.monotonic)
   }
@@ -120,7 +120,7 @@ final class GuardianLoop {
     {
       ProcessDescriptor.signal(ward.process, 9)
       if waitForEnd(of: ward, now + Self.patience) { return bury(hung: true) }
-      report(.warning("the elector hangs and cannot be killed: its VIPs are removed, nothing is said to the peers"))
+      report(.warning("the elector hangs and cannot be killed: its VIPs are removed without notifying the peers"))
       gate?.deadlines?.shutAll()
       var ignored = GuardianReport()
       removeAddresses(&ignored)
@@ -184,7 +184,7 @@ final class GuardianLoop {
     guard page.isInUse, boot != BootID(high: 0, low: 0) else { return }
     guard let sender else {
       let interfaces = configuration.interfaces.joined(separator: ", ")
-      done.failures.append("cannot resign in the elector's name: the interface \(interfaces) is not there")
+      done.failures.append("cannot resign on the elector's behalf: the interface \(interfaces) does not exist")
       return
     }
     // The elector may have died between taking a sequence and noting the next one.
@@ -201,7 +201,7 @@ final class GuardianLoop {
       if code != 0 { code = again }
     }
     done.resigned = code == 0
-    if code != 0 { done.failures.append("\(SystemError("resign in the elector's name", code: code))") }
+    if code != 0 { done.failures.append("\(SystemError("resign on the elector's behalf", code: code))") }
   }
 
   /// While keys are exchanged, in both: some peers may have only one of them.

@@ -82,7 +82,7 @@ struct PendingMoves {
       move.refuse(
         move.releasedUnixNanoseconds == nil
           ? "\(vip) was not handed over within \(PendingMove.patience.milliseconds / 1_000) s; see afloat events"
-          : "\(vip) was let go, and \(move.request.to) has not been heard as its holder yet; see afloat vips",
+          : "\(vip) was released, but \(move.request.to) has not confirmed the takeover yet; see afloat vips",
         kind: .unavailable)
     }
   }

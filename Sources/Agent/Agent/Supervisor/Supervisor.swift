@@ -99,7 +99,7 @@ package final class Supervisor: ChildControls {
       do {
         try SupervisorLoop(supervisor: self, guardian: guardian, listeners: listeners).run()
       } catch {
-        logger.critical("the supervisor ended: \(error)")
+        logger.critical("the supervisor failed: \(error)")
       }
       end.finish()
     }

@@ -180,7 +180,7 @@ struct Child: ~Copyable {
   /// It has been silent for too long. Its end follows; a process that even SIGKILL does not end is killed again in a while.
   mutating func giveUp(_ now: Instant) {
     lastHeard = now
-    complaint = "said nothing for \(Self.patience.milliseconds / 1_000) s and was killed"
+    complaint = "did not respond for \(Self.patience.milliseconds / 1_000) s and was killed"
     kill()
   }
 

@@ -23,7 +23,7 @@ struct PendingFigures {
   mutating func add(_ reply: Reply, isServing: Bool) -> UInt64? {
     guard isServing, waiting.count < Self.maximumCount else {
       reply.resume(
-        throwing: Refusal(.unavailable, isServing ? "the balancer is asked too often" : "the balancer is not serving"))
+        throwing: Refusal(.unavailable, isServing ? "too many requests for statistics" : "the balancer is not serving"))
       return nil
     }
     lastToken += 1
@@ -39,7 +39,7 @@ struct PendingFigures {
   mutating func expire(_ now: Instant) {
     while now >= nextDeadline {
       waiting.removeFirst().reply.resume(
-        throwing: Refusal(.unavailable, "the balancer has not given its figures in time"))
+        throwing: Refusal(.unavailable, "the balancer did not return its statistics in time"))
     }
   }
 

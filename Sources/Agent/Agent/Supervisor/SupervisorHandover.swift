@@ -111,7 +111,7 @@ extension SupervisorLoop {
       return move.refuse("there is no VIP \(vip)", kind: .notFound)
     }
     guard elector.isReady else {
-      return move.refuse("the elector of this node does not run: \(elector.downBecause)", kind: .unavailable)
+      return move.refuse("the elector of this node is not running: \(elector.downBecause)", kind: .unavailable)
     }
     if moves.add(move) { tellElector(.move(vip: vip, to: target)) }
   }

@@ -286,7 +286,7 @@ final class SupervisorLoop {
     }
     if case .draining(let deadline) = phase {
       if balancer.isRunning && now >= deadline {
-        logger.warning("the balancer did not finish in time and is killed: what is open is cut")
+        logger.warning("the balancer did not finish in time and is killed: its open connections are dropped")
         balancer.kill()
       }
       if !balancer.isRunning || now >= deadline {

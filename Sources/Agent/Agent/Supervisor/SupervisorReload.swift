@@ -101,7 +101,7 @@ extension SupervisorLoop {
     case .check: refuse(reload, "the elector refuses the configuration: \(why)")
     case .elector:
       finish(
-        reload, Refusal(.unavailable, "the configuration is in force, but the elector goes by the one before: \(why)"))
+        reload, Refusal(.unavailable, "the configuration is applied, but the elector uses the previous one: \(why)"))
     case .balancer: break
     }
   }
@@ -121,12 +121,12 @@ extension SupervisorLoop {
     guard let pending = reload, now >= pending.deadline else { return }
     let patience = "within \(PendingReload.patience.milliseconds / 1_000) s"
     switch pending.step {
-    case .check: refuse(pending, "the elector has not looked at the configuration \(patience)", kind: .unavailable)
+    case .check: refuse(pending, "the elector has not checked the configuration \(patience)", kind: .unavailable)
     case .balancer:
       // It may still take it over, and one that is started anew does: better one plan than two.
-      adopt(pending, Refusal(.unavailable, "the balancer has not taken the configuration over \(patience)"))
+      adopt(pending, Refusal(.unavailable, "the balancer has not applied the configuration \(patience)"))
     case .elector:
-      finish(pending, Refusal(.unavailable, "the elector has not taken the configuration over \(patience)"))
+      finish(pending, Refusal(.unavailable, "the elector has not applied the configuration \(patience)"))
     }
   }
 

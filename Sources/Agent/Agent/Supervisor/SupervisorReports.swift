@@ -87,7 +87,7 @@ extension SupervisorLoop {
       balancer.isReady = true
       events.record("process_ready", subject: "balancer", cause: "serving")
       publishProcesses()
-      balancerServes(true, "it serves")
+      balancerServes(true, "it is serving")
     case .status(let status):
       supervisor.board.update { ($0.balancer, $0.balancerAt) = (status, Clock.monotonic) }
       knownPools = status.pools
@@ -129,12 +129,12 @@ extension SupervisorLoop {
     readBalancer()
     guard balancer.reap(now: Clock.monotonic, restart: phase == .running) else { return }
     childEnded(ofElector: false)
-    figures.refuseAll("the balancer ended")
+    figures.refuseAll("the balancer exited")
     let reason = balancer.downBecause
     if case .draining = phase { logger.info("the balancer \(reason)") }
     if phase == .running {
       events.record("process_ended", subject: "balancer", cause: reason, level: .error)
-      balancerServes(false, "it ended: \(reason)")
+      balancerServes(false, "it is down: \(reason)")
     }
     publishProcesses()
   }
@@ -144,7 +144,7 @@ extension SupervisorLoop {
     if phase == .running, balancer.isReady {
       // Whoever connects now would wait in a queue whose address is about to leave: better that their SYN is repeated.
       ignoreNewConnections(to: addressesAboutToLeave)
-      balancerServes(false, "it ended")
+      balancerServes(false, "it exited")
     }
     for vip in handovers.abandonQuietening() { tellElector(.handoverReady(vip: vip)) }
   }
@@ -211,7 +211,7 @@ extension SupervisorLoop {
     case .handoverStarting(let vip, let to, let deadline): startHandover(vip: vip, to: to, deadline: deadline)
     case .handoverCancelled(let vip):
       resume(vip)
-      moves.take(vip)?.refuse("the handover of \(vip) was given up: the successor did not take it")
+      moves.take(vip)?.refuse("the handover of \(vip) was cancelled: the successor did not take it")
     case .connectionsStay(let vip, let deadline, let gently):
       logger.info("\(vip) is handed over; its connections go on here until they end")
       supervisor.board.update { _ = $0.keptVIPs.insert(vip) }
@@ -274,12 +274,12 @@ extension SupervisorLoop {
     if case .ending = phase { isLast = true }
     hooks.remember(plan.elector?.vips ?? [])
     hooks.loseAll(cause: isLast ? "the agent stopped" : "the elector ended: \(elector.downBecause)")
-    if !running && !isLast { logger.error("the elector ended before the balancer had: \(elector.downBecause)") }
+    if !running && !isLast { logger.error("the elector exited before the balancer: \(elector.downBecause)") }
     if running {
       events.record(
         "process_ended", subject: "elector", cause: report.describe(elector.downBecause), steps: report.steps,
         level: .error)
-      moves.refuseAll("the elector ended: \(elector.downBecause)")
+      moves.refuseAll("the elector is down: \(elector.downBecause)")
       // What was quietened for a handover serves again; the addresses are gone, so this only clears filters.
       if let vips = plan.elector?.vips {
         tellBalancer(.resume(addresses: Set(quietened + vips.flatMap { $0.addresses.map(\.address) }).sorted()))

@@ -29,7 +29,7 @@ extension SupervisorLoop {
         deadline, now + max(Self.deliveryLookInterval, (Clock.monotonic - now) * Self.shareOfDeliveryLooks))
     }
     if others > 0 {
-      logger.warning("\(others) connections of other programs end with their VIP: a drain waits longer than a stop")
+      logger.warning("\(others) connections of other programs are dropped with their VIP (drain before a stop)")
     }
     guard count > 0 else { return nil }
     // Clients that have come since then wait for the next start, where the service manager keeps the listening sockets.
@@ -38,8 +38,8 @@ extension SupervisorLoop {
     }
     do {
       let reset = try ConnectionReset.reset(ends)
-      logger.warning("\(reset) connections had not got all of their answers in time and were reset")
-    } catch { logger.warning("\(count) connections have not got all of their answers, and get no reset: \(error)") }
+      logger.warning("\(reset) connections did not receive their full responses in time and were reset")
+    } catch { logger.warning("cannot reset \(count) connections with undelivered responses: \(error)") }
     return nil
   }
 

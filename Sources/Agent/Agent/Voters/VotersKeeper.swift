@@ -205,7 +205,7 @@ package final class VotersKeeper: @unchecked Sendable {
       // As after a wiped disk: the others take the new folder into the document.
       try store.update { $0 = VotersState(folder: .random(in: 1 ... .max), longestLease: $0.longestLease) }
       around.record(
-        "warning", "the state folder is older than \(peer) remembers it (a restored copy?): this node votes anew")
+        "warning", "the state directory is older than \(peer) saw it (restored?): this node rejoins as a new voter")
       tellOthers()
     }
   }
@@ -310,6 +310,6 @@ extension VotersDocument {
   /// For the log: `n1, n2, n3 vote`.
   var words: String {
     let names = { (list: [Voter]) in list.map(\.name.text).joined(separator: ", ") }
-    return isSettled ? "\(names(new)) vote" : "\(names(old)) vote, and \(names(new)) besides until they take over"
+    return isSettled ? "\(names(new)) vote" : "voters change from \(names(old)) to \(names(new)); both sets vote"
   }
 }

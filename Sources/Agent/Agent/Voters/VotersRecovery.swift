@@ -15,10 +15,10 @@ package enum VotersRecovery {
     let store: VotersStore
     do {
       guard try Files.readIfThere(stateDirectory + "/voters", limit: VotersStore.maximumByteCount) != nil else {
-        throw StartFailure("\(stateDirectory) has no voters (name the agent's folder with --state-dir)")
+        throw StartFailure("\(stateDirectory) has no voters file (name the agent's state directory with --state-dir)")
       }
       guard let taken = try Files.lock(stateDirectory + "/afloat.lock") else {
-        throw StartFailure("the agent runs (stop it first)")
+        throw StartFailure("the agent is running (stop it first)")
       }
       lock = FolderLock(taken)
       store = try VotersStore(directory: stateDirectory)
@@ -27,12 +27,12 @@ package enum VotersRecovery {
     }
     if let warning = store.warning { throw StartFailure(warning) }
     guard let accepted = store.state.acceptor.accepted else {
-      throw StartFailure("the voters have never agreed whose votes count: start all of them once")
+      throw StartFailure("the voters have never agreed on the voter set: start all of them once")
     }
     let known = Set(accepted.document.old + accepted.document.new).sorted()
     guard let own = known.first(where: { $0.folder == store.state.folder }) else {
       let others = known.map(\.name.text).joined(separator: ", ")
-      throw StartFailure("the vote of this node does not count, so it cannot decide: recover on one of \(others)")
+      throw StartFailure("the vote of this node does not count: run the recovery on one of \(others)")
     }
     return OfflineVoters(
       node: own.name, voters: Set(known.map(\.name)).sorted(),

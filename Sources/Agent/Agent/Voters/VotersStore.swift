@@ -43,7 +43,7 @@ final class VotersStore: Sendable {
     warning =
       damage == nil
       ? nil
-      : "this node's vote could not be read; kept as \(file.asidePath), the node votes anew when the others have agreed"
+      : "the voters file is corrupt (kept as \(file.asidePath)); this node rejoins as a new voter once the others agree"
     current = Mutex(state)
   }
 

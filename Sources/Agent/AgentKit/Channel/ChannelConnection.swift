@@ -92,7 +92,7 @@ package final class ChannelConnection {
       return true
     case .wantsRead: writeBlocked = false
     case .wantsWrite: writeBlocked = true
-    case .ended: throw ChannelFault.unexpected("the connection was closed during the handshake (another key or name?)")
+    case .ended: throw ChannelFault.unexpected("the peer hung up during the handshake (wrong key or cluster name?)")
     case .failed(let why): throw ChannelFault.unexpected(why)
     }
     return false

@@ -43,7 +43,7 @@ package enum ChannelFault: Error, Equatable, Sendable, CustomStringConvertible {
   package var description: String {
     switch self {
     case .frameLength(let count): "frame of \(count) bytes (1 to \(ChannelFrame.maximumByteCount) are allowed)"
-    case .notAMessage(let why): "not a message: \(why)"
+    case .notAMessage(let why): "invalid message: \(why)"
     case .unexpected(let why): why
     }
   }

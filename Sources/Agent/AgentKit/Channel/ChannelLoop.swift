@@ -54,7 +54,7 @@ final class ChannelLoop {
         case .send(let frame, let peer): send(frame, to: peer)
         case .update(let settings): update(settings)
         case .stop:
-          for token in connections.keys.sorted() { close(token, "the agent ends") }
+          for token in connections.keys.sorted() { close(token, "the agent is stopping") }
           return
         }
       }
@@ -84,7 +84,7 @@ final class ChannelLoop {
       settings.peers.prefix(ClusterLink.maximumPeerCount).map { ($0.name, $0.address) }, uniquingKeysWith: { $1 })
     for (name, state) in peers where wanted[name] != state.address {
       for connection in connections.values where connection.peer == name {
-        close(connection.token, "no longer a member")
+        close(connection.token, "the peer is no longer a member")
       }
       peers[name] = nil
       link.forget(name)
@@ -126,7 +126,7 @@ final class ChannelLoop {
         close(
           connection.token,
           connection.phase == .open
-            ? "nothing heard for \(settings.timing.silence.milliseconds) ms" : "the handshake took too long")
+            ? "nothing received for \(settings.timing.silence.milliseconds) ms" : "the handshake took too long")
         continue
       }
       next = min(next, limit)
@@ -316,7 +316,7 @@ final class ChannelLoop {
 
   private func send(_ frame: [UInt8], on connection: ChannelConnection, _ now: Instant) {
     guard connection.enqueue(frame) else {
-      close(connection.token, "it does not take what is sent to it")
+      close(connection.token, "the peer is not reading its messages")
       return
     }
     do {

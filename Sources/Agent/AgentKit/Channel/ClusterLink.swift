@@ -99,7 +99,7 @@ package final class ClusterLink: Sendable {
       do {
         try ChannelLoop(link: self, settings: settings).run()
       } catch {
-        shared.withLock { $0.listenFault = "the channel between agents does not run: \(error)" }
+        shared.withLock { $0.listenFault = "the channel between agents is not running: \(error)" }
       }
     }
   }
@@ -134,7 +134,7 @@ package final class ClusterLink: Sendable {
         + shared.peers.sorted().filter { !shared.connected.contains($0) }.map { peer in
           Condition(
             .warning, .agentUnreachable, .node(peer.text),
-            "agent of \(peer) is not connected: \(shared.faults[peer] ?? "not heard from yet")")
+            "agent of \(peer) is not connected: \(shared.faults[peer] ?? "no contact yet")")
         }
     }
   }

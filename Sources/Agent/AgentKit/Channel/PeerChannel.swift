@@ -109,6 +109,6 @@ package struct Unconfirmed: Sendable {
 
   /// Nil where it is only a matter of reaching the node.
   package var words: String? {
-    fault.map { "warning: in force on \(node), but not recorded there: \($0) (it is written when the disk takes it)" }
+    fault.map { "warning: applied on \(node), but not saved there: \($0) (the agent keeps retrying)" }
   }
 }

@@ -130,7 +130,7 @@ package struct ClockSkews: Sendable {
       return Condition(
         .warning, .clockSkew, .node(node.text),
         "the clock of \(node) is \(time) \(ahead > .zero ? "ahead of" : "behind") this node's: "
-          + "times in events and logs do not fit together", remedy: "have NTP set the clock of every node")
+          + "times in events and logs do not line up", remedy: "run NTP on every node")
     }
   }
 }

@@ -59,11 +59,11 @@ package struct DrainProgress: Sendable {
           APIBlocker(kind: kind, name: name, node: member.name.text, connections: connections, detail: detail))
       }
       guard let received = reports[member.name], now - received.at <= Self.freshFor else {
-        block(.node, member.name.text, 0, "no news from its agent")
+        block(.node, member.name.text, 0, "its agent does not report")
         continue
       }
       let report = received.report
-      if !report.draining.contains(node) { block(.node, member.name.text, 0, "has not heard of the drain yet") }
+      if !report.draining.contains(node) { block(.node, member.name.text, 0, "has not learned of the drain yet") }
       if let servers = report.servers {
         for server in servers where server.member == node {
           let name = "\(server.pool)/\(server.server)"
@@ -87,7 +87,7 @@ package struct DrainProgress: Sendable {
       for service in report.services ?? [] {
         if service.phase != .following {
           let isPaused = service.isPaused
-          block(.service, service.name, 0, isPaused ? "paused (afloat resume \(service.name) lets it go)" : "still led")
+          block(.service, service.name, 0, isPaused ? "paused (run afloat resume \(service.name))" : "still the leader")
         } else if service.leader == node || service.hasHandedOver == true || isSomewhere(.promoting, service.name),
           !isSomewhere(.leading, service.name)
         {

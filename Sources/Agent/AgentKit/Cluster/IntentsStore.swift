@@ -36,11 +36,11 @@ package final class IntentsStore: Sendable {
       let (intents, damage) = try file.read()
       first.intents = intents ?? Intents()
       first.warning = damage.map { [file] in
-        "what operators asked for could not be read (\($0.detail)); kept as \(file.asidePath), starting without it until a peer has it"
+        "cannot read the file of drains and overrides (\($0.detail)); kept as \(file.asidePath), waiting for a peer to send them"
       }
     } catch {
       first.warning =
-        "what operators asked for can neither be read (\(error.detail)) nor put aside (\(error.renameError?.description ?? ""))"
+        "cannot read the file of drains and overrides (\(error.detail)) or rename it (\(error.renameError?.description ?? ""))"
       first.refusal = "\(file.path) cannot be read (\(error.detail)): repair or remove it, then restart the agent"
     }
     current = Mutex(first)

@@ -65,7 +65,7 @@ package struct ListenerProbe: Codable, Hashable, Sendable {
   }
 
   package static func cause(_ ports: Set<UInt16>) -> String {
-    "its peers do not reach TCP port \(ports.sorted().map(String.init).shortList)"
+    "its peers cannot reach TCP port \(ports.sorted().map(String.init).shortList)"
   }
 
   /// Ports that nobody reaches on one member, and somebody on another. A firewall may admit only the VIP or only certain clients,

@@ -60,7 +60,7 @@ package final class OverrideStore: AgentPart {
   ) async throws -> [Unconfirmed] {
     let intents: Intents
     do { intents = try await update(change) } catch {
-      throw Refusal(.unavailable, "it could not be recorded: \(error)")
+      throw Refusal(.unavailable, "the change could not be recorded: \(error)")
     }
     let written = intents.registers[key.text]
     let missing = await spread(intents.part(of: [key]))
@@ -69,7 +69,7 @@ package final class OverrideStore: AgentPart {
     guard store.intents.registers[key.text] != written else { return missing }
     do {
       return await spread(try await update(change).part(of: [key]))
-    } catch { throw Refusal(.unavailable, "it could not be recorded: \(error)") }
+    } catch { throw Refusal(.unavailable, "the change could not be recorded: \(error)") }
   }
 
   /// Has every other member record these registers. Returns the ones that have not, this one too if its disk refuses.
@@ -85,12 +85,12 @@ package final class OverrideStore: AgentPart {
       guard part.registers.allSatisfy({ after.registers[$0.key] == $0.value }) else {
         // A later order is here. It goes back first, in order, so that the asker can write above it.
         peers.link.send(.intents(after.part(of: part.registers.keys.compactMap { try? IntentKey($0) })), to: peer)
-        return .refusal(Refusal(.conflict, "\(node) has a later order"))
+        return .refusal(Refusal(.conflict, "\(node) has a newer override"))
       }
       return store.unwritten.map { .refusal(Refusal(.notStored, $0)) } ?? .recorded(digest: after.digest)
     } catch {
-      controls.record("warning", subject: peer.text, cause: "its intents were not taken over: \(error)")
-      return .refusal(Refusal(.unavailable, "\(node) could not record it: \(error)"))
+      controls.record("warning", subject: peer.text, cause: "cannot apply its drains and overrides: \(error)")
+      return .refusal(Refusal(.unavailable, "\(node) could not record the change: \(error)"))
     }
   }
 
@@ -134,7 +134,7 @@ package final class OverrideStore: AgentPart {
     nextWrite.withLock { $0 = now + Self.writeInterval }
     disk.async { [store, controls] in
       if store.writeAgain() {
-        controls.record("intents_written", subject: store.path, cause: "the disk takes what operators asked for again")
+        controls.record("intents_written", subject: store.path, cause: "drains and overrides are saved to disk again")
       }
     }
   }
@@ -146,7 +146,7 @@ package final class OverrideStore: AgentPart {
     sources.conditions.append(
       Condition(
         .warning, .stateNotStored, .agent,
-        "what operators asked for is in memory only, and a restart of the agent may forget it: \(fault)",
-        remedy: "make room in the state directory; it is written then"))
+        "drains and overrides are in memory only, and may be lost when the agent restarts: \(fault)",
+        remedy: "free space in the state directory; the agent then saves them"))
   }
 }

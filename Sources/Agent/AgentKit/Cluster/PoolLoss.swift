@@ -86,7 +86,8 @@ package struct PoolLoss: Equatable, Sendable {
   package var warning: String? {
     guard left == 0 else { return nil }
     let what = missing.isEmpty ? "has no other server" : "has no other server that works (\(missing.shortList))"
-    return "warning: pool \(pool) \(what): " + (standIn.map { "pool \($0) stands in" } ?? "its clients are not served")
+    return "warning: pool \(pool) \(what): its clients "
+      + (standIn.map { "go to fallback pool \($0)" } ?? "are not served")
   }
 
   /// `pool app would have 1 of 3 servers`.

@@ -40,7 +40,7 @@ package final class EventLog: EventSource {
     var first = Shown()
     do {
       first.events = try file.newest(Self.maximumInMemory)
-    } catch { first.failure = "events are not kept: \(error)" }
+    } catch { first.failure = "events are not saved to disk: \(error)" }
     shown = Mutex(first)
   }
 
@@ -91,7 +91,7 @@ package final class EventLog: EventSource {
         try file.append(event)
         shown.withLock { $0.failure = nil }
       } catch {
-        let failure = "events are not kept: \(error)"
+        let failure = "events are not saved to disk: \(error)"
         shown.withLock { $0.failure = failure }
       }
     }

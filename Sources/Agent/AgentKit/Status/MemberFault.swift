@@ -34,21 +34,21 @@ package struct MemberFault: Equatable, Sendable {
         MemberFault(
           kind: .otherKey, subject: node, members: strange,
           words: "this node signs with another key than \(list(strange))",
-          remedy: "copy the key file of \(strange[0]) to this node, then afloat reload"))
+          remedy: "copy the key file of \(strange[0]) to this node, then run afloat reload"))
     } else {
       faults += strange.map { name in
         MemberFault(
           kind: .otherKey, subject: name, members: [name], words: "\(name) signs with another key than this node",
           remedy: believed > 0
-            ? "copy this node's key file to \(name), then afloat reload there"
-            : "copy the key file of the one that is right to the other, then afloat reload there")
+            ? "copy this node's key file to \(name), then run afloat reload there"
+            : "copy the correct key file to the other node, then run afloat reload there")
       }
     }
     faults += refused.filter { $0.refused?.reason == .doesNotHearUs }.map { member in
       MemberFault(
         kind: .doesNotHearUs, subject: member.name, members: [member.name],
-        words: "\(member.name) is heard here and does not hear this node",
-        remedy: "look at the firewall of \(member.name) and at the switch (afloat doctor says more)")
+        words: "\(member.name) reaches this node, but receives no heartbeats from it",
+        remedy: "check the firewall of \(member.name) and the switch (afloat doctor says more)")
     }
     let former = refused.filter { $0.refused?.reason == .doesNotListUs }.map(\.name)
     if !former.isEmpty {
