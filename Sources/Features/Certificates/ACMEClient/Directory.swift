@@ -17,7 +17,7 @@ struct Problem: Decodable {
       switch kind {
       case "dns": " (check the name's records in public DNS)"
       case "connection": " (the authority must reach port 80 at every address of the name; check DNS and firewalls)"
-      case "unauthorized", "incorrectResponse": " (check that public DNS leads to this balancer)"
+      case "unauthorized", "incorrectResponse": " (check that public DNS points to this balancer)"
       case "caa": " (allow this authority in the name's CAA record)"
       case "invalidContact", "unsupportedContact": " (correct acme.contact)"
       case "rejectedIdentifier": " (remove the name from acme.names)"
@@ -43,7 +43,7 @@ extension HTTPClient.Answer {
   func value<Value: Decodable>(_ subject: String) throws(OrderFailure) -> Value {
     try require(subject)
     guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
-      throw OrderFailure("the answer about \(subject) is not ACME (check acme.directory)")
+      throw OrderFailure("the response for \(subject) is not valid ACME (check acme.directory)")
     }
     return value
   }

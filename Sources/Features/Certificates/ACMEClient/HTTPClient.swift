@@ -78,6 +78,6 @@ final class HTTPClient {
       default: .other
       }
     return Fault(
-      kind: kind, words: raw.code == cannotWrite ? "the answer is longer than 64 KiB" : String(cString: raw.error))
+      kind: kind, words: raw.code == cannotWrite ? "the response is longer than 64 KiB" : String(cString: raw.error))
   }
 }

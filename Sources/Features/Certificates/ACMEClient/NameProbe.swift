@@ -30,13 +30,13 @@ struct NameProbe {
         // IPv4 comes first. A node without IPv6 cannot judge the other addresses.
         if error.kind == .noRoute, address.family == .v6, found != nil { continue }
         throw failure(
-          address, Self.words(error), remedy: "open port 80 in the firewall, and see that a node holds the address")
+          address, Self.words(error), remedy: "open port 80 in the firewall, and check that a node holds the address")
       }
       let text = answer.text.filter { !$0.isWhitespace }
       guard answer.status == 200, text.hasPrefix("\(token).") else {
         throw failure(
           address, "port 80 answers with status \(answer.status) and without the challenge",
-          remedy: "give the node that holds the address this configuration")
+          remedy: "apply this configuration on the node that holds the address")
       }
       let thumbprint = String(text.dropFirst(token.count + 1))
       guard thumbprints.contains(thumbprint), found ?? thumbprint == thumbprint else {
@@ -54,7 +54,7 @@ struct NameProbe {
     case .success(let answer): return answer.addresses.prefix(Self.mostAddresses)
     case .failure(let fault):
       throw OrderFailure(
-        "DNS has no address for \(name): \(fault.words) (check the spelling, or add a record that leads to \(target))")
+        "DNS has no address for \(name): \(fault.words) (check the spelling, or add a record that points to \(target))")
     }
   }
 
@@ -73,9 +73,10 @@ struct NameProbe {
 
   /// `remedy` is for an address of this cluster.
   private func failure(_ address: IPAddress, _ seen: String, remedy: String) -> OrderFailure {
-    if own.contains(address) { return OrderFailure("\(name) leads to \(address), but \(seen) (\(remedy))") }
+    if own.contains(address) { return OrderFailure("\(name) resolves to \(address), but \(seen) (\(remedy))") }
     return OrderFailure(
-      "\(name) leads to \(address) instead of \(target), and \(seen) (correct the DNS record, or forward port 80 of \(address))"
+      "\(name) resolves to \(address) instead of \(target), and \(seen) "
+        + "(correct the DNS record, or forward port 80 of \(address))"
     )
   }
 }

@@ -38,7 +38,9 @@ final class OrderRun {
     for _ in 0..<Self.mostOrders {
       if let chain = try placeAndFinish() { return chain }
     }
-    throw OrderFailure("other sites have finished \(Self.mostOrders) orders in a row first", isCounted: false)
+    throw OrderFailure(
+      "other sites with the same ACME account completed the order first, \(Self.mostOrders) times in a row",
+      isCounted: false)
   }
 
   /// All sites share the account, and an authority may give them one pending order. Nil if another site has finished it.
@@ -102,7 +104,7 @@ final class OrderRun {
       if wanted.contains(status) { return resource }
       guard ["pending", "ready", "processing"].contains(status) else {
         let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
-        throw OrderFailure("the authority finds \(subject) \(status): \(problem?.words ?? "it gives no cause")")
+        throw OrderFailure("the authority reports \(subject) as \(status): \(problem?.words ?? "it gives no cause")")
       }
       guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
         throw OrderFailure("the authority has left \(subject) \(status) for too long", retryAfter: answer.retryAfter)
@@ -139,7 +141,7 @@ final class OrderRun {
   }
 
   private func present<Value>(_ value: Value?, _ subject: String) throws(OrderFailure) -> Value {
-    guard let value else { throw OrderFailure("the authority's answer lacks \(subject)") }
+    guard let value else { throw OrderFailure("the authority's response lacks \(subject)") }
     return value
   }
 }

@@ -83,7 +83,9 @@ struct CertificateSource: Equatable, Sendable {
   static func all(in folder: String, gaps: inout [String: Gap]) throws(CertificateFault) -> [CertificateSource] {
     var room = maximumEntries
     let found = all(in: folder, depth: 0, room: &room, gaps: &gaps)
-    guard room >= 0 else { throw .init("\(folder) has more than \(maximumEntries) files", "is this the right folder?") }
+    guard room >= 0 else {
+      throw .init("\(folder) has more than \(maximumEntries) files", "is this the right directory?")
+    }
     return found
   }
 

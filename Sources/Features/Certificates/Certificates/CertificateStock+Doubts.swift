@@ -49,7 +49,7 @@ extension CertificateStock {
     do { _ = try CredentialReader().authorities(path) } catch {
       let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: path, kind: .authorities))
       return CertificateFinding(
-        .doubt, use, .init("acme.ca: " + error.cause, error.remedy ?? "correct the path, or every order fails"))
+        .doubt, use, .init("acme.ca: " + error.cause, error.remedy ?? "correct the path, or every ACME order fails"))
     }
     return nil
   }

@@ -224,7 +224,9 @@ package struct CertificateSurvey: Sendable {
     for part in good.parts {
       let start = warningStart(part, item.use)
       if item.use.place.kind == .revocations {
-        guard let fault = part.faultOfDates("the list of \"\(part.issuer)\" in \(item.path)", at: now) else { continue }
+        guard let fault = part.faultOfDates("the revocation list of \"\(part.issuer)\" in \(item.path)", at: now) else {
+          continue
+        }
         found.append(
           CertificateFinding(.doubt, item.use, .init(fault.cause + ", so its clients are refused", fault.remedy)))
       } else if start <= now, part.notAfter < good.facts.notAfter {

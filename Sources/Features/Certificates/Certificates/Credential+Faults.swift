@@ -18,7 +18,7 @@ extension Credential {
     let verb = now < end ? "expires" : "expired"
     return .init(
       "the intermediate \"\(intermediate)\" in \(path) \(verb) at \(APITime(unixSeconds: end).minute)",
-      "get the present chain from the authority")
+      "get the current chain from the authority")
   }
 
   func missingIntermediate(_ path: String) -> CertificateFault {
@@ -35,7 +35,7 @@ extension Credential {
       case .privateRoot, .publicRoot: "has a root that this system does not trust"
       }
     let cause = "\(path) \(flaw), so other certificates are served for \(name ?? "its names")"
-    return CertificateFault(cause, "remove it, or remove those").unserved
+    return CertificateFault(cause, "remove it, or remove the other certificates").unserved
   }
 
   func faultOfChain(_ path: String, replacing old: Credential, at now: Int64) -> CertificateFault? {
@@ -56,10 +56,10 @@ extension Credential {
       for signer in signers { X509_free(signer) }
       ERR_clear_error()
     }
-    let remedy = "clients are refused without a list that their issuer signed; add that list"
+    let remedy = "clients are refused without a revocation list that their issuer signed; add that list"
     let byName = Dictionary(grouping: signers) { OpenSSLText.hash(of: X509_get_subject_name($0)) }
     guard parts.contains(where: { byName[$0.issuerHash] != nil }) else {
-      return [.init("no list in \(path) is of an authority in client_ca", remedy)]
+      return [.init("no revocation list in \(path) was issued by an authority in client_ca", remedy)]
     }
     var faults: [CertificateFault] = []
     for list in lists {
@@ -68,11 +68,13 @@ extension Credential {
         !named.contains(where: { X509_CRL_verify(list, X509_get0_pubkey($0)) == 1 })
       else { continue }
       faults.append(
-        .init("the list of \"\(OpenSSLText.title(of: name))\" in \(path) is not signed by its key in client_ca", remedy)
+        .init(
+          "the revocation list of \"\(OpenSSLText.title(of: name))\" in \(path) "
+            + "is not signed by that authority's key in client_ca", remedy)
       )
     }
     for one in authorities.parts where !parts.contains(where: { $0.issuerHash == one.subjectHash }) {
-      faults.append(.init("\(path) has no list of the intermediate \"\(one.subject)\" in client_ca", remedy))
+      faults.append(.init("\(path) has no revocation list of the intermediate \"\(one.subject)\" in client_ca", remedy))
     }
     return faults
   }

@@ -61,7 +61,8 @@ final class KeyCheck {
     }
     return refusal(of: leaf, key: key, chain: chain).map {
       .init(
-        "\(path) is unfit for TLS: \($0)", "use ECDSA, or RSA with 2048 bits or more, signed with SHA-256 or better")
+        "\(path) cannot be used for TLS: \($0)",
+        "use ECDSA, or RSA with 2048 bits or more, signed with SHA-256 or better")
     }
   }
 

@@ -25,7 +25,7 @@ package struct CertificateFault: Error, Hashable, Sendable, CustomStringConverti
   }
 
   init(_ error: SystemError, path: String) {
-    self.init("cannot read \(path): \(error.cause)", error.code == EACCES ? "keys are usually for root only" : nil)
+    self.init("cannot read \(path): \(error.cause)", error.code == EACCES ? "usually only root can read keys" : nil)
     isAbsent = error.isNoSuchFile
     mayPass = true
   }

@@ -49,9 +49,9 @@ struct UnservedFile: Equatable, Sendable {
     case .ending: ("its name does not end in .pem, .crt or .cer", "rename it, " + listing)
     case .hidden: ("its name begins with a dot", "rename it, " + listing)
     case .tooDeep: ("it lies below more than \(CertificateSource.maximumDepth) levels of directories", listing)
-    case .besideCertbot: ("in certbot's directory only live is read", listing)
+    case .besideCertbot: ("in certbot's directory, only the subdirectory live is read", listing)
     case .besideFullChain: ("the full chain beside it is served instead", "move it to a directory of its own")
-    case nil where hasKey: ("it looks like an authority, by its name or its key usage", "rename or reissue it")
+    case nil where hasKey: ("it looks like a CA certificate, by its name or its key usage", "rename or reissue it")
     case nil: ("it has no key", "append the key, or put it into \(CertificateSource.stem(source.path)).key")
     }
   }

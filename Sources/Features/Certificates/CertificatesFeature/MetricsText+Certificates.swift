@@ -13,8 +13,9 @@ extension MetricsText {
       ]
     }
     let inUse = rows.filter { $0.notAfter != nil && $0.state != .superseded }
-    each("certificate_expiry_timestamp_seconds", .gauge, "The end of a certificate or revocation list.", inUse, labels)
-    {
+    each(
+      "certificate_expiry_timestamp_seconds", .gauge, "When a certificate or revocation list expires.", inUse, labels
+    ) {
       ($0.notAfter?.unixNanoseconds ?? 0) / 1_000_000_000
     }
     one(

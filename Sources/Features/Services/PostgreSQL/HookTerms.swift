@@ -49,7 +49,7 @@ package struct HookTerms: Sendable {
   package init(_ environment: [String: String]) throws(HookEnd) {
     func value(_ name: String) throws(HookEnd) -> String {
       guard let text = environment[name], !text.isEmpty else {
-        throw .nowhere("\(name) is not set: the agent runs this program")
+        throw .nowhere("\(name) is not set: this program is meant to be run by the agent")
       }
       return text
     }

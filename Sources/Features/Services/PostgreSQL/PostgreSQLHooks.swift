@@ -18,9 +18,9 @@ package enum PostgreSQLHooks {
     "AFLOAT_HBA",
   ]
   private static let usage = """
-    usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER COPY… | rebuild LEADER | restart
-    The agent runs it as root, and tells it the rest by AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
-    It ends with 0 done, 1 try again, 3 rebuild first, 5 not on this node, 6 nowhere.
+    usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
+    The agent runs it as root, and passes the rest in AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
+    Exit status: 0 done, 1 try again, 3 rebuild first, 5 not possible on this node, 6 not possible on any node.
 
     """
 
@@ -57,7 +57,7 @@ package enum PostgreSQLHooks {
 
   private static func answer(_ words: [String], _ environment: [String: String], _ session: Session) -> HookAnswer {
     do throws(HookEnd) {
-      guard geteuid() == 0 else { throw .nowhere("only root starts and stops PostgreSQL") }
+      guard geteuid() == 0 else { throw .nowhere("this program must run as root to start and stop PostgreSQL") }
       let cluster = try DebianCluster(HookTerms(environment), session)
       if cluster.terms.term != session.term {
         (session.term, session.comparedSince) = (cluster.terms.term, Clock.monotonic)
@@ -86,7 +86,7 @@ package enum PostgreSQLHooks {
     } catch {
       throw .tryAgain("\(error)")
     }
-    guard let lock else { throw .tryAgain("another hook is at work") }
+    guard let lock else { throw .tryAgain("another hook is still running") }
     defer { withExtendedLifetime(lock) {} }
     switch (words.first, words.count) {
     case ("promote", 1): try cluster.roles.promote()
@@ -95,7 +95,7 @@ package enum PostgreSQLHooks {
     case ("follow", 2): try cluster.roles.follow(words[1])
     case ("rebuild", 2): try cluster.dataCopy.rebuild(words[1])
     case ("sync", 2...): try cluster.roles.acknowledge(Array(words.dropFirst()))
-    default: throw .nowhere("'\(words.joined(separator: " "))' is no hook\n\(usage)")
+    default: throw .nowhere("'\(words.joined(separator: " "))' is not a hook\n\(usage)")
     }
     return nil
   }

@@ -39,16 +39,16 @@ package enum Shortage: Hashable, Sendable {
   package var words: String {
     func list(_ nodes: [NodeName]) -> String { nodes.map(\.text).joined(separator: ", ") }
     return switch self {
-    case .votes: "waits for the answers of a majority"
+    case .votes: "it waits for responses from a majority of the voters"
     case .unfit(let reason): reason.isEmpty ? "its database cannot lead" : reason
-    case .notCounted(let leader): "its copy does not count: \(leader) went on without it"
+    case .notCounted(let leader): "it is not a synchronous replica: \(leader) went on without it"
     case .onlyLeader(let leader): "only \(leader) has every acknowledged write"
     case .behind(let node): "\(node) has writes that are missing here, and cannot lead"
-    case .copies(let nodes, let missing): "has to hear \(missing) more of the copies on \(list(nodes))"
+    case .copies(let nodes, let missing): "it must reach \(missing) more of the replicas on \(list(nodes))"
     case .choice(let nodes):
-      "\(list(nodes)) hold data of their own: choose the one that counts with --from NODE"
-    case .ending(let node): "waits until it has ended on \(node)"
-    case .positions(let nodes): "waits for the position of \(list(nodes))"
+      "\(list(nodes)) hold data of their own: choose whose data to use with afloat resume NAME --from NODE"
+    case .ending(let node): "it waits until the service has stopped on \(node)"
+    case .positions(let nodes): "it waits for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"
     }
   }
@@ -132,7 +132,7 @@ package struct Candidacy: Hashable, Sendable {
       return handOnOrWait(me, record, record.leader == me ? .restored : shortage, faults)
     }
     guard let reach = reach(record, history, faults) else {
-      return handOnOrWait(me, record, .unfit("its data left that of \(record.leader)"), faults)
+      return handOnOrWait(me, record, .unfit("its data has diverged from that of \(record.leader)"), faults)
     }
     if let better = best(record, others, faults), let other = copies[better.node] {
       if better.reach > reach { return other.isFit ? .handOn(to: better.node) : .wait(.behind(better.node)) }

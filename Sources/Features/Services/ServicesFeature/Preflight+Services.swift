@@ -7,11 +7,11 @@ extension Preflight {
   static func moving(_ service: APIService, to target: String) throws(Refusal) -> Preflight {
     if service.leader == target { throw Refusal(.conflict, "\(target) leads \(service.name) already") }
     if service.paused {
-      throw Refusal(.conflict, "\(service.name) is paused (afloat resume \(service.name) ends that)")
+      throw Refusal(.conflict, "\(service.name) is paused (run afloat resume \(service.name) first)")
     }
     let part = service.members.first { $0.name == target }
     guard part?.fit == true else {
-      throw Refusal(.conflict, "\(target) cannot lead \(service.name) (\(part?.reason ?? "it is no voter"))")
+      throw Refusal(.conflict, "\(target) cannot lead \(service.name) (\(part?.reason ?? "it is not a voter"))")
     }
     let steps = [
       service.leader.map { "\($0) stops leading \(service.name)" }, "\(target) is promoted",
@@ -33,7 +33,7 @@ extension Preflight {
       self.init(steps: ["nothing changes: \(name) is \(isPaused ? "paused already" : "not paused")"])
     } else if isPaused {
       self.init(
-        steps: ["nothing of \(name) is started, stopped or promoted until it is resumed"],
+        steps: ["Afloat does not start, stop or promote \(name) until it is resumed"],
         warnings: ["no node takes over if the leader fails"])
     } else {
       self.init(steps: ["Afloat starts, stops and promotes \(name) again"])

@@ -23,7 +23,7 @@ extension ServiceCoordinator {
   func moveService(_ request: APIMoveRequest) async throws -> APIMoveAnswer {
     let name = request.vip
     if let to = NodeName(request.to), views.leader(of: name) != to {
-      if intents.drain(of: to) != nil { throw Refusal(.conflict, "\(to) is drained (afloat undrain \(to) ends that)") }
+      if intents.drain(of: to) != nil { throw Refusal(.conflict, "\(to) is drained (run afloat undrain \(to) first)") }
       if let view = views[to, name], !view.isFit, !view.reason.isEmpty {
         throw Refusal(.conflict, "\(to) cannot lead \(name) now: \(view.reason)")
       }
@@ -36,14 +36,15 @@ extension ServiceCoordinator {
     }
     if leader.text == request.to { throw Refusal(.conflict, "\(leader) leads \(name) already") }
     if intents.pauses[name] != nil {
-      throw Refusal(.conflict, "\(name) is paused, so it stays on \(leader) (afloat resume \(name) ends that)")
+      throw Refusal(.conflict, "\(name) is paused, so it stays on \(leader) (run afloat resume \(name) first)")
     }
     if leader == plan.node { return try await moveFromHere(request) }
     let answer = await peers.request(ServicePeerCommand.moveService(request), of: leader, timeout: Self.moveLimit)
     if case .moved(let moved) = answer { return moved }
     throw answer?.refusal
       ?? Refusal(
-        .unavailable, "\(leader) leads \(name) and gave no answer: it may still move (afloat services \(name))")
+        .unavailable,
+        "\(leader) leads \(name) but did not respond: the service may still move (see afloat services \(name))")
   }
 
   /// With `failover: manual` this is what the service waits for.
@@ -82,7 +83,7 @@ extension ServiceCoordinator {
           vip: name, from: plan.node.text, to: request.to, gapMilliseconds: gap > 0 ? gap.rounded() : nil)
       }
       if intents.pauses[name] != nil {
-        throw Refusal(.conflict, "\(name) was paused during the move (afloat resume \(name) ends that)")
+        throw Refusal(.conflict, "\(name) was paused during the move (run afloat resume \(name) to resume it)")
       }
       // Another node has been registered since.
       if views[plan.node, name]?.leader != to { break }
@@ -101,16 +102,18 @@ extension ServiceCoordinator {
       !views.byNode.keys.contains(where: isReached)
     {
       guard Clock.monotonic < deadline else {
-        throw Refusal(.conflict, "\(node) cannot lead \(name) now: \(plan.node) cannot sign in at it: \(error)")
+        throw Refusal(
+          .conflict, "\(node) cannot lead \(name) now: \(plan.node) cannot log in to the database on \(node): \(error)")
       }
       try await Task.sleep(for: Self.lookInterval * 10)
     }
   }
 
   private func notTaken(_ name: String, by node: NodeName) -> Refusal {
-    let reason = views[node, name]?.reason ?? "its agent is not heard"
+    let reason = views[node, name]?.reason ?? "its agent is unreachable"
     return Refusal(
-      .timedOut, "\(node) has not taken \(name)\(reason.isEmpty ? "" : ": \(reason)") (afloat services \(name))")
+      .timedOut,
+      "\(node) has not taken over \(name)\(reason.isEmpty ? "" : ": \(reason)") (see afloat services \(name))")
   }
 
   // MARK: Pauses and first starts
@@ -147,12 +150,14 @@ extension ServiceCoordinator {
 
   /// Told to everybody at once and kept nowhere: an old choice must not decide about other data later.
   func chooseCopy(_ request: APIPauseRequest) async throws -> [String] {
-    guard let from = request.from.flatMap({ NodeName($0) }) else { throw Refusal(.invalid, "from which node?") }
+    guard let from = request.from.flatMap({ NodeName($0) }) else {
+      throw Refusal(.invalid, "'from' must be the name of a node")
+    }
     let acceptsLoss = request.acceptLoss ?? false
     let doubt = acceptsLoss ? ", though writes may be missing" : ""
     controls.record(
       "service_copy_chosen", subject: request.service,
-      cause: "the data of \(from) counts\(doubt), says \(request.by ?? "an operator")")
+      cause: "\(request.by ?? "an operator") chose the data of \(from)\(doubt)")
     return try await choose(from, for: request.service, acceptsLoss: acceptsLoss)
   }
 
@@ -165,7 +170,7 @@ extension ServiceCoordinator {
       cause: "\(command.rawValue) of \(node), asked by \(request.by ?? "an operator")")
     if node == plan.node { return services.command(command, for: request.service) }
     guard await isRecorded(.commandMember(service: request.service, command), by: node) else {
-      throw Refusal(.unavailable, "\(node) gave no answer; see afloat members")
+      throw Refusal(.unavailable, "\(node) did not respond; see afloat members")
     }
   }
 

@@ -147,7 +147,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       guard let successor else { continue }
       seen.withLock { $0.closedSince[name] = now }
       controls.record(
-        "service_notice", subject: name, cause: "no replica reaches the port here, so \(successor) takes over")
+        "service_notice", subject: name,
+        cause: "no replica reaches the service's port on this node, so \(successor) takes over")
       services.leave(name, to: successor)
     }
   }

@@ -343,9 +343,10 @@ final class ServiceLane: @unchecked Sendable {
 
   private var termWords: String { node.knownTerm.map { "term \($0)" } ?? "no term yet" }
   private var leaseWords: String {
-    if lease == 0 { return "this node has no lease any more" }
-    if node.isHandingOver { return "it goes to another node" }
-    return node.copy.report?.role == .leader ? "another node has stood for it" : "it has ended here, or does not answer"
+    if lease == 0 { return "this node has lost the lease" }
+    if node.isHandingOver { return "the service is moving to another node" }
+    return node.copy.report?.role == .leader
+      ? "another node has started an election for the service" : "the service has stopped here, or does not respond"
   }
 
   private func noteChange() { sinceUnixNanoseconds = Clock.unixNanoseconds }

@@ -37,7 +37,7 @@ extension ServiceRoutes {
       throw Refusal(
         .notFound, "\(node) has no database of \(name) (\(databases.map(\.name).joined(separator: ", ")) have)")
     }
-    if service.paused { throw Refusal(.conflict, "\(name) is paused (afloat resume \(name) ends that)") }
+    if service.paused { throw Refusal(.conflict, "\(name) is paused (run afloat resume \(name) first)") }
     guard let view = NodeName(node).flatMap({ views[$0, name] }) else {
       throw Refusal(.unavailable, "\(node) is unreachable; see afloat members")
     }

@@ -88,7 +88,7 @@ struct ServiceRoutes: AgentPart {
     guard let leader = views.rolledBackLeader(of: name), views[leader, name]?.isPaused == true else { return }
     throw Refusal(
       .conflict,
-      "the data on \(leader) went back in time. To keep it, add --from \(leader) --accept-loss. "
+      "the data on \(leader) has reverted to an older state. To keep it, add --from \(leader) --accept-loss. "
         + "To return to the newer data, add --from and a replica's name")
   }
 
@@ -111,7 +111,9 @@ struct ServiceRoutes: AgentPart {
     let hasLoss = views.loss(in: service.name) != nil
     if let leader = views.leader(of: service.name), !hasLoss {
       throw Refusal(
-        .conflict, "\(leader) leads \(service.name): its data counts (afloat move \(service.name) \(from) hands over)")
+        .conflict,
+        "\(leader) leads \(service.name), so its data is authoritative (to hand over, run afloat move \(service.name) \(from))"
+      )
     }
     // The usual rules then choose among the replicas, and lose nothing.
     if let restored = views.rolledBackLeader(of: service.name), restored.text != from,

@@ -23,7 +23,9 @@ extension ServiceView {
       case .stopped, nil: .stopped
       case .some(.none): .none
       }
-    var shortage = node.shortage == .copies([node.me], missing: 1) ? "waits for its own copy" : node.shortage?.words
+    var shortage =
+      node.shortage == .copies([node.me], missing: 1)
+      ? "it waits for the check of its own replica" : node.shortage?.words
     if node.isRolledBack { shortage = Shortage.restored.words }
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
       shortage = "it waits for a synchronous replica"
@@ -34,7 +36,9 @@ extension ServiceView {
       role == .follower && report?.isFit == false && !(hookError?.contains(report?.reason ?? "") ?? false)
     let causes = [diskError, shortage, hookError == nil || isUnhealthy ? report?.reason : nil, hookError]
     var reasons = causes.compactMap { $0 }.filter { !$0.isEmpty }
-    if node.holdsForeignData { reasons.append("its data is of another origin, and stays until you remove it") }
+    if node.holdsForeignData {
+      reasons.append("its data has a different origin than the leader's, and is kept until you remove it")
+    }
     if node.knowsLostWrites { reasons.append("it knows of writes that the leader has lost") }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
     self.init(

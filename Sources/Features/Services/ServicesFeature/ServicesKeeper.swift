@@ -219,7 +219,7 @@ package final class ServicesKeeper: Sendable {
           send: { [weak self, name = service.name] in self?.send($0, of: name, to: $1) })
         state.lanes[service.name] = lane
         lane.start()
-      } catch { state.faults[service.name] = "this node has no part in service \(service.name): \(error)" }
+      } catch { state.faults[service.name] = "this node cannot take part in service \(service.name): \(error)" }
     }
     state.madeFor = settings.members
   }
@@ -286,11 +286,11 @@ package final class ServicesKeeper: Sendable {
 
   /// Hands over a service that this node leads. Returns when a leader is registered anew or the time is over, or throws `Refusal`.
   package func move(_ service: String, to node: NodeName) async throws {
-    guard let lane = lane(service) else { throw Refusal(.notFound, "this node knows no service \(service)") }
+    guard let lane = lane(service) else { throw Refusal(.notFound, "this node does not know the service \(service)") }
     let before = lane.view
     guard before.phase == .leading else { throw Refusal(.conflict, "\(service) is not led by this node now") }
     guard before.copies.contains(node) || before.copies.count <= 1 else {
-      throw Refusal(.conflict, "the copy on \(node) does not count now (afloat services says why)")
+      throw Refusal(.conflict, "\(node) is not a synchronous replica now (afloat services says why)")
     }
     lane.post(.move(to: node))
     let deadline = Clock.monotonic + Self.moveLimit
@@ -303,7 +303,7 @@ package final class ServicesKeeper: Sendable {
       if view.phase != .leading { hasBegun = true } else if hasBegun { break }
       guard !hasBegun, !isPreparing else { continue }
       if Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {
-        throw Refusal(.conflict, "\(node) cannot take \(service) now: its copy is not connected to this node")
+        throw Refusal(.conflict, "\(node) cannot take over \(service) now: its replica is not connected to this node")
       }
       // The next check may find a replica that has just connected.
       lane.post(.move(to: node))

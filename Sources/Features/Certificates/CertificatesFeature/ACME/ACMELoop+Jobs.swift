@@ -37,7 +37,7 @@ extension ACMELoop {
       return (.probe(name: name, thumbprints: accounts.map(\.thumbprint), own: own), nil)
     case .askWindow:
       guard let identifier = files[name]?.identifier else {
-        throw OrderFailure("the certificate names no authority key")
+        throw OrderFailure("the certificate has no authority key identifier")
       }
       return (.askWindow(try authority(entry.settings), certificate: identifier), nil)
     case .order:
@@ -81,7 +81,7 @@ extension ACMELoop {
           keep(file, of: name, "certificate_issued", from: directory)
         }
       case (_, .failed(let failure), _): throw failure
-      default: throw OrderFailure("the ACME client's result does not fit its job")
+      default: throw OrderFailure("the ACME client's result does not match its job")
       }
     } catch { fail(work, name, error) }
     step()

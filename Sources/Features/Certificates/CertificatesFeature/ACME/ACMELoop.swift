@@ -43,7 +43,8 @@ struct ACMELoop: Sendable {
     writtenAttempts = stored?.value ?? [:]
     if stored?.damage != nil {
       warn(
-        "warning", plan.node.text, "\(store.attempts.path) is unreadable, so earlier failures of orders are forgotten")
+        "warning", plan.node.text,
+        "\(store.attempts.path) is unreadable, so earlier failures of ACME orders are forgotten")
     }
   }
 
@@ -86,7 +87,7 @@ struct ACMELoop: Sendable {
         }
       } catch {
         schedule.reject(name, from: peer)
-        warn("warning", name, "the copy from \(peer) is refused: \(error)")
+        warn("warning", name, "the certificate from \(peer) is refused: \(error)")
       }
     case .reports, .ask, .withdrawn: carryOut(schedule.receive(message, from: peer, now: Self.now))
     }

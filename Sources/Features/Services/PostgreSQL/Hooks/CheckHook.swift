@@ -49,7 +49,7 @@ struct CheckHook {
 
   func report() throws(HookEnd) -> CopyReport {
     if cluster.dataCopy.isTorn {
-      return CopyReport(role: .none, isFit: false, reason: "a rewind was cut short: it needs a new copy")
+      return CopyReport(role: .none, isFit: false, reason: "a rewind was interrupted, so the replica must be rebuilt")
     }
     guard cluster.postmaster != nil, !isPrivateServer else {
       let isThere = cluster.hasData
@@ -100,7 +100,7 @@ struct CheckHook {
     if major < 15 || minor < [15: 13, 16: 9, 17: 5][major, default: 0] {
       return "PostgreSQL \(major).\(minor) is too old: install 15.13, 16.9, 17.5 or later"
     }
-    return logLevel == "minimal" ? "wal_level is minimal, which copies cannot follow: set it to replica" : nil
+    return logLevel == "minimal" ? "wal_level is minimal, which replicas cannot follow: set it to replica" : nil
   }
 
   private func lead(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {

@@ -178,7 +178,7 @@ extension CheckHook {
       cluster.process.missingLibraries(in: $0)
     }
     .prefix(1)
-    .map { "sessions that preload it would be refused: \($0)" }
+    .map { "sessions that use session_preload_libraries would be refused: \($0)" }
     details.problems += try cluster.process.missingLocales(connection).map {
       "a database needs the locale \($0), which this machine lacks"
     }
@@ -240,7 +240,7 @@ extension CheckHook {
   {
     let replay = try ReplayState(connection)
     details.replayedPosition = replay.applied
-    if hasStalled(replay, report) { details.problems.append("its replay stands still, so a promotion would wait") }
+    if hasStalled(replay, report) { details.problems.append("its replay has stalled, so a promotion would wait") }
     let isFarBehind = report.history.map { $0.end - $0.applied > Self.longReplay } ?? false
     if let delay = replay.delay
       ?? (isFarBehind ? "it has more than \(Self.longReplay >> 20) MiB of WAL to replay" : nil)

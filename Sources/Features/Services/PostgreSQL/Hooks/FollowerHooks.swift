@@ -12,7 +12,7 @@ extension RoleHooks {
     try cluster.settingsFiles.prepare()
     if cluster.dataCopy.isTorn {
       try cluster.process.stop(inOrder: false)
-      throw .rebuild("a rewind of the data here was cut short")
+      throw .rebuild("a rewind of the data here was interrupted")
     }
     if cluster.postmaster == nil {
       try cluster.dataCopy.finishSwap()
@@ -23,7 +23,7 @@ extension RoleHooks {
     if isClosedStandby { return try followWhileClosed(peer) }
     let connection = try cluster.connect()
     let own = try ServerState(connection)
-    guard !own.isLeader else { throw .tryAgain("PostgreSQL leads here: demote comes first") }
+    guard !own.isLeader else { throw .tryAgain("PostgreSQL runs as a primary here, and must be demoted first") }
     do {
       try compare(own, with: peer)
     } catch {
@@ -65,7 +65,7 @@ extension RoleHooks {
         and state is distinct from 'idle' and usename is distinct from '\(DebianCluster.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
           and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
       """)
-    if !ended.isEmpty { cluster.session.notify("ended sessions that held up the replay: \(ended.count)") }
+    if !ended.isEmpty { cluster.session.notify("terminated sessions that blocked the replay: \(ended.count)") }
   }
 
   /// A replica whose replay from the archive stands still for this long gets a new copy.
@@ -74,7 +74,7 @@ extension RoleHooks {
   /// Throws as long as the archive may still help.
   func catchUpFromArchive(at position: UInt64, behind peer: Peer) throws(HookEnd) {
     guard try catchesUpFromArchive(at: position) else { return }
-    throw .tryAgain("\(Self.message(for: .tooOld, peer.name)), so it reads the archive")
+    throw .tryAgain("\(Self.message(for: .tooOld, peer.name)), so this replica reads the archive")
   }
 
   private func catchesUpFromArchive(at position: UInt64) throws(HookEnd) -> Bool {
@@ -99,13 +99,13 @@ extension RoleHooks {
   }
 
   static func foreignData(_ leader: NodeName) -> HookEnd {
-    .notHere("\(message(for: .foreign, leader)), and somebody uses it: it is left alone")
+    .notHere("\(message(for: .foreign, leader)); it holds user data, so Afloat does not overwrite it")
   }
 
   static func message(for relation: LocalReplica.Relation, _ leader: NodeName) -> String {
     switch relation {
     case .canFollow: "the data here can follow that of \(leader)"
-    case .foreign: "the data here is of another origin than that of \(leader)"
+    case .foreign: "the data here belongs to a different database cluster than that of \(leader)"
     case .diverged: "the data here has diverged from that of \(leader)"
     case .ahead: "\(leader) has lost writes that are still here"
     case .tooOld: "\(leader) has removed WAL that is missing here"

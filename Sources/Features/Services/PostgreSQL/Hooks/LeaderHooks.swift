@@ -12,7 +12,9 @@ struct RoleHooks {
   func promote() throws(HookEnd) {
     guard let term = cluster.terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
     try cluster.settingsFiles.prepare()
-    if cluster.postmaster == nil { throw .tryAgain("PostgreSQL is not running: demote starts it") }
+    if cluster.postmaster == nil {
+      throw .tryAgain("PostgreSQL is not running: the demote hook starts it as a replica")
+    }
     if cluster.runsAsFollower, cluster.wal.unfinishedSegment != nil {
       try cluster.process.stop(inOrder: false)
       try cluster.settingsFiles.setSource(nil)
@@ -62,7 +64,7 @@ struct RoleHooks {
       if try connection.wait(until: "not pg_is_in_recovery()", within: .milliseconds(300)) { return }
       try endConflictingQueries(connection)
     }
-    throw .tryAgain("the promotion takes long")
+    throw .tryAgain("the promotion is taking too long")
   }
 
   /// Only before its first term may a leader lack settings that take a restart.
@@ -144,7 +146,7 @@ struct RoleHooks {
   /// Has `count` of the copies acknowledge each write; returns when the server goes by it.
   func acknowledge(_ words: [String]) throws(HookEnd) {
     guard let count = words.first.flatMap({ Int($0) }), count >= 0, count < words.count else {
-      throw .nowhere("sync takes a number and at least as many copies: sync 1 n2 n3")
+      throw .nowhere("sync takes a number and at least as many replicas: sync 1 n2 n3")
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
     let copies = count == 0 ? [] : Array(words.dropFirst())
@@ -157,7 +159,7 @@ struct RoleHooks {
     let differing = "select from pg_stat_replication where state <> 'startup' and (sync_priority > 0) <> (\(listed))"
     let physical = "and pid not in (select active_pid from pg_replication_slots where slot_type = 'logical' and active)"
     guard try connection.wait(until: "not exists(\(differing) \(physical))", within: .seconds(2)) else {
-      throw .tryAgain("the connections of the copies do not go by synchronous_standby_names yet")
+      throw .tryAgain("the replicas' connections have not applied synchronous_standby_names yet")
     }
     guard count > 0, !commitsWait else { return }
     // The postmaster takes a connection after it has told every process, and the checkpointer reads the files between checkpoints.

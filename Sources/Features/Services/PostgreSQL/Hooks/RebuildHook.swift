@@ -60,7 +60,8 @@ extension DataCopy {
     let other = try ServerState(remote)
     guard let control = ControlFile(in: cluster.data) else {
       guard !cluster.checkHook.holdsUserData || isTorn || !Files.exists("\(cluster.data)/base") else {
-        throw .notHere("\(cluster.data)/global/pg_control cannot be read, and there is data: it is left alone")
+        throw .notHere(
+          "\(cluster.data)/global/pg_control cannot be read; there is user data, so Afloat does not overwrite it")
       }
       return false
     }

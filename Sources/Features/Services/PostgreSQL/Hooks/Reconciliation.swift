@@ -132,7 +132,9 @@ extension CheckHook {
     if password == nil || password != cluster.session.storedPassword {
       let wasKnown = cluster.session.storedPassword != nil
       try connection.ask(roleStatements(connection).joined(separator: "; "))
-      if wasKnown { cluster.session.notify("restored the password and the rights of the role \(DebianCluster.role)") }
+      if wasKnown {
+        cluster.session.notify("restored the password and the privileges of the role \(DebianCluster.role)")
+      }
     }
     let marks = try ServerState(connection).marks
     if !marks.areStored { try connection.ask("\(marks.ownStatement); \(marks.releasedStatement)") }
@@ -153,7 +155,7 @@ extension CheckHook {
       }
     }
     guard !causes.isEmpty, let pid = cluster.postmaster else { return }
-    cluster.session.notify("restarts the replica for \(causes.sorted().joined(separator: ", "))")
+    cluster.session.notify("restarting the replica to apply \(causes.sorted().joined(separator: ", "))")
     kill(pid, SIGINT)
   }
 

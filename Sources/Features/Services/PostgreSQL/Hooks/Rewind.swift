@@ -34,7 +34,7 @@ extension DataCopy {
       }
       // A restored primary has left the history before the switch of timelines, and `pg_rewind` would not notice.
       guard try WALSample(before: fork, in: cluster.wal)?.matches(leader) != false else {
-        throw .rebuild("the WAL differs before the switch of timelines")
+        throw .rebuild("the WAL here differs from the leader's before the timeline switch")
       }
       try waitForOrdinaryConnection(to: peer)
       try cluster.process.stop(inOrder: true, within: Self.shutdownTimeout)
@@ -67,7 +67,7 @@ extension DataCopy {
       }
       return true
     } catch {
-      cluster.session.notify("the rewind failed, so the replica may need a new copy: \(error.reason)")
+      cluster.session.notify("the rewind failed, so the replica may need a full rebuild: \(error.reason)")
       return false
     }
   }
@@ -139,6 +139,6 @@ extension DataCopy {
     while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
       if (try? cluster.process.waitForAnswer()) != nil { return }
     }
-    throw .tryAgain("the rewound copy does not start")
+    throw .tryAgain("the rewound replica does not start")
   }
 }

@@ -59,7 +59,7 @@ struct DataCopy {
         name.contains("/") || name.hasPrefix("pg_") && name != "pg_log" || name == "base" || name == "global"
       guard isPostgreSQLs, !name.hasSuffix(".conf"), name != "pg_stat_tmp" else { continue }
       throw .notHere(
-        "\(cluster.data)/\(name) is a link or a mount point, which a copy cannot keep: use a tablespace instead")
+        "\(cluster.data)/\(name) is a link or a mount point, which a rebuild cannot preserve: use a tablespace instead")
     }
     var places = CopyPlaces(arguments: ["--pgdata=\(newData)"])
     var needs = [(directory: cluster.data, bytes: size(of: "pg_default", leader))]
@@ -112,17 +112,19 @@ struct DataCopy {
         "the tablespace \(name) needs the directory \(location) here: install -d -o postgres -m 700 \(location)")
     }
     guard !(resolved + "/").hasPrefix(cluster.data + "/") else {
-      throw .notHere("the tablespace \(name) lies inside the data directory, which a copy cannot keep: move it out")
+      throw .notHere(
+        "the tablespace \(name) lies inside the data directory, which a rebuild cannot preserve: move it out")
     }
     let isOwn = tablespaceLinks(in: cluster.data).contains { (try? Files.resolved($0.link)) == resolved }
     if let used = versionDirectories(in: location).first(where: { !Files.entries(of: $0).isEmpty }), !isOwn, !isTorn {
-      throw .notHere("\(used) holds files that the data here does not know: remove them if no other cluster uses them")
+      throw .notHere(
+        "\(used) holds files that do not belong to the database here: remove them if no other cluster uses them")
     }
   }
 
   private func checkRoom(_ needs: [(directory: String, bytes: UInt64)], staging: [String]) throws(HookEnd) {
     for (directory, _) in needs {
-      guard Files.exists(directory) else { throw .notHere("\(directory) cannot be made: is its disk mounted?") }
+      guard Files.exists(directory) else { throw .notHere("\(directory) cannot be created: is its disk mounted?") }
       if cluster.account.acting({ faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) }) != 0 {
         throw .notHere(
           "the user postgres cannot write to \(directory): check its owner, and ReadWritePaths of afloat.service")
@@ -136,7 +138,7 @@ struct DataCopy {
       }
       guard let free = Files.freeBytes(in: directory), free < needed else { continue }
       throw .notHere(
-        "a new copy needs \(needed >> 20) MiB in \(directory), and \(free >> 20) MiB are free: make room, or remove the old data"
+        "a rebuild needs \(needed >> 20) MiB in \(directory), and \(free >> 20) MiB are free: make room, or remove the old data"
       )
     }
   }
@@ -172,7 +174,7 @@ struct DataCopy {
     if !Files.exists(movingMark) {
       guard Files.exists("\(newData)/global/pg_control") else {
         throw .notHere(
-          "\(newData) was to replace the data and is not whole: remove \(swapMark) if the data in \(cluster.data) is good"
+          "\(newData) should replace the data, but is incomplete: remove \(swapMark) if the data in \(cluster.data) is good"
         )
       }
       try removeOldData()

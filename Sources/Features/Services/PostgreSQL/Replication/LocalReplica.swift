@@ -80,7 +80,9 @@ struct LocalReplica: Sendable {
       guard history.isPrefix(of: there) || there.isPrefix(of: history) else { return .diverged }
       // A restored primary has the same marks and other content. A receiver would overwrite the evidence of that.
       let shared = history.applied <= other.end ? sample : WALSample(before: other.end, in: wal)
-      if try shared?.matches(remote) == false { throw .tryAgain("\(peer.name) has other WAL, and does not lead yet") }
+      if try shared?.matches(remote) == false {
+        throw .tryAgain("\(peer.name) has different WAL, and does not lead yet")
+      }
       return .canFollow
     }
     if other.marks.fork(of: history) != nil { return .diverged }

@@ -19,7 +19,7 @@ struct RemoteWAL {
       from left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) timeline
       """)
     guard let end = UInt64(row[0]), let size = UInt64(row[1]), let timeline = UInt32(row[2], radix: 16) else {
-      throw .tryAgain("the leader does not tell its WAL position")
+      throw .tryAgain("the leader does not report its WAL position")
     }
     (self.end, self.size) = (end, size)
     history = TimelineHistory(

@@ -68,7 +68,8 @@ extension RoleHooks {
     var report = CopyReport(
       role: .follower, holdsUserData: cluster.checkHook.holdsUserData, isFit: false, reason: reason)
     if isClosedStandby, !isLockedStandby, isReceiving {
-      report.reason = "it streams, and stays closed while a transaction with over 64 subtransactions runs on the leader"
+      report.reason =
+        "it streams, but accepts no connections while a transaction with over 64 subtransactions runs on the leader"
     }
     guard let position = closedPosition, position.hasMarks, isConsistent(at: position.history.end) else {
       return report
@@ -107,7 +108,7 @@ extension RoleHooks {
     if cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(peer), isReceiving { return }
     if try cluster.settingsFiles.setSource(nil) { cluster.settingsFiles.reload() }
     if let receiver { kill(receiver, SIGTERM) }
-    guard let position = closedPosition else { throw .tryAgain("PostgreSQL replays its WAL") }
+    guard let position = closedPosition else { throw .tryAgain("PostgreSQL is still replaying its WAL") }
     let remote = try cluster.connect(to: peer)
     let other = try ServerState(remote)
     // With a source it would have no position, and a candidate needs that.
@@ -120,7 +121,7 @@ extension RoleHooks {
     guard relation == .canFollow else {
       if position.hasMarks { throw .rebuild(Self.message(for: relation, peer.name)) }
       throw .tryAgain(
-        "it admits no session, and cannot follow \(peer.name): afloat service NAME reinit \(cluster.terms.node) replaces it"
+        "it accepts no connections, and cannot follow \(peer.name): afloat service NAME reinit \(cluster.terms.node) replaces it"
       )
     }
     try cluster.settingsFiles.setSource(peer)
@@ -129,7 +130,9 @@ extension RoleHooks {
 
   /// Returns when the server admits sessions. It ends its recovery with that.
   func promoteWhileClosed() throws(HookEnd) {
-    guard let postmaster = cluster.postmaster, staysClosed else { throw .tryAgain("PostgreSQL replays its WAL") }
+    guard let postmaster = cluster.postmaster, staysClosed else {
+      throw .tryAgain("PostgreSQL is still replaying its WAL")
+    }
     try cluster.settingsFiles.cleanAutomaticSettings(keepsArchiveHidden: !cluster.settingsFiles.archiveHasNextTimeline)
     try cluster.write("\(cluster.data)/promote", "", mode: 0o600, isTheirs: true)
     kill(postmaster, SIGUSR1)

@@ -153,7 +153,8 @@ struct WALArchive {
     let presumed = cluster.session.archiver.takePresumedDuplicates()
     if let first = presumed.min(), let last = presumed.max() {
       cluster.session.notify(
-        "the archive works and refuses \(first == last ? first : "\(first) to \(last)"), so Afloat takes it for a duplicate"
+        "the archive works but refuses \(first == last ? first : "\(first) to \(last)"), "
+          + "so Afloat assumes that it is already archived"
       )
     }
     let shell = ArchiveShell(data: cluster.data, postmaster: postmaster)

@@ -84,7 +84,7 @@ final class Connection {
   /// As a server stores it, so that no log shows the password itself.
   func encrypted(_ password: String, of user: String) throws(HookEnd) -> String {
     guard let text = afloat_pq_encrypt(raw, password, user) else {
-      throw .tryAgain("encrypt the password: \(Self.lines(afloat_pq_error(raw)).joined(separator: " "))")
+      throw .tryAgain("cannot encrypt the password: \(Self.lines(afloat_pq_error(raw)).joined(separator: " "))")
     }
     defer { free(text) }
     return String(cString: text)

@@ -90,7 +90,7 @@ struct DebianCluster {
     }
     do throws(HookEnd) {
       return try session.connection(to: postmaster) { () throws(HookEnd) in
-        if roles.keepsSessionsWaiting { throw .tryAgain("a replayed lock on a catalog keeps every session out") }
+        if roles.keepsSessionsWaiting { throw .tryAgain("a replayed lock on a system catalog blocks all new sessions") }
         return try connectAnew()
       }
     } catch {

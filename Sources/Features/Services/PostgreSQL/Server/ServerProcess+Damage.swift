@@ -23,7 +23,7 @@ extension ServerProcess {
     guard (try? own.testReplication()) == nil, (try? cluster.connectAnew(to: "template1")) == nil,
       (try? cluster.connectAnew()) == nil
     else { return }
-    cluster.session.notify("stops PostgreSQL, which admits no session: \(refusal.reason)")
+    cluster.session.notify("stopping PostgreSQL, which accepts no connections: \(refusal.reason)")
     kill(postmaster, SIGINT)
   }
 
@@ -57,7 +57,7 @@ extension ServerProcess {
       missingSegment(from: end - 1, to: end, among: cluster.wal.segments) != nil,
       let pid = try connection.values("select pid from pg_stat_wal_receiver").first.flatMap({ Int32($0) }), pid > 1
     else { return }
-    cluster.session.notify("fetches the newest WAL again, because its file was removed")
+    cluster.session.notify("fetching the newest WAL again, because its file was removed")
     kill(pid, SIGTERM)
   }
 
@@ -81,7 +81,7 @@ extension ServerProcess {
     guard now >= stuck.since + Self.stuckTime else { return }
     guard !stuck.hasRestarted else { return cluster.session.unreplayableAt = history.applied }
     cluster.session.stuckReplay = (history.applied, now, true)
-    cluster.session.notify("restarts the replica, which cannot replay the WAL at \(history.applied.lsn)")
+    cluster.session.notify("restarting the replica, which cannot replay the WAL at \(history.applied.lsn)")
     kill(postmaster, SIGINT)
   }
 
@@ -108,7 +108,7 @@ extension ServerProcess {
     if let last = cluster.session.switchedFor, last == (cluster.postmaster, missing) { return }
     try connection.ask("select pg_switch_wal()")
     cluster.session.switchedFor = (cluster.postmaster, missing)
-    cluster.session.notify("makes a checkpoint, because WAL files were removed")
+    cluster.session.notify("running a checkpoint, because WAL files were removed")
     // The checkpointer goes on when the statement ends.
     try connection.ask("set statement_timeout = '2s'")
     _ = try? connection.ask("checkpoint")

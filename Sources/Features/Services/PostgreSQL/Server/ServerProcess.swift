@@ -46,7 +46,7 @@ struct ServerProcess {
   /// - Parameter orClosed: it is enough that a standby has replayed all its WAL.
   func waitForAnswer(orClosed: Bool = true) throws(HookEnd) {
     let deadline = Clock.monotonic + .seconds(20)
-    var reason = "it did not start: see journalctl -u \(cluster.unit) and /var/log/postgresql"
+    var reason = "PostgreSQL did not start: see journalctl -u \(cluster.unit) and /var/log/postgresql"
     var lookAt = Clock.monotonic + .seconds(1)
     while Clock.monotonic < deadline {
       Threads.sleep(.milliseconds(20))
@@ -149,7 +149,7 @@ struct ServerProcess {
       if left.isEmpty { return }
       for pid in left { kill(pid, SIGKILL) }
       guard Clock.monotonic < deadline else {
-        throw .tryAgain("process \(left[0]) of PostgreSQL does not end, not even by SIGKILL: its disk hangs")
+        throw .tryAgain("process \(left[0]) of PostgreSQL does not exit, even after SIGKILL: its disk hangs")
       }
       Threads.sleep(.milliseconds(5))
     }

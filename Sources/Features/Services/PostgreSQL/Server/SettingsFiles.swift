@@ -199,7 +199,7 @@ struct SettingsFiles {
     let other = cluster.settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) sets it too" }
     let errors = try cluster.process.configurationErrors(connection)
     throw .tryAgain(
-      "PostgreSQL does not take \(name) from \(directory): \(errors.first ?? other ?? "its reload is slow")")
+      "PostgreSQL has not applied \(name) from \(directory): \(errors.first ?? other ?? "its reload is slow")")
   }
 
   func reload() {

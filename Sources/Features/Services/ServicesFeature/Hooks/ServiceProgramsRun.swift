@@ -112,7 +112,7 @@ package final class ServiceProgramRunner: Sendable {
     output.lines.finish { output.last.append($0) }
     end.output = output.bytes
     end.lines = output.last.suffix(Self.keptLines)
-    if isCall, end.isGood { end.way = .signalled("it ended without an answer") }
+    if isCall, end.isGood { end.way = .signalled("it exited without a response") }
     return end
   }
 }

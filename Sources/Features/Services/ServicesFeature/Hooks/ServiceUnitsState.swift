@@ -75,7 +75,7 @@ struct Systemd: Sendable {
     let words = ["show", "--property=LoadState,ActiveState,UnitFileState,Type,Restart,MainPID"] + units
     let text = try answer(words, until: Clock.monotonic + limit, keepsOutput: true)
     guard let states = UnitState.read(text, of: units) else {
-      throw UnitFailure(reason: "systemctl show \(units.joined(separator: " ")) gives no clear answer")
+      throw UnitFailure(reason: "systemctl show \(units.joined(separator: " ")) printed unexpected output")
     }
     return states
   }
@@ -92,7 +92,7 @@ struct Systemd: Sendable {
     switch end.way {
     case .notStarted(let cause): throw UnitFailure(reason: "\(cause): units need systemd")
     case .late: throw UnitFailure(reason: "\(command) took longer than \(limit.milliseconds) ms")
-    case .interrupted: throw UnitFailure(reason: "\(command) was ended: the lease is over")
+    case .interrupted: throw UnitFailure(reason: "\(command) was killed: the lease is over")
     default: throw UnitFailure(reason: said.isEmpty ? "\(command) failed" : said)
     }
   }

@@ -22,19 +22,21 @@ extension MetricsText {
     }
     let copies = members.filter { $0.member.counts != nil }
     each(
-      "service_copy_counts", .gauge, "Whether the member's copy is one of those that count.", copies, ofMember
+      "service_copy_counts", .gauge, "Whether the member is the leader or a synchronous replica.", copies, ofMember
     ) { $0.member.counts == true ? 1 : 0 }
     let behind = members.compactMap { item in item.member.behindBytes.map { (item, $0) } }
-    each("service_copy_behind_bytes", .gauge, "By how much the copy is behind.", behind, { ofMember($0.0) }) { $0.1 }
+    each("service_copy_behind_bytes", .gauge, "Replication lag of the replica, in bytes.", behind, { ofMember($0.0) }) {
+      $0.1
+    }
     let known = services.filter { $0.acknowledgements != nil }
     each(
-      "service_acknowledgements", .gauge, "Other copies that have each write before it is acknowledged.", known, labels
+      "service_acknowledgements", .gauge, "Replicas that have each write before it is acknowledged.", known, labels
     ) { $0.acknowledgements ?? 0 }
     each("service_paused", .gauge, "Whether an operator paused the service.", services, labels) { $0.paused ? 1 : 0 }
     let terms = services.compactMap { service in service.term.map { (service, $0) } }
     each("service_term", .gauge, "Grows with each new leader.", terms, { labels($0.0) }) { $0.1 }
     let since = services.compactMap { service in service.since.map { (service, $0) } }
-    each("service_since_seconds", .gauge, "When the leader last came or went.", since, { labels($0.0) }) {
+    each("service_since_seconds", .gauge, "When the service last gained or lost its leader.", since, { labels($0.0) }) {
       Double($0.1.unixNanoseconds / 1_000_000) / 1_000
     }
   }

@@ -36,12 +36,12 @@ extension ServiceSurvey {
     {
       add(
         .critical, .servicePortClosed, "service \(name): no replica reaches the port of the leader \(leader)",
-        remedy: "look at its firewall", nodes: [leader.text])
+        remedy: "check its firewall", nodes: [leader.text])
     }
     if service.paused {
       add(
-        .degraded, .servicePaused, "service \(name) is paused: nobody takes over",
-        remedy: "afloat resume \(name) ends that")
+        .degraded, .servicePaused, "service \(name) is paused: no node takes over if the leader fails",
+        remedy: "run afloat resume \(name)")
     }
     for words in copies(of: service, configured) { add(.degraded, .serviceFewReplicas, "service \(name): \(words)") }
     for member in service.members {
@@ -86,9 +86,9 @@ extension ServiceSurvey {
   {
     let wanted = configured.synchronousCount(of: sources.configuration.cluster?.leaders.count ?? 0)
     guard configured.hasCopies, let have = service.acknowledgements, have < wanted else { return [] }
-    let copies = have == 0 ? "no other copy" : have == 1 ? "1 other copy" : "\(have) other copies"
+    let copies = have == 0 ? "no replica" : have == 1 ? "1 replica" : "\(have) replicas"
     return [
-      "\(copies) has each write before it is acknowledged, instead of \(wanted)"
+      "each write reaches \(copies) before it is acknowledged, instead of \(wanted)"
         + aside(service.leader, service)
     ]
   }
@@ -139,7 +139,7 @@ extension ServiceSurvey {
     if member.role == "leader" {
       if member.fit == false { found.append("\(member.name) leads, and is not healthy (\(member.reason))") }
     } else if member.fit == false {
-      found.append("\(member.name) could not lead (\(member.reason))")
+      found.append("\(member.name) is not eligible to lead (\(member.reason))")
     } else if member.role == "unknown" {
       // A dead member has its own line.
       if !isDead(member.name) { found.append("\(member.name): \(member.reason)") }
@@ -202,10 +202,10 @@ extension APIServiceMember {
   func signInErrors(in service: APIService) -> [String] {
     guard role != "leader" else { return [] }
     let own = service.members.filter { $0.fit == true }.compactMap { peer in
-      database?.signInErrors[peer.name].map { "it cannot sign in at \(peer.name): \($0)" }
+      database?.signInErrors[peer.name].map { "it cannot log in to the database on \(peer.name): \($0)" }
     }
     let ofLeader = service.members.filter { $0.role == "leader" && streaming == true }.compactMap { leader in
-      leader.database?.signInErrors[name].map { "\(leader.name) cannot sign in at it: \($0)" }
+      leader.database?.signInErrors[name].map { "\(leader.name) cannot log in to the database on \(name): \($0)" }
     }
     return own + ofLeader
   }

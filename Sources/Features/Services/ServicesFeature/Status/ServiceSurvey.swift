@@ -72,7 +72,7 @@ package struct ServiceSurvey {
     guard let view = serviceViews[name, service.name] else {
       return APIServiceMember(
         name: name.text, role: "unknown", counts: counts,
-        reason: isDead(name.text) ? "not heard" : "no word from its agent yet")
+        reason: isDead(name.text) ? "unreachable" : "its agent has not reported yet")
     }
     let isLeader = name == leader
     var behind: UInt64?
@@ -103,16 +103,18 @@ package struct ServiceSurvey {
   ) -> String {
     var reasons = view.reason.isEmpty ? member.signInErrors(in: service) : [view.reason]
     let percent = service.members.compactMap { $0.database?.copyProgress[member.name] }.first
-    if let hook = view.hook, hook != "check" { reasons.append("\(hook) runs" + (percent.map { ", at \($0) %" } ?? "")) }
+    if let hook = view.hook, hook != "check" {
+      reasons.append("the hook '\(hook)' is running" + (percent.map { ", at \($0) %" } ?? ""))
+    }
     if !reasons.isEmpty { return reasons.joined(separator: "; ") }
-    if !view.isFit { return "not fit to lead" }
+    if !view.isFit { return "it is not healthy" }
     if let leader = service.leader, configured.hasCopies, !view.isStreaming {
       return "it does not stream from \(leader)"
     }
     if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) { return "it has promote: no" }
     guard service.leader != nil else {
-      return member.counts == false ? "its data may lack acknowledged writes" : "waits for the lease"
+      return member.counts == false ? "its data may lack acknowledged writes" : "it waits for the lease"
     }
-    return member.counts == false ? "its copy does not count yet" : "could take over"
+    return member.counts == false ? "it is not a synchronous replica yet" : "could take over"
   }
 }

@@ -70,9 +70,9 @@ package struct ServiceViews: Equatable, Sendable {
     guard let leader = registeredLeader(of: service), !witnesses.isEmpty || rolledBackLeader(of: service) != nil else {
       return nil
     }
-    return "service \(service): the data on \(leader) went back in time"
+    return "service \(service): the data on \(leader) has reverted to an older state"
       + (witnesses.isEmpty ? "" : ", and lacks writes that are known on \(witnesses)")
-      + " (afloat resume \(service) --from NODE --accept-loss chooses the data that counts)"
+      + " (afloat resume \(service) --from NODE --accept-loss chooses whose data to keep)"
   }
 
   /// The data that goes when `chosen` counts.
