@@ -13,7 +13,7 @@ extension KernelGate {
 
   package borrowing func releasePort(_ port: UInt16) throws(GateFault) {
     let code = afloat_gate_release_port(gate, port)
-    guard code == 0 else { throw GateFault(ports: "no longer guard port \(port)", code: -code) }
+    guard code == 0 else { throw GateFault(ports: "stop guarding port \(port)", code: -code) }
   }
 
   /// Guarded ports are always open to this address.
@@ -24,13 +24,13 @@ extension KernelGate {
 
   package borrowing func dismissMember(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_dismiss(gate, address.mappedBytes)
-    guard code == 0 else { throw GateFault(ports: "no longer let \(address) through to guarded ports", code: -code) }
+    guard code == 0 else { throw GateFault(ports: "stop letting \(address) through to guarded ports", code: -code) }
   }
 
   /// Attaches it for this network namespace, in the place of an earlier agent's if there is one, beside other programs.
   package borrowing func attachPorts() throws(GateFault) {
     let code = afloat_gate_attach_ports(gate)
-    guard code == 0 else { throw GateFault(ports: "attach the gate of services' ports", code: -code) }
+    guard code == 0 else { throw GateFault(ports: "attach the kernel gate for service ports", code: -code) }
   }
 
   /// Whether this gate, and not another agent's, is attached.
@@ -40,7 +40,7 @@ extension KernelGate {
   @discardableResult
   package static func detachPorts() throws(GateFault) -> Bool {
     let count = afloat_gate_detach_ports()
-    guard count >= 0 else { throw GateFault(ports: "remove the gate of services' ports", code: -count) }
+    guard count >= 0 else { throw GateFault(ports: "remove the kernel gate for service ports", code: -count) }
     return count > 0
   }
 }

@@ -18,11 +18,11 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
     let remedy =
       switch code {
       case EPERM, EACCES: " (needs CAP_BPF and CAP_NET_ADMIN in the machine's own user namespace)"
-      case ENOSYS: " (this kernel, or the container's filter of system calls, has no eBPF)"
+      case ENOSYS: " (this kernel, or the container's system call filter, has no eBPF)"
       case EINVAL, EOPNOTSUPP, ENOENT: " (needs Linux 5.10 or later with CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS)"
-      case ETIME: " (the kernel's clock could not be read closely enough: this machine stands still too often)"
+      case ETIME: " (the kernel's clock could not be read precisely enough: this machine stalls too often)"
       case EXDEV:
-        " (the processes that this one starts are in another time namespace: start it inside that one, `unshare --fork`)"
+        " (child processes are in another time namespace: start Afloat inside that namespace, with `unshare --fork`)"
       case EBUSY: " (another program has an ingress qdisc there, or the first priority of clsact)"
       default: ""
       }
@@ -35,11 +35,11 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
     let remedy =
       switch code {
       case EPERM, EACCES:
-        " (needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN in the machine's own user namespace, and that no program is attached "
-          + "to the root of the control groups in a way that shuts out others)"
+        " (needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN in the machine's own user namespace, and no other eBPF program attached "
+          + "exclusively to the root cgroup)"
       case ENOTSUP, EINVAL, ENOENT, ENODEV:
-        " (needs Linux 5.10 or later with CONFIG_CGROUP_BPF, and control groups of version 2)"
-      case E2BIG: " (too many programs are attached to the root of the control groups, or there are too many members)"
+        " (needs Linux 5.10 or later with CONFIG_CGROUP_BPF, and cgroup v2)"
+      case E2BIG: " (too many programs are attached to the root cgroup, or there are too many members)"
       default: ""
       }
     description = SystemError(operation, code: code).description + remedy
@@ -89,7 +89,7 @@ package struct KernelGate: ~Copyable, @unchecked Sendable {
 
   package borrowing func release(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_release(gate, address.mappedBytes)
-    guard code == 0 else { throw GateFault("no longer guard \(address)", code: -code) }
+    guard code == 0 else { throw GateFault("stop guarding \(address)", code: -code) }
   }
 
   package enum Direction: Sendable { case input, output }

@@ -98,7 +98,7 @@ package struct ControlSocket: ~Copyable, Sendable {
 
   private static func contents(of file: borrowing FileDescriptor) throws(SystemError) -> [UInt8] {
     let raw = file.raw
-    let size = Int(try checkedCall("measure a memory file") { lseek(raw, 0, SEEK_END) })
+    let size = Int(try checkedCall("get the size of a memory file") { lseek(raw, 0, SEEK_END) })
     guard size <= maximumByteCount else { throw SystemError("receive a message of \(size) bytes", code: EMSGSIZE) }
     var failure: SystemError?
     let bytes = [UInt8](unsafeUninitializedCapacity: size) { buffer, count in

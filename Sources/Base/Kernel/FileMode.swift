@@ -10,7 +10,7 @@ extension Files {
       owning: try checkedCall("open \(path)") { open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) })
     let raw = file.raw
     var information = stat()
-    try checkedCall("look at \(path)") { fstat(raw, &information) }
+    try checkedCall("stat \(path)") { fstat(raw, &information) }
     guard information.st_mode & S_IFMT == S_IFREG else {
       throw SystemError("read \(path)", code: information.st_mode & S_IFMT == S_IFDIR ? EISDIR : EINVAL)
     }

@@ -12,7 +12,7 @@ package struct FileStamp: Equatable, Sendable {
 
   package init(path: String) throws(SystemError) {
     var information = stat()
-    try checkedCall("look at \(path)") { stat(path, &information) }
+    try checkedCall("stat \(path)") { stat(path, &information) }
     (device, number, byteCount) = (UInt64(information.st_dev), UInt64(information.st_ino), Int64(information.st_size))
     changedUnixNanoseconds = Int64(information.st_ctim.tv_sec) &* 1_000_000_000 &+ Int64(information.st_ctim.tv_nsec)
     isFolder = information.st_mode & S_IFMT == S_IFDIR

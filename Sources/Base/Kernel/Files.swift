@@ -42,9 +42,9 @@ package enum Files {
           bytes.withUnsafeBytes { Glibc.write(raw, $0.baseAddress! + written, $0.count - written) }
         }
       }
-      try checkedCall("bring \(temporary) to the disk") { fsync(raw) }
+      try checkedCall("sync \(temporary) to disk") { fsync(raw) }
     }
-    try checkedCall("put \(temporary) in the place of \(path)") { Glibc.rename(temporary, path) }
+    try checkedCall("rename \(temporary) to \(path)") { Glibc.rename(temporary, path) }
     try synchronizeDirectory(of: path)
   }
 
@@ -53,7 +53,7 @@ package enum Files {
     let file = FileDescriptor(
       owning: try checkedCall("open \(directory)") { open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) })
     let raw = file.raw
-    try checkedCall("bring \(directory) to the disk") { fsync(raw) }
+    try checkedCall("sync \(directory) to disk") { fsync(raw) }
   }
 
   /// Creates `path` and what leads to it where missing; `mode` for the ones it creates.
@@ -125,12 +125,12 @@ extension FileDescriptor {
   /// Length of the file in bytes.
   package borrowing func size() throws(SystemError) -> Int {
     let raw = raw
-    return Int(try checkedCall("measure a file") { lseek(raw, 0, SEEK_END) })
+    return Int(try checkedCall("get the size of a file") { lseek(raw, 0, SEEK_END) })
   }
 
   /// Has the kernel bring the file's data to the disk.
   package borrowing func synchronize() throws(SystemError) {
     let raw = raw
-    try checkedCall("bring a file to the disk") { fdatasync(raw) }
+    try checkedCall("sync a file to disk") { fdatasync(raw) }
   }
 }

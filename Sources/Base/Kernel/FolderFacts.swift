@@ -35,10 +35,10 @@ package struct FolderFacts: Equatable, Sendable {
     var information = stat()
     guard stat(path, &information) == 0 else {
       if errno == ENOENT { return nil }
-      throw .last("look at \(path)")
+      throw .last("stat \(path)")
     }
     var system = statvfs()
-    try checkedCall("look at the file system of \(path)") { statvfs(path, &system) }
+    try checkedCall("stat the file system of \(path)") { statvfs(path, &system) }
     let device = UInt64(information.st_dev)
     // As makedev(3) puts them together.
     let major = (device >> 8 & 0xfff) | (device >> 32 & ~0xfff)

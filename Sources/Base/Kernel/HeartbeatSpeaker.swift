@@ -16,7 +16,9 @@ package struct HeartbeatSpeaker: ~Copyable, Sendable {
     var address = SocketAddress(group)
     var step: UnsafePointer<CChar>?
     let raw = afloat_heartbeat_open(&address.storage, 0, Int32(AFLOAT_SPEAKS_FROM_PORT.rawValue), 0, &step)
-    guard raw >= 0 else { throw .last("\(step.map { String(cString: $0) } ?? "speak") (port \(group.port))") }
+    guard raw >= 0 else {
+      throw .last("\(step.map { String(cString: $0) } ?? "open the heartbeat socket") (port \(group.port))")
+    }
     descriptor = FileDescriptor(owning: raw)
   }
 

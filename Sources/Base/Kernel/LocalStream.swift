@@ -32,7 +32,7 @@ package struct LocalStream: ~Copyable {
   package borrowing func read() throws(SystemError) -> [UInt8] {
     let raw = descriptor.raw
     var room = [UInt8](repeating: 0, count: 64 * 1024)
-    let count = try checkedCall("read the answer") { recv(raw, &room, room.count, 0) }
+    let count = try checkedCall("read the response") { recv(raw, &room, room.count, 0) }
     return Array(room[..<count])
   }
 }

@@ -45,7 +45,8 @@ package enum NameLookup {
       }
     }
     found.addresses.sort { ($0.family == .v4 ? 0 : 1, $0.high, $0.low) < ($1.family == .v4 ? 0 : 1, $1.high, $1.low) }
-    return found.addresses.isEmpty ? .failure(NameFault(words: found.refused ?? "there is none")) : .success(found)
+    return found.addresses.isEmpty
+      ? .failure(NameFault(words: found.refused ?? "the lookup returned no address")) : .success(found)
   }
 }
 
@@ -54,7 +55,7 @@ extension IPAddress {
   fileprivate var kindOfNoServer: String? {
     if isLoopback { return "a loopback address" }
     if isLinkLocal { return "a link-local address" }
-    if isUnspecified { return "no address" }
+    if isUnspecified { return "the unspecified address" }
     if isMulticast { return "a multicast address" }
     if isMapped { return "an IPv4 address written as IPv6" }
     return isHost ? nil : "a broadcast address"

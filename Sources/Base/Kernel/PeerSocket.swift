@@ -33,7 +33,7 @@ package enum PeerSocket {
     let raw = afloat_accept4(listener, &storage, &length, flags)
     guard raw >= 0 else {
       if [EAGAIN, EINTR, ECONNABORTED].contains(errno) { return nil }
-      throw .last("accept a connection of a member")
+      throw .last("accept a connection from a member")
     }
     let socket = FileDescriptor(owning: raw)
     if Int32(storage.sin6_family) == AF_INET {

@@ -29,7 +29,7 @@ package enum Privileges {
         throw SystemError("find the user \(user)", code: ENOENT)
       }
     } else {
-      warning = "started without root: stays user \(uid)"
+      warning = "started without root: still running as user \(uid)"
     }
     var step: UnsafePointer<CChar>?
     if afloat_drop_privileges(uid, gid, capabilities.rawValue, &step) != 0 {
@@ -37,7 +37,7 @@ package enum Privileges {
       // In a user namespace that maps a single uid nobody else can be become (EINVAL, or EPERM where setgroups is denied);
       // capabilities there end at its border.
       guard failure.code == EINVAL || failure.code == EPERM, uid != getuid() else { throw failure }
-      warning = "cannot become user \(user) in this user namespace: stays user \(getuid())"
+      warning = "cannot become user \(user) in this user namespace: still running as user \(getuid())"
       if afloat_drop_privileges(getuid(), getgid(), capabilities.rawValue, &step) != 0 {
         throw .last(step.map { String(cString: $0) } ?? "drop privileges")
       }

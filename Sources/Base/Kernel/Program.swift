@@ -185,10 +185,10 @@ extension Files {
   package static func faultOfProgram(_ path: String) -> String? {
     var information = stat()
     guard stat(path, &information) == 0 else { return SystemError.last("look at \(path)").cause }
-    guard information.st_mode & S_IFMT == S_IFREG else { return "it is no file" }
+    guard information.st_mode & S_IFMT == S_IFREG else { return "it is not a regular file" }
     guard isExecutable(path) else { return "it is not executable (chmod +x \(path))" }
     guard information.st_mode & 0o022 == 0 else {
-      return "others than its owner may change it (chmod go-w \(path))"
+      return "it is writable by group or others (chmod go-w \(path))"
     }
     return nil
   }
@@ -197,7 +197,7 @@ extension Files {
   package static func faultOfServedFolder(_ path: String) -> String? {
     var information = stat()
     guard stat(path, &information) == 0 else { return SystemError.last("look at \(path)").cause }
-    guard information.st_mode & S_IFMT == S_IFDIR else { return "it is no folder" }
+    guard information.st_mode & S_IFMT == S_IFDIR else { return "it is not a directory" }
     let user = Privileges.serviceUser()
     guard Privileges.isRoot, let entry = getpwnam(user) else { return nil }
     // It has to pass through each folder on the way.

@@ -32,7 +32,10 @@ extension Privileges {
       // With the limit in force, locking what comes later would make later allocations fail.
       let limit = SystemError.last("raise the limit of locked memory").description
       let locked = afloat_lock_current_memory_on_fault() == 0
-      refusals.append(.memory(limit + (locked ? ": only the memory of the start is locked" : ": memory is not locked")))
+      refusals.append(
+        .memory(
+          limit + (locked ? ": only memory mapped at startup is locked (raise LimitMEMLOCK)" : ": memory is not locked")
+        ))
     }
     return refusals
   }

@@ -24,7 +24,7 @@ package struct SharedMemory: ~Copyable, @unchecked Sendable {
   package init(mapping file: consuming FileDescriptor, byteCount: Int) throws(SystemError) {
     precondition(byteCount % 8 == 0)
     let raw = file.raw
-    let size = try checkedCall("measure a memory file") { lseek(raw, 0, SEEK_END) }
+    let size = try checkedCall("get the size of a memory file") { lseek(raw, 0, SEEK_END) }
     guard size >= off_t(byteCount) else {
       throw SystemError("map \(byteCount) bytes of a file of \(size)", code: EINVAL)
     }

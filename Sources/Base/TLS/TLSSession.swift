@@ -201,7 +201,7 @@ package struct TLSSession {
         switch Int32(result) {
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: " (it is not for \(name): set tls.name)"
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT...X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-          " (tls.ca needs its authority, and the server has to send its intermediates)"
+          " (tls.ca must contain its CA, and the server must send its intermediate certificates)"
         default: ""
         }
       return "the certificate is refused: \(String(cString: X509_verify_cert_error_string(result)))\(remedy)"

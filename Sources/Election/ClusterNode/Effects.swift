@@ -41,11 +41,11 @@ package enum MoveRefusal: Hashable, Sendable {
     case .unknownMember: "no such member"
     case .alreadyThere: "that node holds it already"
     case .targetNotAlive: "that node is not alive"
-    case .targetNotHeardBothWays: "that node does not hear this one"
+    case .targetNotHeardBothWays: "that node does not receive this node's heartbeats"
     case .targetDraining: "that node is drained (afloat undrain ends that)"
     case .targetNotEligible: "that node may not hold it now (afloat vips there says why)"
     case .targetHasOtherAddresses:
-      "that node's configuration gives it other addresses: make the files alike and reload (afloat status shows both)"
+      "that node's configuration gives the VIP different addresses: make the files match and reload (afloat status shows both)"
     case .handoverUnderWay: "a handover is under way"
     }
   }

@@ -32,13 +32,13 @@ struct ElectorPlan: Sendable {
     }
     addresses = own.addresses
     guard configuration.members.count <= MemberIndex.limit else {
-      throw PlanFault("\(configuration.members.count) members are more than the \(MemberIndex.limit) that are possible")
+      throw PlanFault("\(configuration.members.count) members exceed the limit of \(MemberIndex.limit)")
     }
     guard configuration.services?.count ?? 0 <= ServiceLimits.services else {
-      throw PlanFault("more than the \(ServiceLimits.services) services that are possible")
+      throw PlanFault("the services exceed the limit of \(ServiceLimits.services)")
     }
     guard configuration.vips.count <= VIPIndex.limit else {
-      throw PlanFault("\(configuration.vips.count) VIPs are more than the \(VIPIndex.limit) that are possible")
+      throw PlanFault("\(configuration.vips.count) VIPs exceed the limit of \(VIPIndex.limit)")
     }
     guard (1...HeartbeatAuthenticator.maximumKeyCount).contains(configuration.keys.count),
       configuration.keys.allSatisfy({ $0.count == 32 })
@@ -53,7 +53,7 @@ struct ElectorPlan: Sendable {
       throw PlanFault("this node has \(own.addresses.count) addresses for \(configuration.interfaces.count) interfaces")
     }
     for member in configuration.members where member.addresses.map(\.family) != own.addresses.map(\.family) {
-      throw PlanFault("\(member.name) has addresses of other families than \(own.name)")
+      throw PlanFault("\(member.name) uses different address families (IPv4, IPv6) than \(own.name)")
     }
     let offPath = Self.offPath(configuration)
     self.offPath = offPath
@@ -134,7 +134,7 @@ struct ElectorPlan: Sendable {
     }
     guard families(next) == families(configuration) else {
       throw PlanFault(
-        "how many interfaces carry heartbeats, and by IPv4 or IPv6, changes with a restart of the agent only")
+        "changing the number of heartbeat interfaces or their address family (IPv4, IPv6) needs a restart of the agent")
     }
     if next.interfaces != configuration.interfaces { kept.append("interface") }
     if next.group != configuration.group { kept.append("group") }

@@ -100,7 +100,8 @@ package enum ElectorProgram {
     reporter.report(.ready(bootHigh: boot.high, bootLow: boot.low))
     if !leftovers.isEmpty {
       let list = leftovers.map { "\($0.prefix)" }.joined(separator: ", ")
-      reporter.event(.warning, subject: configuration.node.text, cause: "removed what an earlier elector left: \(list)")
+      reporter.event(
+        .warning, subject: configuration.node.text, cause: "removed addresses left by an earlier elector: \(list)")
     }
     hands.tellFirstCarriers()
     let ended = try Latch()

@@ -121,7 +121,7 @@ extension Hands {
       detour.networks = []
       return exempting(open, from: own, in: detour)
     }
-    var cause = "it has \(ports.count) connections to itself"
+    var cause = "this node has \(ports.count) local connections to the address"
     if ports.count <= AddressDetour.maximumExceptionCount {
       do throws(SystemError) {
         for port in ports { try detour.exempt(port: port, on: netlink) }
@@ -130,7 +130,7 @@ extension Hands {
     }
     reporter.event(
       .warning, subject: "\(address)",
-      cause: "this node's programs cannot reach it while connections are kept: \(cause)")
+      cause: "this node's programs cannot reach the VIP's new holder until the old connections finish: \(cause)")
     return nil
   }
 }

@@ -37,7 +37,7 @@ extension Hands {
         kept.isCutOff ? [ConnectionReset.End(address)] : peers.map { ConnectionReset.End(address, peer: $0) }
       }
       guard let count = try? ConnectionReset.reset(ends, sparing: Array(local)), count > 0 else { continue }
-      let cause = kept.isCutOff ? "it has moved again" : "they came from its new holder"
+      let cause = kept.isCutOff ? "the VIP has moved again" : "they came from the VIP's new holder"
       reporter.event(
         .warning, subject: names.vip(VIPIndex(slot)), cause: "connections were reset, because \(cause): \(count)")
     }

@@ -293,7 +293,7 @@ final class Hands: @unchecked Sendable {
   func tellNode(_ order: NodeOrder) {
     if backlog.isEmpty, push(order) { return }
     guard backlog.count < Self.maximumBacklog || order.mustArrive else {
-      reporter.warn("the heartbeat thread does not take its orders")
+      reporter.warn("the heartbeat thread is not processing its commands")
       return
     }
     backlog.append(order)
@@ -344,7 +344,7 @@ final class Hands: @unchecked Sendable {
   private func linkChanged(_ link: NetworkLink) {
     // The configuration means interfaces by their names: one that is called otherwise now is gone.
     if let former = interfaces.links.first(where: { $0.index == link.index }), former.name != link.name {
-      linkVanished(former, cause: "the interface is called \(link.name) now")
+      linkVanished(former, cause: "the interface was renamed to \(link.name)")
     }
     let before = interfaces[link.name]
     interfaces.update(link)

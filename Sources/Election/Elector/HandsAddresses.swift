@@ -107,7 +107,7 @@ extension Hands {
   func removeOrOwe(_ address: InterfaceAddress) {
     lifetimes.forget(address)
     do throws(SystemError) { try netlink.remove(address) } catch {
-      reporter.warn("\(error); tried again until it is gone")
+      reporter.warn("\(error); retrying until the address is gone")
       owed.owe(address, now: Clock.monotonic)
     }
   }
@@ -117,7 +117,7 @@ extension Hands {
     let gone = owed.pay(now: now) { address in (try? netlink.remove(address)) != nil }
     for address in gone {
       reporter.event(
-        .warning, subject: interfaces.name(of: address.interface), cause: "\(address.prefix) is removed at last")
+        .warning, subject: interfaces.name(of: address.interface), cause: "\(address.prefix) was removed after a retry")
     }
   }
 

@@ -16,11 +16,11 @@ extension Hands {
   func watchClaims() {
     let addresses = names.vips.compactMap { $0 }.flatMap { $0.addresses.map(\.address) }
     do throws(SystemError) { try packets.watchClaims(of: addresses.compactMap(\.v4Value)) } catch {
-      reporter.warn("claims of VIPs by others are not seen: \(error)")
+      reporter.warn("cannot detect other machines that claim a VIP: \(error)")
     }
     guard addresses.contains(where: { $0.family == .v6 }) else { return }
     do throws(SystemError) { try openNeighbours() } catch {
-      reporter.warn("claims of IPv6 VIPs by others are not seen: \(error)")
+      reporter.warn("cannot detect other machines that claim an IPv6 VIP: \(error)")
     }
   }
 

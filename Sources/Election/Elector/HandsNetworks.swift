@@ -29,7 +29,7 @@ extension Hands {
       keepsSecondaries.insert(interface)
       return true
     } catch {
-      reporter.warn("a VIP that leaves may take other addresses of its network along: \(error)")
+      reporter.warn("removing a VIP may also remove other addresses of its subnet: \(error)")
       return false
     }
   }

@@ -57,9 +57,9 @@ extension Hands {
   static func pathWords(_ members: [String], of count: Int, _ interface: String, _ again: String) -> String {
     let isLost = again.isEmpty
     if members.count == count, count > 1 {
-      return "\(isLost ? "no member" : "every member") is heard on \(interface)\(again)"
+      return "\(isLost ? "no member" : "every member") is reachable on \(interface)\(again)"
     }
     let names = members.sorted().joined(separator: ", ")
-    return "\(names) \(members.count == 1 ? "is" : "are") \(isLost ? "not " : "")heard on \(interface)\(again)"
+    return "\(names) \(members.count == 1 ? "is" : "are") \(isLost ? "un" : "")reachable on \(interface)\(again)"
   }
 }

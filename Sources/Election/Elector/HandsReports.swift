@@ -98,20 +98,21 @@ extension Hands {
     return [
       "detection time \(milliseconds(snapshot.detectionTime)) instead of "
         + "\(milliseconds(snapshot.configuredDetectionTime)): this host kept the elector from running for "
-        + "up to \(milliseconds(snapshot.lateness)) lately"
+        + "up to \(milliseconds(snapshot.lateness)) recently"
     ]
   }
 
   private func causeOfHolder(_ view: VIPView, vip slot: Int) -> String {
     guard let holder = view.holder, let witness = view.toldBy else { return words(view.cause, vip: slot) }
-    return "\(names.member(holder)) holds it, as \(names.member(witness)) says (not heard here)"
+    return
+      "\(names.member(holder)) holds it, according to \(names.member(witness)) (the holder is unreachable from this node)"
   }
 
   private func words(_ cause: TransitionCause, vip slot: Int) -> String {
     switch cause {
     case .addressFailed: addressFaults[slot] ?? cause.words(names.member)
     case .becameIneligible(let member) where names.members[member.value] == plan.configuration.node:
-      missing(slot).map { "this node may not hold it any more: \($0)" } ?? cause.words(names.member)
+      missing(slot).map { "this node is no longer eligible: \($0)" } ?? cause.words(names.member)
     default: cause.words(names.member)
     }
   }
@@ -148,7 +149,7 @@ extension Hands {
       vipEvent(.vipAddressFailed, vip, event, at: at)
     case .handoverDone(let vip, let member):
       tell(
-        .handoverDone, subject: names.vip(vip), cause: "\(names.member(member)) has it", at: at,
+        .handoverDone, subject: names.vip(vip), cause: "\(names.member(member)) holds it", at: at,
         steps: ["swap": event.elapsed.nanoseconds])
     case .vipHeldBy: break  // seen in every status
     case .memberAlive(let member): tell(.memberAlive, subject: names.member(member), cause: "heard", at: at, steps: [:])
@@ -156,7 +157,7 @@ extension Hands {
       stopPassing(to: member)
       tell(
         .memberDead, subject: names.member(member),
-        cause: event.cause == .none ? "fell silent" : event.cause.words(names.member), at: at,
+        cause: event.cause == .none ? "became unreachable" : event.cause.words(names.member), at: at,
         steps: event.elapsed > .zero ? ["detect": event.elapsed.nanoseconds] : [:])
     case .woke: woke(by: event.elapsed, at: at)
     }
@@ -170,8 +171,8 @@ extension Hands {
     let milliseconds = Double(stalls.worst.nanoseconds / 10_000) / 100
     let cause =
       stalls.count == 1
-      ? "this node woke \(milliseconds) ms late"
-      : "this node woke late \(stalls.count) times, at the worst \(milliseconds) ms"
+      ? "this node stalled for \(milliseconds) ms"
+      : "this node stalled \(stalls.count) times, for up to \(milliseconds) ms"
     tell(
       .warning, subject: plan.configuration.node.text, cause: cause, at: at, steps: ["stall": stalls.worst.nanoseconds])
     stalls = (0, .zero, at)

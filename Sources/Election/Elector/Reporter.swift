@@ -42,7 +42,7 @@ final class Reporter {
     let received: ControlPacket?
     do throws(SystemError) { received = try control.receive() } catch {
       guard error.isOfOneMessage else { throw error }
-      throw ReporterFault(description: "a message of the agent is lost: \(error)")
+      throw ReporterFault(description: "a message from the agent was lost: \(error)")
     }
     guard var packet = received else { return nil }
     descriptors(&packet.descriptors)
@@ -101,7 +101,7 @@ final class Reporter {
 
   func countRefusedAnnouncement(_ error: SystemError) {
     refusedAnnouncements += 1
-    warn("announcements are refused: \(error.cause)")
+    warn("cannot send VIP announcements (ARP or neighbour advertisements): \(error.cause)")
   }
 
   /// Everything that the operator should know.
@@ -114,8 +114,12 @@ final class Reporter {
       let cause = SystemError("send", code: shell.lastSendError).cause
       all.append("\(shell.refusedSends) heartbeats were refused by the system, the last because: \(cause)")
     }
-    if shell.lostOrders > 0 { all.append("\(shell.lostOrders) orders did not fit the ring to the hands thread") }
-    if shell.floods > 0 { all.append("\(shell.floods) times more datagrams waited than are taken at once") }
+    if shell.lostOrders > 0 {
+      all.append("\(shell.lostOrders) commands were dropped because the netlink thread's queue was full")
+    }
+    if shell.floods > 0 {
+      all.append("more datagrams arrived than the elector reads in one pass (\(shell.floods) times)")
+    }
     if droppedReports > 0 { all.append("\(droppedReports) reports were dropped because the agent did not read them") }
     return all
   }

@@ -55,12 +55,12 @@ package enum HeadFault: UInt8, CaseIterable, Sendable {
     case .unsupportedVersion: "only HTTP/1.0 and HTTP/1.1 are spoken here"
     case .malformedStatusLine: "the status line is malformed"
     case .bareLineEnd: "a line does not end in CR LF, or holds a bare CR"
-    case .controlCharacter: "a control character stands in the head"
+    case .controlCharacter: "the headers contain a control character"
     case .foldedLine: "a field line starts with white space"
-    case .spaceBeforeColon: "white space stands before a colon"
+    case .spaceBeforeColon: "there is white space before a colon"
     case .invalidFieldName: "a field name is empty or not a token"
-    case .headTooLarge: "the head is too large"
-    case .tooManyFields: "the head has too many fields"
+    case .headTooLarge: "the headers are too large"
+    case .tooManyFields: "there are too many header fields"
     case .missingHost: "the Host field is missing"
     case .repeatedHost: "the Host field is repeated"
     case .invalidHost: "the Host field is not a host and port"
@@ -74,7 +74,7 @@ package enum HeadFault: UInt8, CaseIterable, Sendable {
     case .invalidConnection: "the Connection field is malformed or names too many fields"
     case .invalidMaxForwards: "Max-Forwards is not a number"
     case .repeatedTransferEncoding: "chunked is applied twice"
-    case .disguisedTransferEncoding: "a field's name begins with Transfer-Encoding and goes on"
+    case .disguisedTransferEncoding: "a field's name begins with Transfer-Encoding and has extra characters"
     }
   }
 }

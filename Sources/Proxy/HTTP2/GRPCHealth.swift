@@ -24,7 +24,7 @@ package enum GRPCHealth {
   package static func fault(answer: [UInt8], body: [UInt8]) -> String? {
     let mark = Array("\r\ngrpc-status: ".utf8)
     guard let start = answer.indices.last(where: { answer[$0...].starts(with: mark) }) else {
-      return "the answer is not one of gRPC"
+      return "the response is not a gRPC response"
     }
     switch String(decoding: answer[(start + mark.count)...].prefix(3).prefix { $0 &- 48 < 10 }, as: UTF8.self) {
     case "0": break

@@ -26,7 +26,7 @@ extension APIAdoption {
   }
 
   func warnings(of node: String) -> [String] {
-    let failed = failures.map { "the undoing of the adoption failed on \($0)" }
+    let failed = failures.map { "undoing the adoption failed on \($0)" }
     if phase == .watching { return failed + ["\(phase.words) (afloat adopt keepalived --check)"] }
     return failed + (nodes.first { $0.name == node }?.notes ?? [])
   }

@@ -114,7 +114,7 @@ struct AdoptionHost {
     let age = Clock.monotonic - (startedAt ?? Clock.monotonic)
     if daemons.isEmpty, age > Self.patience {
       throw AdoptionFault(
-        description: "keepalived was started and does not run (see its log, and keepalived --config-test)")
+        description: "keepalived was started but is not running (see its log, and keepalived --config-test)")
     }
     // A daemon with a bad file runs for a moment.
     return daemons.isEmpty || age < .seconds(1) ? "keepalived is starting" : nil
@@ -178,12 +178,13 @@ struct AdoptionHost {
     for process in daemons.parents {
       report.losses += KeepalivedDuties.losses(in: process.configuration, besides: addresses)
       if process.isInContainer {
-        report.losses.append("keepalived runs in a container, which --undo cannot start (switch its restarts off)")
+        report.losses.append(
+          "keepalived runs in a container, which --undo cannot start (turn off the container's automatic restart)")
       }
     }
     if daemons.isEmpty, let name = held.keys.min() {
       report.losses.append(
-        "it has VIP \(name), but no keepalived is seen there (find the program that has set the address)")
+        "it has VIP \(name), but no keepalived process was found there (find the program that has set the address)")
     }
     let links = try NetlinkConnection().links()
     for vip in vips {
@@ -192,7 +193,8 @@ struct AdoptionHost {
         link.hardwareAddress >> 16 != 0x5e00
       else { continue }
       report.losses.append(
-        "keepalived has VIP \(vip.name) on \(link.name), and the file says \(vip.interface) (correct its interface)")
+        "keepalived has VIP \(vip.name) on \(link.name), but Afloat's configuration says \(vip.interface) (correct its interface)"
+      )
     }
     return report
   }

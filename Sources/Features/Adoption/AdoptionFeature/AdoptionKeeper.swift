@@ -107,7 +107,7 @@ actor AdoptionKeeper: AgentPart {
     if order.phase == .adopted, report.keepalivedRuns, !own.keepalivedRuns {
       controls.record(
         "warning", subject: node.text,
-        cause: "keepalived runs after the adoption, and is stopped (remove whatever starts it)")
+        cause: "keepalived was found running after the adoption, so Afloat stops it (remove whatever starts it)")
     }
     (own, lookedAt) = (report, Clock.monotonic)
     if own.waiting == nil { waitingSince = lookedAt }
@@ -243,7 +243,7 @@ actor AdoptionKeeper: AgentPart {
     if order.phase == .stoppingHolders, isPrepared { for process in daemons.parents { process.askToEnd() } }
     if order.phase.isRest { excused = [] }
     if turnsBack, let failure = order.failure {
-      controls.record("warning", subject: node.text, cause: "the undoing turns back: \(failure)")
+      controls.record("warning", subject: node.text, cause: "the undo failed, so the VIPs return to Afloat: \(failure)")
     }
     controls.record("adoption", subject: node.text, cause: order.phase.words)
     wakeUps.continuation.yield()
@@ -282,7 +282,8 @@ actor AdoptionKeeper: AgentPart {
     guard own.order.phase.isRest else {
       throw Refusal(
         .conflict,
-        "a run in the other direction is under way (finish it: afloat adopt keepalived\(undoes ? "" : " --undo"))")
+        "\(undoes ? "an adoption" : "an undo") is still under way (finish it: afloat adopt keepalived\(undoes ? "" : " --undo"))"
+      )
     }
     let preflight = undoes ? survey.undoing(to: chosen) : survey.adopting()
     var answer = survey.shown
@@ -294,7 +295,8 @@ actor AdoptionKeeper: AgentPart {
         override: preflight.obstacles.isEmpty ? "--force" : nil, lines: answer.obstacles)
     }
     controls.record(
-      "adoption", subject: node.text, cause: "\(request.by ?? "an operator") asked \(undoes ? "to undo it" : "for it")")
+      "adoption", subject: node.text,
+      cause: "\(request.by ?? "an operator") asked \(undoes ? "to undo the adoption" : "for the adoption")")
     enter(own.order.begun(by: node, homes: preflight.homes))
     return self.survey.shown
   }

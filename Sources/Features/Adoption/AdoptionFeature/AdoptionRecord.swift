@@ -24,7 +24,7 @@ struct AdoptionRecord: Codable, Equatable, Sendable {
     do { if let stored = try file.read().value { self = stored } } catch {
       if let cause = error.systemError { throw cause }
       throw StartFailure(
-        "\(file.path) is damaged or of a later version (remove it; the node then follows the other members)",
+        "\(file.path) is damaged or was written by a later version (remove it; the node then follows the other members)",
         exitStatus: 2)
     }
   }

@@ -55,11 +55,11 @@ package struct AdoptionSurvey: Sendable {
       guard let report = reports[name] else {
         shown.nodes.append(.init(name: name.text, keepalived: .unknown, notes: ["its agent does not report"]))
         if !order.phase.isRest {
-          shown.waiting.append("\(name): its agent does not report (start it; --force goes on if the machine is off)")
+          shown.waiting.append("\(name): its agent does not report (start it; --force continues if the machine is off)")
         }
         continue
       }
-      var notes = report.unfit.map { "VIP \($0.key) lacks \($0.value)" }.sorted()
+      var notes = report.unfit.map { "VIP \($0.key) has an unmet requirement: \($0.value)" }.sorted()
       if let cause = report.listenersWait { notes.append("the listeners are not open: \(cause)") }
       shown.nodes.append(.init(name: name.text, keepalived: report.keepalivedRuns ? .running : .stopped, notes: notes))
       if let work = report.order == order ? report.waiting : "it has not begun this step" {
@@ -81,7 +81,7 @@ package struct AdoptionSurvey: Sendable {
       } else if nodes.count > 1 {
         found.obstacles.append(
           "\(nodes.map(\.text).joined(separator: " and ")) have addresses of VIP \(vip.name) "
-            + "(mend keepalived, or write one VIP for each vrrp_instance)"
+            + "(fix keepalived, or write one VIP for each vrrp_instance)"
         )
       }
       if forecast(vip) == nil {
@@ -102,7 +102,9 @@ package struct AdoptionSurvey: Sendable {
       found.homes[vip.name] = home
       if reports[home]?.canStartKeepalived == false {
         found.obstacles.append(
-          "\(home) has stopped no keepalived, so it cannot start one for VIP \(vip.name) (--to NODE names another)")
+          "\(home) did not stop a keepalived during the adoption, so it cannot start one for VIP \(vip.name) "
+            + "(--to NODE names another)"
+        )
       }
     }
     return completed(found)
@@ -112,18 +114,19 @@ package struct AdoptionSurvey: Sendable {
   private func completed(_ preflight: Preflight) -> Preflight {
     var found = preflight
     found.obstacles += absent.map {
-      "\($0) does not report (start its agent, of this version and with cluster.adopt; or remove it from the members)"
+      "\($0) does not report (start its agent, with this version and cluster.adopt; or remove it from the members)"
     }
     found.obstacles += unheard.filter { reports[$0] != nil }.map {
       "heartbeats do not pass to and from \($0) (see afloat doctor)"
     }
     if Set(reports.values.map(\.vipsDigest)).count > 1 {
-      found.obstacles.append("the members' files name different VIPs (copy one file to all, then afloat reload --all)")
+      found.obstacles.append(
+        "the members' configuration files list different VIPs (copy one file to all, then afloat reload --all)")
     }
     let homes = Set(found.homes.values).sorted()
     for home in homes {
       if reports[home]?.mayHold == false {
-        found.obstacles.append("\(home) may hold no VIP: it is drained, starting or no voter (see afloat members)")
+        found.obstacles.append("\(home) cannot hold VIPs: it is drained, starting or not a voter (see afloat members)")
       }
       if homes.count > 1, reports[home]?.hasGate == false {
         found.obstacles.append(

@@ -28,7 +28,9 @@ package enum KeepalivedDuties {
       let line = whole.prefix { $0 != "#" && $0 != "!" }
       var words = line.split { $0.isWhitespace || $0 == "{" || $0 == "}" }[...]
       guard let first = words.first ?? (line.contains("}") ? "" : nil) else { continue }
-      if ending.contains(first) { found.insert("keepalived's \(first) would end with it (set that up by other means)") }
+      if ending.contains(first) {
+        found.insert("keepalived's \(first) would be lost when keepalived stops (set that up by other means)")
+      }
       if first == "notify_stop" {
         found.insert("keepalived would run its notify_stop (make sure that this stops no service)")
       }

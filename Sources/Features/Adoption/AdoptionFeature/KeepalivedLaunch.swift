@@ -70,7 +70,7 @@ struct KeepalivedLaunch: Codable, Equatable, Sendable {
     let result = try Program.run("/usr/bin/env", arguments: words, limit: 4_096, timeout: .seconds(10))
     let text = String(decoding: result.output, as: UTF8.self)
     guard result.ending == .exited(0) else {
-      let cause = text.split(separator: "\n").first.map(String.init) ?? result.ending?.words ?? "it takes too long"
+      let cause = text.split(separator: "\n").first.map(String.init) ?? result.ending?.words ?? "timed out"
       throw AdoptionFault(description: "\(words.joined(separator: " ")): \(cause)")
     }
     return text

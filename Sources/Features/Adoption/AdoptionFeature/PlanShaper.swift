@@ -48,7 +48,7 @@ final class PlanShaper: AgentPart {
   private func shaped(_ whole: SupervisorPlan, by configuration: Configuration) throws -> SupervisorPlan {
     let adopts = configuration.cluster?.adopt != nil
     guard let order = state.withLock({ $0.shape?.order }) else {
-      if adopts { throw Refusal(.conflict, "cluster.adopt is new: restart the agent for that") }
+      if adopts { throw Refusal(.conflict, "cluster.adopt was added: restart the agent to apply it") }
       return whole
     }
     guard order.phase.isRest else {
@@ -56,7 +56,7 @@ final class PlanShaper: AgentPart {
     }
     guard adopts || order.phase == .adopted else {
       throw Refusal(
-        .conflict, "cluster.adopt is removed while keepalived has the VIPs (run afloat adopt keepalived first)")
+        .conflict, "cluster.adopt cannot be removed while keepalived has the VIPs (run afloat adopt keepalived first)")
     }
     return adopts ? AdoptionShape(order: order, listens: listens).applied(to: whole) : whole
   }

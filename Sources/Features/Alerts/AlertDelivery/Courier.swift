@@ -19,7 +19,7 @@ package struct Courier: Sendable {
     package var fault: String? {
       switch self {
       case .delivered: nil
-      case .withdrawn: "withdrawn, since this node hears a majority again"
+      case .withdrawn: "withdrawn, since this node reaches a majority again"
       case .failed(let cause): cause
       }
     }
@@ -91,7 +91,7 @@ package struct Courier: Sendable {
     let file = try Files.readWithMode(path, limit: Self.maximumSecretByteCount)
     guard file.mode & 0o077 == 0 else { throw Fault(description: "others can read \(path) (run chmod 600 \(path))") }
     guard file.bytes.count <= Self.maximumSecretByteCount else {
-      throw Fault(description: "\(path) is longer than \(Self.maximumSecretByteCount) bytes (it holds one line)")
+      throw Fault(description: "\(path) is longer than \(Self.maximumSecretByteCount) bytes (it must hold one line)")
     }
     var text = String(decoding: file.bytes, as: UTF8.self).drop { $0.isWhitespace || $0 == "\u{feff}" }
     while text.last?.isWhitespace == true { text.removeLast() }

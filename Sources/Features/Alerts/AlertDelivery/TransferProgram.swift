@@ -58,13 +58,15 @@ package enum TransferProgram {
         timeout_seconds: Int(job.timeout.milliseconds / 1_000), pause_seconds: job.pauseSeconds))
     let (malformedURL, notVerified): (Int32, Int32) = (3, 60)
     // The answer's body is never shown, since error pages quote the URL.
-    if job.to.isEmpty, answer.status >= 200 { return answer.status < 300 ? nil : "the server answers \(answer.status)" }
+    if job.to.isEmpty, answer.status >= 200 {
+      return answer.status < 300 ? nil : "the server responded with status \(answer.status)"
+    }
     switch answer.code {
     case 0:
       limitFarewell()
       return nil
     case malformedURL: return "the URL is malformed"
-    case notVerified: return "\(String(cString: answer.error)) (ca: FILE names a private authority)"
+    case notVerified: return "\(String(cString: answer.error)) (for a private certificate authority, set ca: FILE)"
     default: return String(cString: answer.error) + (answer.status >= 400 ? " (last reply: \(reply(answer)))" : "")
     }
   }

@@ -257,7 +257,7 @@ final class AlertKeeper: AgentPart {
   private func count(_ notice: Notice, _ receiver: Receiver, _ result: Courier.Result) {
     let fault = result.fault
     if result == .withdrawn {
-      return events.record("alert_withdrawn", subject: receiver.name, cause: "this node hears a majority again")
+      return events.record("alert_withdrawn", subject: receiver.name, cause: "this node reaches a majority again")
     }
     let tally = state.withLock { $0?.tallies[receiver.id] } ?? (sent: 0, failed: 0, fault: nil)
     let failed = fault == nil ? 0 : 1

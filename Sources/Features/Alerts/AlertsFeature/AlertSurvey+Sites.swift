@@ -9,14 +9,14 @@ extension APIDNS {
   func facts(mayJudgeOutages: Bool) -> [Fact] {
     var facts = sites.compactMap { site -> Fact? in
       if site.state == .unknown { return .unknown(.siteDown, site.name) }
-      return site.absence.map { Fact(.siteDown, site.name, text: $0, recovery: "\(site.title) is heard again") }
+      return site.absence.map { Fact(.siteDown, site.name, text: $0, recovery: "\(site.title) is reachable again") }
     }
     for name in names {
       for candidate in name.candidates where candidate.health != .fit {
         let subject = "\(candidate.site)/\(name.name)"
         facts.append(
           name.trouble(of: candidate).map {
-            Fact(.siteDown, subject, text: $0, recovery: "site \(candidate.site) is fit for \(name.fullName) again")
+            Fact(.siteDown, subject, text: $0, recovery: "site \(candidate.site) is healthy for \(name.fullName) again")
           } ?? .unknown(.siteDown, subject))
       }
       if name.state != .unknown, let answer = name.settledAnswer {
@@ -34,7 +34,8 @@ extension APIDNS {
     guard let failure = updates?.failure else { return facts }
     return facts + [
       Fact(
-        isStandby ? .siteDown : .critical, "dns/update", text: failure, recovery: "updates of DNS no longer fail here")
+        isStandby ? .siteDown : .critical, "dns/update", text: failure,
+        recovery: "DNS updates from this site no longer fail")
     ]
   }
 }

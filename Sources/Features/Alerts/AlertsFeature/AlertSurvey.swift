@@ -127,7 +127,7 @@ package struct AlertSurvey {
       let seen = sources.view.elector?.members.first { $0.name.text == member.name }
       let hasOtherKey = seen?.refused?.reason == .otherKey
       let cause =
-        hasOtherKey ? "it signs with another key than \(status.node)" : "no heartbeats come from \(member.address)"
+        hasOtherKey ? "it signs with a different key than \(status.node)" : "no heartbeats come from \(member.address)"
       // A state of its own tells of the key even if the member's absence has been told already.
       return Fact(
         .memberGone, member.name, state: hasOtherKey ? "key" : "bad",
@@ -142,13 +142,13 @@ package struct AlertSurvey {
     guard zone.silent == names.count else {
       let many = Fact(
         .memberGone, "zone/*", state: "\(String(zone.silent).count) digits",
-        text: "\(zone.silent) of \(zone.total) servers are silent: \(names.joined(separator: ", ")) and more",
-        recovery: "the mass silence of the zone's servers is over")
+        text: "\(zone.silent) of \(zone.total) servers are unreachable: \(names.joined(separator: ", ")) and more",
+        recovery: "the zone's servers are reporting again")
       return [many, .unknown(.memberGone, "zone/")]
     }
     return names.map {
       Fact(
-        .memberGone, "zone/\($0)", text: "the agent of server \($0) is silent",
+        .memberGone, "zone/\($0)", text: "the agent of server \($0) is unreachable",
         recovery: "server \($0) is no longer missing")
     } + (zone.starting > 0 ? [.unknown(.memberGone, "zone/")] : [])
   }
@@ -175,7 +175,7 @@ package struct AlertSurvey {
     let troubled = sources.certificates.filter { $0.fault != nil || $0.state != .valid && $0.state != .superseded }
     return Dictionary(grouping: troubled) { $0.use.rawValue }.flatMap { use, rows in
       Fact.folding(
-        rows.map(certificate), .certificate, group: use, noun: "certificates (\(use))", are: "ending or unusable")
+        rows.map(certificate), .certificate, group: use, noun: "certificates (\(use))", are: "expiring or unusable")
     }
   }
 
@@ -193,7 +193,7 @@ package struct AlertSurvey {
     var fact = Fact(
       .certificate, "\(row.use.rawValue)/\(name.drop { $0 == "/" })", state: row.state.rawValue,
       text: "\(title) \(trouble)" + ((row.fault ?? row.note).map { ": \($0)" } ?? ""),
-      recovery: "\(title) needs no more attention")
+      recovery: "\(title) no longer needs attention")
     if row.state == .missing { fact.patience = Self.orderPatience }
     return fact
   }
@@ -210,7 +210,7 @@ package struct AlertSurvey {
       else { return nil }
       return Fact(
         .configuration, "duplicate/\(vip.name)", text: text,
-        recovery: "no other machine is heard claiming VIP \(vip.name) any more")
+        recovery: "VIP \(vip.name) is no longer claimed by another machine")
     }
   }
 
@@ -221,8 +221,9 @@ package struct AlertSurvey {
       facts.append(
         Fact(
           .configuration, "refused/\(status.node)",
-          text: "\(status.node) refused its file and runs the previous one (afloat status there says why)",
-          recovery: "\(status.node) has accepted its file"))
+          text:
+            "\(status.node) refused its configuration file and runs the previous one (afloat status there says why)",
+          recovery: "\(status.node) has accepted its configuration file"))
     }
     let groups = Dictionary(grouping: present.filter { $0.configuration != nil }) { $0.configuration }
       .values.map { $0.map(\.name) }.sorted { ($0.count, $0[0]) < ($1.count, $1[0]) }

@@ -34,7 +34,7 @@ package struct DNSLibrary: Sendable {
   func ask(_ question: DNSQuestion, until deadline: Instant) -> DNSOutcome {
     let recurses = question.way == .resolver
     let deadline = min(deadline, Clock.monotonic + (recurses ? Self.resolverTimeout : Self.serverTimeout))
-    guard Clock.monotonic < deadline else { return .failure(DNSFault("no time was left to ask")) }
+    guard Clock.monotonic < deadline else { return .failure(DNSFault("timed out before the query was sent")) }
     func attempt(overTCP: Bool) -> afloat_dns_reply {
       afloat_dns_ask(
         Self.server(question.server, overTCP: overTCP, deadline), question.name + ".", question.type.number, recurses)
@@ -85,7 +85,7 @@ package struct DNSLibrary: Sendable {
     switch raw.outcome {
     case .answered: break
     case .unwritable: return .failure(DNSFault("libldns cannot write the request"))
-    case .malformed: return .failure(DNSFault("the reply is no DNS message"))
+    case .malformed: return .failure(DNSFault("the reply is not a DNS message"))
     case .unanswered:
       let lacksRoute = [ENETUNREACH, EADDRNOTAVAIL, EAFNOSUPPORT].contains(raw.system_error)
       let cause = raw.system_error == ETIMEDOUT ? "timed out" : SystemError("", code: raw.system_error).cause

@@ -101,7 +101,7 @@ package struct SetupFacts: Sendable {
       }
       return .success(Parent(zone: zone, servers: servers))
     }
-    return .failure(DNSFault("the resolver \(resolver) knows no zone above it"))
+    return .failure(DNSFault("the resolver \(resolver) finds no parent DNS zone"))
   }
 
   private var parentAddresses: [Endpoint] {

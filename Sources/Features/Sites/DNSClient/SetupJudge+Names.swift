@@ -4,7 +4,7 @@ internal import Control
 internal import Primitives
 
 extension SetupJudge {
-  private static let cacheHint = "; a resolver keeps an older answer until its TTL ends"
+  private static let cacheHint = "; a resolver keeps an older answer until its TTL expires"
 
   func updateServer() -> [SetupFinding] {
     guard let update = dns.update else { return [] }
@@ -14,8 +14,8 @@ extension SetupJudge {
     case .success(let reply):
       return [
         .problem(
-          "\(subject) is not authoritative for a zone \(update.zone): it answers \(reply.code)",
-          "check the zone's name, and name its primary server in dns.update.server")
+          "\(subject) is not authoritative for the DNS zone \(update.zone): it answers \(reply.code)",
+          "check the DNS zone's name, and name its primary server in dns.update.server")
       ]
     case .failure(let fault):
       return [
@@ -30,7 +30,8 @@ extension SetupJudge {
         case .failure(let fault): return .problem("\(subject) does not hold \(name.fullName): \(fault)", remedy)
         case .success(let records):
           guard let place = place(of: records, for: name) else {
-            return .problem("\(subject) has \(Self.words(records)) for \(name.fullName), which is no site", remedy)
+            return .problem(
+              "\(subject) has \(Self.words(records)) for \(name.fullName), which is not a site's address", remedy)
           }
           return .ok("\(subject) holds \(name.fullName): \(place)")
         }
@@ -94,12 +95,12 @@ extension SetupJudge {
   }
 
   private func answer(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
-    let remedy = "mend the problems above, and run afloat dns on each site" + Self.cacheHint
+    let remedy = "fix the problems above, and run afloat dns on each site" + Self.cacheHint
     switch records(of: name.fullName, at: resolver, .resolver) {
     case .failure(let fault): return .problem("\(name.fullName) does not resolve: \(fault)", remedy)
     case .success(let records):
       guard let place = place(of: records, for: name) else {
-        return .problem("\(name.fullName) resolves to \(Self.words(records)), which is no site", remedy)
+        return .problem("\(name.fullName) resolves to \(Self.words(records)), which is not a site's address", remedy)
       }
       guard !records.addresses.isEmpty else {
         return .problem("\(name.fullName) leads to \(place), which has no address", "check last_resort")
@@ -117,7 +118,8 @@ extension SetupJudge {
     case .success(let records):
       return place(of: records, for: name).map { .ok("\(name.alias) resolves to \($0)") }
         ?? .note(
-          "\(name.alias) resolves to \(Self.words(records)), which is no site; that is right only behind a proxy")
+          "\(name.alias) resolves to \(Self.words(records)), which is not a site's address; that is correct only behind a proxy"
+        )
     }
   }
 
@@ -127,7 +129,8 @@ extension SetupJudge {
     switch found {
     case .success(let records) where records.contains { $0.type == .cname && $0.value == name.fullName }:
       guard let stale = staleServer(for: name) else { return .ok("\(name.alias) is a CNAME of \(name.fullName)") }
-      return .problem("\(stale) still has an address for \(name.alias)", "let it copy the zone from its primary")
+      return .problem(
+        "\(stale) still has an address for \(name.alias)", "let it transfer the DNS zone from its primary")
     case .success(let records):
       let target = records.values(.cname, of: name.alias).first ?? Self.words(records)
       return .problem("\(name.alias) leads to \(target), so it does not fail over", remedy)

@@ -25,7 +25,10 @@ package struct SetupJudge {
     switch facts.parent {
     case nil: return []
     case .failure(let fault):
-      return [.problem("cannot find the zone above \(dns.zone): \(fault)", "check dns.zone, or use --resolver ADDRESS")]
+      return [
+        .problem(
+          "cannot find the parent DNS zone of \(dns.zone): \(fault)", "check dns.zone, or use --resolver ADDRESS")
+      ]
     case .success(let parent):
       // Most hosts have several servers with the same data, and one finding serves for them all.
       var groups: [(finding: SetupFinding, servers: [String])] = []
@@ -67,7 +70,7 @@ package struct SetupJudge {
     return [
       .problem(
         "a name server of \(parent) " + (faults.first.map { "does not answer: \($0)" } ?? "has no address"),
-        "allow this machine to ask port 53 anywhere, or tell your DNS host")
+        "allow outgoing DNS queries from this machine to port 53 of any address, or tell your DNS host")
     ]
   }
 
@@ -76,7 +79,7 @@ package struct SetupJudge {
       return [
         .problem(
           "the host of \(parent) serves \(dns.zone) itself, so resolvers never ask the sites",
-          "delete the zone \(dns.zone) there, and paste the NS records into \(parent)")
+          "delete the DNS zone \(dns.zone) there, and paste the NS records into \(parent)")
       ]
     }
     let hosts = reply.authority.values(.ns, of: dns.zone)
@@ -88,7 +91,9 @@ package struct SetupJudge {
       ]
     }
     guard !hosts.isEmpty else {
-      return [.problem("\(parent) does not delegate \(dns.zone)", "paste the records above into the zone \(parent)")]
+      return [
+        .problem("\(parent) does not delegate \(dns.zone)", "paste the records above into the DNS zone \(parent)")
+      ]
     }
     var problems = differences(hosts: hosts, glue: reply.additional, in: parent)
     if signature?.answers.values(.ds, of: dns.zone).isEmpty == false {
@@ -116,7 +121,7 @@ package struct SetupJudge {
       problems.append(
         .problem(
           "\(parent) has \(found.isEmpty ? "no glue" : "the glue " + Self.list(found)) for \(host)",
-          "give \(host) exactly the addresses \(Self.list(site.addresses)) in the zone \(parent)"))
+          "give \(host) exactly the addresses \(Self.list(site.addresses)) in the DNS zone \(parent)"))
     }
     return problems
   }

@@ -40,7 +40,7 @@ package struct TSIGKey: Codable, Equatable, Sendable {
       throw DNSFault("the algorithm in \(path) is not supported (make a key with hmac-sha256 or hmac-sha512)")
     }
     guard DNSName.isValid(self.name) else {
-      throw DNSFault("the key's name in \(path) is no domain name (\(Self.remedy))")
+      throw DNSFault("the key's name in \(path) is not a domain name (\(Self.remedy))")
     }
     guard Self.isBase64(secret) else { throw DNSFault("the secret in \(path) is not base64 (copy the key again)") }
   }

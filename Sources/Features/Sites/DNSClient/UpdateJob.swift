@@ -37,19 +37,22 @@ package struct UpdateJob: Codable, Sendable {
   /// The reason not to send this job at all.
   package var fault: String? {
     let hosts = [name, zone] + records.values(.cname, of: name)
-    if let host = hosts.first(where: { !DNSName.isValid($0) }) { return "\(host.debugDescription) is no domain name" }
+    if let host = hosts.first(where: { !DNSName.isValid($0) }) {
+      return "\(host.debugDescription) is not a domain name"
+    }
     if records.isEmpty, target != nil { return "there is no address for \(name)" }
-    if !(0...Int(Int32.max)).contains(ttlSeconds) { return "\(ttlSeconds) s is no TTL" }
+    if !(0...Int(Int32.max)).contains(ttlSeconds) { return "\(ttlSeconds) s is not a valid TTL" }
     // A server would delete the addresses and then ignore the CNAME.
     guard case .host = target, name == zone else { return nil }
-    return "\(name) is the top of its zone and cannot be a CNAME (give last_resort as addresses)"
+    return "\(name) is the apex of its DNS zone and cannot be a CNAME (give last_resort as addresses)"
   }
 
   /// Nil if the server has confirmed the update.
   package func fault(of outcome: DNSOutcome) -> String? {
     let reply: DNSReply
     do { reply = try outcome.get() } catch {
-      return "no answer from \(server): \(error) (check dns.update.server, and that its TCP port is open to this node)"
+      return
+        "no response from \(server): \(error) (check dns.update.server, and that its TCP port is open to this node)"
     }
     let code = reply.signatureError == .noError ? reply.code : reply.signatureError
     if code != .noError { return "\(server) answers \(code): \(explanation(of: code))" }
@@ -77,9 +80,10 @@ package struct UpdateJob: Codable, Sendable {
     case .refused:
       "the key may not change \(name) (allow A, AAAA and CNAME in BIND's update-policy, or in Knot's acl)"
     case .notAuthoritative:
-      "it does not hold the zone \(zone), or the key may not update it (check the zone's name, and name its primary server)"
-    case .notInZone: "\(name) is not in the zone \(zone) (check the zone's name)"
-    case .notImplemented: "it takes no updates (name the zone's primary server, and turn updates on there)"
+      "it does not serve the DNS zone \(zone), or the key may not update it (check the zone's name, and name its primary server)"
+    case .notInZone: "\(name) is not in the DNS zone \(zone) (check the zone's name)"
+    case .notImplemented:
+      "it does not accept dynamic updates (name the DNS zone's primary server, and turn updates on there)"
     case .serverFailure: "it could not apply the update (see its log; it must be able to write the zone's journal)"
     default: "it did not apply the update (see its log)"
     }

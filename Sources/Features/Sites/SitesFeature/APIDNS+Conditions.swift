@@ -21,7 +21,8 @@ extension APIDNS {
       }
       guard name.state == .waiting else { continue }
       found.append(
-        Condition(.degraded, .nameWaiting, .name(name.name), "\(name.fullName) waits for an answer: \(name.reason)"))
+        Condition(
+          .degraded, .nameWaiting, .name(name.name), "\(name.fullName) is waiting for an active site: \(name.reason)"))
     }
     return found
   }

@@ -18,11 +18,14 @@ extension MetricsText {
     let pairs = dns.names.flatMap { name in
       name.candidates.map { (labels: [("name", name.name), ("site", $0.site)], candidate: $0) }
     }
-    each("site_fit", .gauge, "1 while the site is fit for the name.", pairs, \.labels) {
+    each("site_fit", .gauge, "1 while the site is healthy for the name.", pairs, \.labels) {
       $0.candidate.health == .fit ? 1 : 0
     }
-    each("site_active", .gauge, "1 while the site has the name.", pairs, \.labels) { $0.candidate.active ? 1 : 0 }
-    each("dns_name_served", .gauge, "1 while the answer is a fit site.", dns.names, { [("name", $0.name)] }) {
+    each("site_active", .gauge, "1 while the site is active for the name.", pairs, \.labels) {
+      $0.candidate.active ? 1 : 0
+    }
+    each("dns_name_served", .gauge, "1 while the name resolves to a healthy site.", dns.names, { [("name", $0.name)] })
+    {
       $0.state == .served ? 1 : 0
     }
     if let updates = dns.updates {
@@ -32,7 +35,7 @@ extension MetricsText {
     guard let figures = dns.figures else { return }
     let answers = figures.answers.sorted { $0.key < $1.key }
     each("dns_responses_total", .counter, "Responses of the name server.", answers, { [("code", $0.key)] }) { $0.value }
-    one("dns_limited_total", .counter, "Questions that the rate limit dropped or truncated.", [], "\(figures.limited)")
-    one("dns_ignored_total", .counter, "Packets that were no questions.", [], "\(figures.ignored)")
+    one("dns_limited_total", .counter, "Queries that the rate limit dropped or truncated.", [], "\(figures.limited)")
+    one("dns_ignored_total", .counter, "Packets that were not DNS queries.", [], "\(figures.ignored)")
   }
 }

@@ -94,7 +94,7 @@ final class SiteKeeper: AgentPart {
     guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
     failure.withLock { $0 = nil }
     let fail: @Sendable (any Error) -> Void = { [self] error in
-      let words = "the link to the other sites has ended: \(error); a reload starts it again"
+      let words = "the link to the other sites has stopped: \(error); a reload starts it again"
       events.record("warning", subject: "sites", cause: words, level: .warning)
       failure.withLock { $0 = words }
       shown = nil

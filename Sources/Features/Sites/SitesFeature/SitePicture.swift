@@ -44,9 +44,9 @@ struct SitePicture {
     if let digest = link.digest {
       // The low half covers the names, of which a witness has none.
       if (digest ^ plan.terms.digest) >> 32 != 0 {
-        shown.fault = "its file has other sites, or another zone, when_split, witness or dead_after"
+        shown.fault = "its configuration differs in sites, DNS zone, when_split, witness or dead_after"
       } else if digest != plan.terms.digest, !shown.isWitness, !plan.dns.isWitness {
-        shown.fault = "its file has other names, or another prefer, ttl, failback or last_resort for one"
+        shown.fault = "its configuration differs in the names, or in a name's prefer, ttl, failback or last_resort"
       }
     } else if link.presence == .silent {
       shown.fault =
@@ -72,14 +72,14 @@ struct SitePicture {
       let isHeard = standing.candidates.contains { $0.site == site && $0.presence.isHeard }
       shown.reason =
         !isHeard
-        ? "the third voter backs \(plan.name(of: site))"
-        : better.isEmpty ? "\(plan.name(of: site)) is preferred and fit" : better.joined(separator: "; ")
+        ? "the third voter votes for \(plan.name(of: site))"
+        : better.isEmpty ? "\(plan.name(of: site)) is preferred and healthy" : better.joined(separator: "; ")
     case .likely(let site):
       let doubted = standing.candidates.first { $0.report.isActive }.map { plan.name(of: $0.site) }
       shown.state = .served
-      shown.reason = doubted.map { "\($0) has missed signs of life" } ?? "\(plan.name(of: site)) is taking the name"
+      shown.reason = doubted.map { "\($0) has missed heartbeats" } ?? "\(plan.name(of: site)) is becoming active"
     case .noneFit:
-      (shown.state, shown.reason) = (name.lastResort == nil ? .allDown : .lastResort, "no site is fit: \(troubles)")
+      (shown.state, shown.reason) = (name.lastResort == nil ? .allDown : .lastResort, "no site is healthy: \(troubles)")
     case .waiting(let doubt): (shown.state, shown.reason) = (.waiting, words(doubt, troubles))
     case .unknown(let doubt): (shown.state, shown.reason) = (.unknown, words(doubt, troubles))
     }
@@ -90,12 +90,12 @@ struct SitePicture {
     switch doubt {
     case .noSpeaker:
       plan.speaker(in: fitness.view).map {
-        "\($0) speaks for this site, and does not answer on UDP port \(plan.dns.linkPort)"
+        "\($0) represents this site on the link, but does not respond on UDP port \(plan.dns.linkPort)"
       }
-        ?? "no node holds VIP \(plan.dns.vip ?? ""), so none speaks for this site"
-    case .outvoted: "this site hears no other voter"
+        ?? "no node holds VIP \(plan.dns.vip ?? ""), so no node represents this site on the link"
+    case .outvoted: "this site cannot reach any other voter"
     case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
-    case .suspect(let site): "\(plan.name(of: site)) has missed signs of life"
+    case .suspect(let site): "\(plan.name(of: site)) has missed heartbeats"
     case .lease: "no site has the votes of a majority yet"
     }
   }
@@ -111,11 +111,11 @@ struct SitePicture {
     case .fit: shown.health = .fit
     case .unknown:
       (shown.health, shown.cause) = (
-        .unknown, site.presence.isHeard ? "its checks have not finished" : "there is no news of it"
+        .unknown, site.presence.isHeard ? "its checks have not finished" : "it has not reported yet"
       )
     case .stopping: shown.cause = "its agent is stopping"
-    case .outvoted: shown.cause = "it hears no other voter"
-    case .excluded: shown.cause = "its file does not have this name"
+    case .outvoted: shown.cause = "it cannot reach any other voter"
+    case .excluded: shown.cause = "its configuration does not have this name"
     case .lacks(let place):
       shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
       if let own, own.health == site.report.health {
@@ -134,12 +134,14 @@ struct SitePicture {
 
   private static func words(_ candidate: APIDNS.Candidate) -> String {
     switch candidate.health {
-    case .silent: "\(candidate.site) is silent"
-    case .unfit: "\(candidate.site) is unfit (\(candidate.cause))"
+    case .silent: "\(candidate.site) is unreachable"
+    case .unfit: "\(candidate.site) is unhealthy (\(candidate.cause))"
     case .unknown: "the health of \(candidate.site) is not known (\(candidate.cause))"
     case .fit:
-      candidate.failbackMilliseconds.map { "\(candidate.site) is fit, and takes the name back in \(Elapsed.words($0))" }
-        ?? "\(candidate.site) is fit, and does not take the name back"
+      candidate.failbackMilliseconds.map {
+        "\(candidate.site) is healthy, and takes the name back in \(Elapsed.words($0))"
+      }
+        ?? "\(candidate.site) is healthy, but does not take the name back"
     }
   }
 }

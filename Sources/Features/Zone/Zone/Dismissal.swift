@@ -17,28 +17,29 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     switch self {
     case .invitationOver: "the invitation has expired (afloat invite on a core member makes a new one)"
     case .invitationRevoked: "the invitation was revoked (afloat invite on a core member makes a new one)"
-    case .full: "the zone has its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME makes room)"
+    case .full: "the zone has its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME frees a slot)"
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
     case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
     case .promoted(let name):
-      "\(name) now stands in cluster.members, so it is no server any more (run afloat forget \(name) on a core member)"
+      "\(name) is now listed in cluster.members, so it cannot also be a server (run afloat forget \(name) on a core member)"
     case .addressTaken(let address, let name):
       "\(address) is the address of server \(name) (each server needs its own, without NAT; afloat forget \(name) frees it)"
     case .addressOfCore(let address):
       "\(address) is the address of a core member or a VIP (a server needs its own, without NAT)"
     case .twin(let address):
-      "the machine at \(address) uses the same key (on the copy, run afloat leave --force and join under another name)"
+      "the machine at \(address) uses the same key (on the cloned machine, run afloat leave --force and join under another name)"
     case .heardElsewhere(let address):
-      "another core member has heard this server at \(address) (a server needs one source address towards the whole core; "
-        + "on a copy, run afloat leave --force and join under another name)"
+      "another core member has seen this server at \(address) (a server needs one source address towards all core members; "
+        + "on a cloned machine, run afloat leave --force and join under another name)"
     case .unknown:
-      "this server is not in the member's register (if that lasts, run afloat leave --force and join again)"
+      "this server is not in the member's registry (if this persists, run afloat leave --force and join again)"
     case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"
-    case .moved: "the register has another address for this server; this one counts once the other is silent"
+    case .moved:
+      "the registry has another address for this server; the new address is accepted once the old one is unreachable"
     case .tooFast: "this server asks for too many changes (20 at once, then one every 5 s)"
     case .tooManyJoins: "this address has joined too often (20 times at once, then once in 10 minutes)"
-    case .unsound: "this server's description of itself is too long or not printable"
+    case .unsound: "the details that this server reports about itself are too long or not printable"
     }
   }
 }

@@ -51,7 +51,7 @@ enum ZoneRoutes: AgentPart {
       guard let names = await membership.shown?.core.map(\.name) else {
         throw Refusal(.conflict, "this node has no cluster, so it has no servers (add cluster: to its configuration)")
       }
-      throw Refusal(.conflict, "a server speaks for itself only: run this on a core member (\(names.shortList))")
+      throw Refusal(.conflict, "a server can only manage itself: run this on a core member (\(names.shortList))")
     }
   }
 
@@ -61,7 +61,7 @@ enum ZoneRoutes: AgentPart {
     case .core(let orders, _):
       throw Refusal(
         .notFound,
-        "\(orders.core.plan.node) is a core member: it comes and goes by cluster.members of the configuration")
+        "\(orders.core.plan.node) is a core member: add or remove it in cluster.members of the configuration")
     }
   }
 

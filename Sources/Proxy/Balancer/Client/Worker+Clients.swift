@@ -354,7 +354,7 @@ extension Worker {
     case .leaveQueue:
       client.pointee.keepsAlive = false
       client.pointee.exchange.notes.ending = .leftQueue
-      answer(index, client, status: 503, "the client ended its direction while it waited for a server")
+      answer(index, client, status: 503, "the client half-closed its connection while it waited for a server")
     case .shortenDeadline: timers.set(index, min(timers.deadline(index), tick &+ Self.patienceAfterClientEnded))
     }
   }

@@ -86,7 +86,8 @@ struct DataPlane {
     return (
       seeds,
       possible < wanted
-        ? "each thread has descriptors for \(possible) connections, fewer than the limits of the listeners allow" : nil
+        ? "each thread has file descriptors for \(possible) connections, fewer than the limits of the listeners allow"
+        : nil
     )
   }
 
@@ -98,7 +99,7 @@ struct DataPlane {
     do throws(BalancerFault) {
       guard owners.count <= Self.maximumOutstanding else {
         throw BalancerFault(
-          "a thread of the balancer has not taken over the last \(Self.maximumOutstanding) configurations")
+          "a thread of the balancer has not applied the last \(Self.maximumOutstanding) configurations")
       }
       let (swaps, changes) = try prepare(next, opened: opened, sockets: sockets, registry: &registry, now: now)
       for (mailbox, swap) in zip(mailboxes, swaps) { mailbox.post(.swap(swap)) }
@@ -152,7 +153,7 @@ struct DataPlane {
     let threads = mailboxes.count
     guard max(1, next.threads) == threads else { throw BalancerFault("the number of threads cannot change") }
     guard sockets.count == opened.count * threads else {
-      throw BalancerFault("\(opened.count * threads) listening sockets were due, \(sockets.count) have come")
+      throw BalancerFault("\(opened.count * threads) listening sockets were expected, but \(sockets.count) arrived")
     }
     let known = Set(binds.compactMap { $0 } + opened)
     for endpoint in next.listeners.flatMap(\.bind) where !known.contains(endpoint) {

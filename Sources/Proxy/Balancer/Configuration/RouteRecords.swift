@@ -101,7 +101,8 @@ struct RouteBuilder {
       record.pool = pool
     case .redirect(let to, let status):
       guard let parts = RedirectPart.parts(to) else {
-        throw BalancerFault("route \(route.name) of listener \(listener) redirects to \(to), which is no address")
+        throw BalancerFault(
+          "route \(route.name) of listener \(listener) redirects to \(to), which is not a valid redirect target")
       }
       let head = memory.text("\(PreparedAnswer.statusLine(status))Content-Length: 0\r\nLocation: ")
       record.action = .redirect(head: head, RedirectTarget(parts: memory.keep(parts.map(part))))

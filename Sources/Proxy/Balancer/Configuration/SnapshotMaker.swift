@@ -114,7 +114,7 @@ struct SnapshotMaker {
   ) throws(BalancerFault) -> Int {
     guard case .pool(let name) = pool.whenAllDown else { return -1 }
     guard let place = configuration.pools.firstIndex(where: { $0.name == name }) else {
-      throw BalancerFault("pool \(pool.name) names the pool \(name) to stand in, which does not exist")
+      throw BalancerFault("pool \(pool.name) names the fallback pool \(name), which does not exist")
     }
     return slots[place]
   }

@@ -32,9 +32,9 @@ enum ServerFailure: UInt8 {
     case .handshake: "a failed TLS handshake"
     case .preface: "no HTTP/2"
     case .closed: "connection lost"
-    case .malformed: "a malformed answer"
-    case .timedOut: "no answer in time"
-    case .unavailable: "an answer of 502, 503 or 504"
+    case .malformed: "a malformed response"
+    case .timedOut: "no response in time"
+    case .unavailable: "a response with status 502, 503 or 504"
     }
   }
 }
@@ -89,9 +89,9 @@ extension Worker {
     case .connect, .refused, .handshake, .preface: connectFailed(place, client, server, failure)
     case .closed where client.pointee.exchange.answerHasBegun:
       client.pointee.exchange.notes.ending = .serverClosed
-      answer(place, client, status: 502, "the server closed its connection within the head of its answer")
+      answer(place, client, status: 502, "the server closed its connection in the middle of its response headers")
     case .closed: lostConnection(place, client, server, wasReused: wasReused)
-    case .malformed: answer(place, client, status: 502, "the server's answer is malformed")
+    case .malformed: answer(place, client, status: 502, "the server's response is malformed")
     case .timedOut: timedOut(place, client, server)
     case .unavailable: preconditionFailure("such an answer is passed on, or another server is asked")
     }
@@ -149,7 +149,7 @@ extension Worker {
     let isOwn = belongs(client, to: server, snapshot.servers[server].pool)
     if retried(place, client, server, after: .connectionLost(wasReused: wasReused, isOwnServer: isOwn)) { return }
     client.pointee.exchange.notes.ending = .serverClosed
-    answer(place, client, status: 502, "the server closed its connection before it answered")
+    answer(place, client, status: 502, "the server closed its connection before it responded")
   }
 
   func decideRetry(_ event: RetryState.Event, _ client: Client, _ pool: PoolSlot) -> RetryState.Action {
@@ -206,7 +206,7 @@ extension Worker {
 
   private mutating func timedOut(_ place: ClientIndex, _ client: Client, _ server: ServerSlot) {
     if retried(place, client, server, after: .timedOut) { return }
-    answer(place, client, status: 504, "the server did not answer in time")
+    answer(place, client, status: 504, "the server did not respond in time")
   }
 
   /// The server has answered with a status that another server may be asked after. True: another has been asked, and the

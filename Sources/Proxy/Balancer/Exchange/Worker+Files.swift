@@ -43,7 +43,7 @@ extension Worker {
       return
     }
     if openFileCount >= Self.largestOpenFileCount {
-      answerFile(index, client, status: 503, "this node sends as many files as it can")
+      answerFile(index, client, status: 503, "this node has reached its limit of concurrent file transfers")
       return
     }
     let raw = ServedFile.open(folder.root.baseAddress!, relative.baseAddress!)

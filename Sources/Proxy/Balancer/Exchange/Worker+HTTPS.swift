@@ -39,7 +39,7 @@ extension Worker {
       if cameByHTTPS(client, head) || !shared.vault.isReady(tls.pointee.listener, for: hostName(head)) { return false }
     }
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea), !head.flags.contains(.asteriskForm) else {
-      refuse(index, client, head, count, status: 400, "the path has no clear meaning")
+      refuse(index, client, head, count, status: 400, "the path is ambiguous")
       return true
     }
     // Health checks of DNS hosts take a redirect for a success.

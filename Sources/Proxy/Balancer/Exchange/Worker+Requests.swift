@@ -228,7 +228,7 @@ extension Worker {
   private mutating func answerHere(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
     holdRest(client, head, count)
     if head.method != .options {
-      answer(index, client, status: 501, "TRACE is not answered here")
+      answer(index, client, status: 501, "TRACE is not supported")
       return true
     }
     let closes = !client.pointee.keepsAlive || !head.framing.isNone || mustClose(client)

@@ -11,7 +11,7 @@ extension Worker {
   @inline(never)
   mutating func answeredByRoute(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea) else {
-      refuse(index, client, head, count, status: 400, "the path has no clear meaning")
+      refuse(index, client, head, count, status: 400, "the path is ambiguous")
       return true
     }
     let host = TargetHost(head, of: receiveStart)
@@ -48,7 +48,7 @@ extension Worker {
     if mayBeCoalesced(client, head) {
       refuseMisdirected(index, client, head, count)
     } else {
-      refuse(index, client, head, count, status: 404, "no route of this listener takes this request")
+      refuse(index, client, head, count, status: 404, "no route of this listener matches this request")
     }
     return true
   }
@@ -87,7 +87,7 @@ extension Worker {
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     guard case .respond = routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action
     else { return false }
-    refuse(index, client, head, count, status: 400, "the path has no clear meaning")
+    refuse(index, client, head, count, status: 400, "the path is ambiguous")
     return true
   }
 

@@ -27,8 +27,8 @@ struct AnswerJudge {
           limits: Worker.serverHeadLimits, scratch: memory.scratch)
       }
       switch result {
-      case .incomplete: return ended ? .failure("the connection was closed before an answer") : nil
-      case .fault(let fault): return .failure("the answer is malformed: \(fault.words)")
+      case .incomplete: return ended ? .failure("the connection was closed before a response") : nil
+      case .fault(let fault): return .failure("the response is malformed: \(fault.words)")
       case .complete: start += Int(head.byteCount)
       }
     } while head.isInterim
@@ -44,7 +44,7 @@ struct AnswerJudge {
         ?? .success("SERVING in \(took)")
     }
     if let text = expected.bodyContains, !HealthProbe.contains(body, Array(text.utf8)) {
-      return isWhole ? .failure("status \(status), but the body does not hold \"\(text)\"") : nil
+      return isWhole ? .failure("status \(status), but the body does not contain \"\(text)\"") : nil
     }
     if let pattern, let text = expected.bodyPattern {
       // A part of the body may match where the whole does not. Of a longer one the beginning has to do.

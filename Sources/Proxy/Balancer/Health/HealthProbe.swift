@@ -172,12 +172,12 @@ struct HealthProbe {
   private mutating func start(_ path: String, _ now: Instant) -> CheckOutcome? {
     if let killed, !killed.run.isOver {
       if Clock.monotonic - killed.at < Self.patience { return .notMade(nil) }
-      return .failure("script \(path) was killed and has not ended, it hangs in the kernel")
+      return .failure("script \(path) was killed but has not exited: it hangs in the kernel")
     }
     killed = nil
     if scripts.isStuck {
       let count = ScriptRuns.largestHangingCount
-      return .notMade("\(count) scripts were killed and have not ended, they hang in the kernel")
+      return .notMade("\(count) scripts were killed but have not exited: they hang in the kernel")
     }
     do throws(SystemError) {
       run = try scripts.start(path, environment: environment)
@@ -229,13 +229,13 @@ struct HealthProbe {
   /// The deadline has passed.
   func timedOut() -> CheckOutcome {
     if case .script(let path) = kind {
-      return .failure("script \(path) did not end within \(Self.words(timeout))\(run?.words ?? "")")
+      return .failure("script \(path) did not finish within \(Self.words(timeout))\(run?.words ?? "")")
     }
     if isConnected, session?.isEstablished == false {
       return .silence("no TLS handshake within \(Self.words(timeout))")
     }
     return .silence(
-      "\(isConnected ? "no answer" : "no connection") within \(Self.words(timeout))\(isConnected ? stepWords : "")")
+      "\(isConnected ? "no response" : "no connection") within \(Self.words(timeout))\(isConnected ? stepWords : "")")
   }
 
   /// The socket is ready for something, or the script has ended; an outcome once there is one.
@@ -334,7 +334,7 @@ struct HealthProbe {
       }
       if hasEnded || received.count >= Self.largestAnswerByteCount { break }
     }
-    return .failure("the answer is incomplete or too long")
+    return .failure("the response is incomplete or too long")
   }
 
   private var expected: [UInt8] {
@@ -358,7 +358,7 @@ struct HealthProbe {
 
   private func judge(_ ended: Bool, _ now: Instant) -> CheckOutcome? {
     if Self.contains(received[...], expected) { return .success("answered in \(Self.words(now - started))") }
-    return ended ? .failure("the answer does not hold what is expected\(stepWords)") : nil
+    return ended ? .failure("the response does not contain the expected data\(stepWords)") : nil
   }
 
   static func contains(_ bytes: ArraySlice<UInt8>, _ part: [UInt8]) -> Bool { end(of: part, in: bytes) != nil }

@@ -107,12 +107,15 @@ extension RegisteredServer {
 
   /// Of the last check, and of live traffic while that keeps it out; in words.
   func condition(now: Instant, isLastResort: Bool = false) -> String {
-    if isSilent { return "its agent is silent" }
+    if isSilent { return "its agent is unreachable" }
     if !configuration.hasAddress {
       return lookUpFailure.isEmpty ? "\(configuration.hostName ?? "its name") is being looked up" : lookUpFailure
     }
-    var lastCheck = health.lastCheck + (lookUpFailure.isEmpty ? "" : " (\(lookUpFailure); the last one is kept)")
-    if !succession.isEmpty { lastCheck += " (\(succession); this one is used until that works)" }
+    var lastCheck =
+      health.lastCheck + (lookUpFailure.isEmpty ? "" : " (\(lookUpFailure); the last known address is kept)")
+    if !succession.isEmpty {
+      lastCheck += " (\(succession); the old address is used until the new one passes its check)"
+    }
     guard let until = passive?.ejectedUntil else { return lastCheck }
     let left = max(1, (until - now).nanoseconds / 1_000_000_000)
     let use = isLastResort ? "in use as the last resort, " : ""

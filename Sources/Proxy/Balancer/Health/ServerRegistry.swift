@@ -93,7 +93,7 @@ struct ServerRegistry {
         if known.availability != before {
           // An ejected or unchecked one may have become the last resort, or have ceased to be.
           let isTold = !known.isEjected && known.state != stateBefore
-          changes.append(ServerChange(index: slot, cause: "it is not checked any more", isTold: isTold))
+          changes.append(ServerChange(index: slot, cause: "it is no longer checked", isTold: isTold))
         }
       }
     }
@@ -217,7 +217,7 @@ struct ServerRegistry {
       try servers[index]?.watch(poller, token)
       return nil
     } catch {
-      return finish(index, .notMade("the check cannot be watched: \(error.cause)"), now)
+      return finish(index, .notMade("cannot wait for the check's result: \(error.cause)"), now)
     }
   }
 
@@ -264,7 +264,7 @@ struct ServerRegistry {
     guard let change = servers[index]?.health.handle(outcome, now: now) else {
       // Who waits for it may have somewhere to go by now.
       guard case .silence = outcome, isGone(index) else { return nil }
-      return ServerChange(index: index, cause: "it stays silent", isTold: false)
+      return ServerChange(index: index, cause: "it is still unreachable", isTold: false)
     }
     // Checks that have seen it go down and come back know more than the failures before that.
     if change.verdict == .up { _ = servers[index]?.passive?.recover() }
@@ -332,7 +332,8 @@ struct ServerRegistry {
         servers[index]?.isSilent = isSilent
         changes.append(
           ServerChange(
-            index: index, cause: isSilent ? "its agent is silent" : "its agent reports again", isTold: wanted == .ready)
+            index: index, cause: isSilent ? "its agent is unreachable" : "its agent reports again",
+            isTold: wanted == .ready)
         )
       }
       if server.administration == wanted { continue }

@@ -44,12 +44,12 @@ extension ServerRegistry {
     let since = min(turns.waitingSince ?? .distantFuture, trials.since)
     let count = turns.count + trials.count
     guard count > 0, now - since >= Self.longWait else { return nil }
-    return "checks by script are late: \(ScriptRuns.largestCount) run at once, and \(count) wait for their turn"
+    return "script checks are delayed: \(ScriptRuns.largestCount) run at once, and \(count) wait for their turn"
   }
 
   private func lack(_ now: Instant) -> String? {
     guard let shortage, now - shortage.at < Self.shortageSpan else { return nil }
-    return "checks are put off, this node lacks something for them: \(shortage.words)"
+    return "health checks are postponed because this node lacks resources: \(shortage.words)"
   }
 
   private func holds(_ now: Instant) -> [String] {
@@ -58,12 +58,12 @@ extension ServerRegistry {
     let few = late.prefix(Self.mostHolds).compactMap { key, trial -> String? in
       guard let server = servers[trial.slot] else { return nil }
       let address = server.configuration.endpoint.address
-      return "\(key.pool)/\(key.server) is used at \(address), which it has left: \(server.succession)"
+      return "\(key.pool)/\(key.server) is still used at its old address \(address): \(server.succession)"
     }
     let rest = late.count - Self.mostHolds
     let pools = heldPools.filter { now - $0.value >= Self.longHold }.keys.sorted().map {
-      "pool \($0) keeps addresses that its name has no more: no server at those that it has takes clients"
+      "pool \($0) keeps addresses that its DNS name no longer lists: no server at the new addresses is available"
     }
-    return few + (rest > 0 ? ["\(rest) more servers are used at addresses that they have left"] : []) + pools
+    return few + (rest > 0 ? ["\(rest) more servers are still used at their old addresses"] : []) + pools
   }
 }

@@ -15,6 +15,6 @@ struct LogLosses {
     self.dropped = dropped
     guard let lastLoss, now - lastLoss < Self.memory else { return nil }
     return "\(dropped) lines of the access log are lost: "
-      + "where it goes is slower than the requests, or cannot be written"
+      + "its destination is too slow for the request rate, or cannot be written"
   }
 }

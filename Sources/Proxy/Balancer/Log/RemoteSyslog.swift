@@ -33,6 +33,6 @@ struct RemoteSyslog {
   }
 
   func failure(now: Instant) -> String? {
-    fault ?? refusedAt.flatMap { now < $0 + Self.renewal ? "\(host) does not take datagrams on UDP port \(port)" : nil }
+    fault ?? refusedAt.flatMap { now < $0 + Self.renewal ? "\(host) refuses datagrams on UDP port \(port)" : nil }
   }
 }

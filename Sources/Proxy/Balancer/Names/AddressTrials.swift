@@ -111,7 +111,7 @@ extension ServerRegistry {
       let token = EventToken(.server, index: Self.trialIndex, generation: generation)
       try trials[key]?.server.watch(poller, token)
     } catch {
-      finishTrial(key, .notMade("the check cannot be watched: \(error.cause)"), now)
+      finishTrial(key, .notMade("cannot wait for the check's result: \(error.cause)"), now)
     }
   }
 
@@ -136,7 +136,7 @@ extension ServerRegistry {
     guard let (slot, trial) = trials[key].map({ ($0.slot, $0.server) }) else { return }
     let last = trial.health.lastCheck.isEmpty ? "not checked yet" : trial.health.lastCheck
     servers[slot]?.succession =
-      "\(trial.configuration.hostName ?? key.server) is \(trial.configuration.endpoint.address) now: \(last)"
+      "\(trial.configuration.hostName ?? key.server) now resolves to \(trial.configuration.endpoint.address): \(last)"
   }
 
   /// Nobody has looked at the trials for that long.

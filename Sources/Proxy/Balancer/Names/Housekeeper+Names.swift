@@ -80,7 +80,7 @@ extension Housekeeper {
         guard let old = before.servers[ServerKey(pool: pool.name, server: server.name)],
           server.endpoint.address != old, let known = registry.servers[slot], known.health.verdict == .up
         else { continue }
-        let cause = "\(server.endpoint.address) is used from now on, and \(old) no more: \(known.health.lastCheck)"
+        let cause = "\(server.endpoint.address) is now used instead of \(old): \(known.health.lastCheck)"
         changes.append(ServerChange(index: slot, cause: cause))
       }
     }
@@ -104,7 +104,7 @@ extension Housekeeper {
       for server in gone {
         report(
           .serverChanged(
-            pool: pool.name, server: server, state: .down, cause: "it is no address of \(name) any more"))
+            pool: pool.name, server: server, state: .down, cause: "it is no longer an address of \(name)"))
       }
     }
   }

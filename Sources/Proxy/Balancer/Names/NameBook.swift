@@ -96,7 +96,7 @@ struct NameBook {
       entries[name]?.all = addresses
       entries[name]?.failure = ""
       if address == before.address { return nil }
-      return "\(name) is \(address)" + (before.address.map { " now, it was \($0)" } ?? "")
+      return "\(name) resolves to \(address)" + (before.address.map { " now, instead of \($0)" } ?? "")
     case .failure(let fault):
       entries[name]?.failure = "\(name): no address: \(fault.words)"
       return before.address == nil && before.failure.isEmpty ? entries[name]?.failure : nil

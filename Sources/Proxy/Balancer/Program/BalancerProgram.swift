@@ -73,10 +73,10 @@ package enum BalancerProgram {
       case .names(let orders): adjustments.names = orders
       case .start(let configuration):
         return (configuration, adjustments, sockets)
-      default: throw BalancerFault("the agent's first message does not say how to start")
+      default: throw BalancerFault("the agent's first message is not a start command")
       }
     }
-    throw BalancerFault("the control socket does not block")
+    throw BalancerFault("the control socket is unexpectedly non-blocking")
   }
 
   private static func startWorker(_ seed: WorkerSeed) throws(SystemError) {

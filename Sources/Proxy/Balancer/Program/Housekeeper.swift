@@ -239,7 +239,7 @@ struct Housekeeper: ~Copyable {
       nextStatus = now
       return true
     } catch {
-      report(.failed("what operators asked for is not in force: \(error)"))
+      report(.failed("cannot apply the operators' overrides: \(error)"))
       return false
     }
   }
@@ -300,7 +300,7 @@ struct Housekeeper: ~Copyable {
     if let worker = watch.stuckWorker(
       now: now, turns: { ended.contains($0) ? nil : counters[$0].turns.pointee.current })
     {
-      throw BalancerFault("worker \(worker) has not come back to its connections for ten seconds")
+      throw BalancerFault("worker \(worker) has been stalled for ten seconds")
     }
   }
 

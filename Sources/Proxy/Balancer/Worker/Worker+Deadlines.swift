@@ -111,7 +111,7 @@ extension Worker {
         beginExchange(client)
         noteCutOffHead(client)
         counters.listeners[Int(client.pointee.listener)].refused.increase()
-        answer(index, client, status: 408, "the request's head did not come in time")
+        answer(index, client, status: 408, "the request's headers did not arrive in time")
       } else {
         closeClient(index, client, abortively: false)
       }
@@ -173,7 +173,7 @@ extension Worker {
       if client.pointee.exchange.headIsSent {
         cutOff(index, client)
       } else {
-        answer(index, client, status: 408, "the request's body did not come in time")
+        answer(index, client, status: 408, "the request's body did not arrive in time")
       }
       return
     }

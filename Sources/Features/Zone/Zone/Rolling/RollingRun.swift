@@ -173,14 +173,14 @@ package struct RollingRun: Sendable {
   private mutating func actIfDrained(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     if record.targets[index].action == .succeeded { return enter(.returning, index, now) }
     switch sight.drain {
-    case .absent: enter(.failed, index, now, cause: "somebody lifted its drain")
+    case .absent: enter(.failed, index, now, cause: "somebody undrained it")
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .ours:
       if let blocker = sight.blocker { return wait(index, "it was not drained", blocker, now) }
       if record.reboots {
         // The boot id of a silent machine may be that of its former life.
         guard sight.heardAt != nil, let boot = sight.boot else {
-          return wait(index, "it could not be rebooted", "its agent is not heard", now)
+          return wait(index, "it could not be rebooted", "its agent is unreachable", now)
         }
         record.targets[index].boot = boot
       }
@@ -192,10 +192,10 @@ package struct RollingRun: Sendable {
 
   private mutating func awaitHealth(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     if sight.drain == .absent {
-      return enter(.failed, index, now, cause: "somebody lifted its drain before it was back")
+      return enter(.failed, index, now, cause: "somebody undrained it before it was back")
     }
     let isInOldLife = record.targets[index].action != .succeeded
-    let unchanged = sight.heardAt == nil ? "its agent is not heard" : "it has not rebooted"
+    let unchanged = sight.heardAt == nil ? "its agent is unreachable" : "it has not rebooted"
     if let lack = isInOldLife ? unchanged : sight.lack(after: watches[index].rebootedAt ?? watches[index].since) {
       watches[index].healthySince = nil
       return wait(index, "it did not come back", lack, now)
@@ -214,25 +214,25 @@ package struct RollingRun: Sendable {
         return wait(index, "it did not come back", lack, now)
       }
       insist(on: .undrain, index, now)
-    case .foreign(let author): enter(.done, index, now, cause: "it keeps the drain of \(author)")
+    case .foreign(let author): enter(.done, index, now, cause: "it stays drained by \(author)")
     case .absent:
-      if let cause = sight.idleCause { return wait(index, "it took no clients", cause, now) }
+      if let cause = sight.idleCause { return wait(index, "it did not return to service", cause, now) }
       let isUnknown = record.targets[index].isResultUnknown == true
-      enter(.done, index, now, cause: isUnknown ? "its agent ended during the command, so the result is unknown" : nil)
+      enter(.done, index, now, cause: isUnknown ? "its agent exited during the command, so the result is unknown" : nil)
     }
   }
 
   // MARK: Transitions
 
   private mutating func skip(_ index: Int, drainedBy author: String, _ now: Instant) {
-    enter(.skipped, index, now, cause: "it has a drain of \(author)")
+    enter(.skipped, index, now, cause: "it is already drained by \(author)")
   }
 
   /// Repeats a refused job until the phase's time is over.
   private mutating func insist(on job: Job, _ index: Int, _ now: Instant) {
     if let retryAt = watches[index].retryAt {
-      let failure = job == .drain ? "its drain was not admitted" : "it was not undrained"
-      wait(index, failure, watches[index].obstacle ?? "the order had no effect", now)
+      let failure = job == .drain ? "its drain was not accepted" : "it was not undrained"
+      wait(index, failure, watches[index].obstacle ?? "the request had no effect", now)
       guard now >= retryAt, record.targets[index].phase != .failed else { return }
     }
     begin(job, index)

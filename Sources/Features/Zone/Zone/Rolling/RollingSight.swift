@@ -30,7 +30,8 @@ package struct RollingSight: Sendable {
 
   /// Nil if it is healthy. Only signs of life from after `moment` count.
   func lack(after moment: Instant) -> String? {
-    guard let heardAt, heardAt > moment else { return "its agent is not heard" }
-    return ailment ?? checks.first { $0.passedAt ?? moment <= moment }.map { "no check has passed of \($0.name)" }
+    guard let heardAt, heardAt > moment else { return "its agent is unreachable" }
+    return ailment
+      ?? checks.first { $0.passedAt ?? moment <= moment }.map { "waiting for the health check of \($0.name)" }
   }
 }

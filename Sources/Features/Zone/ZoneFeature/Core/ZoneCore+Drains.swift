@@ -48,7 +48,7 @@ extension ZoneCore {
     let count = plan.cluster.members.count { $0.role != .observer }
     let unheard = unheardMembers.filter { $0.role != .observer }.map(\.name.text)
     guard count >= 3, 2 * unheard.count >= count else { return nil }
-    return "\(plan.node) does not hear \(unheard.shortList), which may go on sending it clients"
+    return "\(plan.node) cannot reach \(unheard.shortList), which may go on sending it clients"
   }
 
   /// Nil if the drain is admitted.
@@ -56,13 +56,13 @@ extension ZoneCore {
     if let isolation {
       let remedy =
         origin == node
-        ? "this server reaches no member of a majority; a core member can override"
-        : "ask a member of the majority, or override"
+        ? "this server cannot reach any member on the majority side; a core member can override"
+        : "run this on a member on the majority side, or override"
       return Refusal(ofDrain: node, isolation, advice: "\(remedy) with \(Refusal.drainOverride)")
     }
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
       return Refusal(
-        ofDrain: node, "\(older) runs a version without zones, and would go on sending it clients",
+        ofDrain: node, "\(older) runs a version without zone support, and would go on sending it clients",
         advice: "upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain")
     }
     let core = zone.plan.reserved.names

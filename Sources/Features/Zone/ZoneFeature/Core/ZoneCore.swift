@@ -59,7 +59,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
       guard plan.cluster.members.contains(where: { $0.name.text == name }) else {
         throw Refusal(.notFound, "there is no server \(name) (afloat members --all lists them)")
       }
-      throw Refusal(.conflict, "\(name) is a core member: it stands in cluster.members of the configuration")
+      throw Refusal(.conflict, "\(name) is a core member: it is listed in cluster.members of the configuration")
     }
   }
 
@@ -148,7 +148,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     sources.conditions.append(
       Condition(
         .degraded, .serversUnreachable, .zone,
-        "\(summary.silent) of \(summary.total) servers \(summary.silent == 1 ? "is" : "are") silent: \(list)",
+        "\(summary.silent) of \(summary.total) servers \(summary.silent == 1 ? "is" : "are") unreachable: \(list)",
         nodes: names))
   }
 }

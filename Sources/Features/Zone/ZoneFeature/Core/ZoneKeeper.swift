@@ -129,7 +129,9 @@ final class ZoneKeeper: Sendable {
           lines.append("servers cannot reach this member: \(fault) (see cluster.zone_port)")
         }
         if shared.desk.roster.mostAreSilent {
-          lines.append("most servers fell silent together, so the fault may be here: pools without checks keep them")
+          lines.append(
+            "most servers became unreachable at once, so the problem may be on this member; pools without checks keep using them"
+          )
         }
         return lines
       }
@@ -142,7 +144,7 @@ final class ZoneKeeper: Sendable {
       .sorted()
     return names.isEmpty
       ? nil
-      : "these servers need an earlier key of the cluster: \(names.shortList) (list it in cluster.key until they have connected)"
+      : "these servers still need an earlier cluster key: \(names.shortList) (list it in cluster.key until they have connected)"
   }
 
   // MARK: Changing
@@ -215,15 +217,16 @@ final class ZoneKeeper: Sendable {
       return
         "at \(record?.address.value?.description ?? "no address"), \(labels.isEmpty ? "without labels" : "labelled \(labels)")"
     case .moved: return "its address is now \(record?.address.value?.description ?? "unknown")"
-    case .left: return "its key is void"
-    case .silent: return "its reports do not arrive"
-    case .back: return "its reports arrive again"
+    case .left: return "its key is revoked"
+    case .silent: return "it has stopped reporting"
+    case .back: return "it is reporting again"
     }
   }
 
   private static func twinWords(_ name: NodeName, _ address: IPAddress) -> String {
-    "a second machine, at \(address), shows the key of \(name) and is refused (run afloat leave --force there; "
-      + "if the key was stolen, afloat forget \(name); if both are one machine, give it one source address towards the whole core)"
+    "a second machine, at \(address), presents the key of \(name) and is refused (run afloat leave --force there; "
+      + "if the key was stolen, afloat forget \(name); "
+      + "if both are one machine, give it one source address towards all core members)"
   }
 
   // MARK: The thread

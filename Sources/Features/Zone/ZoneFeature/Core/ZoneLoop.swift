@@ -106,7 +106,7 @@ final class ZoneLoop {
     case .dismiss(let id, let why): if let line = lines[id.number], !line.isEnding { dismiss(line, why) }
     case .reboot(let id, let answer):
       guard let line = lines[id.number] else {
-        answer.yield("its connection has just ended")
+        answer.yield("its connection has just closed")
         break
       }
       line.reboot = answer

@@ -26,7 +26,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
   func invite(_ request: APIInviteRequest) async throws -> APIInviteAnswer {
     let valid = request.validMilliseconds ?? 3_600_000
     guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
-      throw Refusal(.invalid, "an invitation lasts from a second to a year")
+      throw Refusal(.invalid, "an invitation must be valid for between 1 second and 1 year")
     }
     let labels = try Self.checked(request.labels)
     var part = RegisterPart()
@@ -38,13 +38,13 @@ actor ZoneOrders: AgentPart, ClusterReading {
       round: part.round, end: end, nonce: Hexadecimal.text(SecureRandom.bytes(6)), labels: labels)
     var warnings = Self.words(await core.record(part)())
     warnings += core.membersWithoutZone.map {
-      "\($0) runs a version without zones: it hears no server, and follows no server's drain"
+      "\($0) runs a version without zone support: it ignores joined servers and their drains"
     }
     let ends = APITime(unixNanoseconds: end * 1_000_000_000)
     controls.record(
       "zone_invited", subject: labels.isEmpty ? "zone" : labels.joined(separator: ","),
       cause:
-        "until \(ends), by \(request.by ?? "an operator")\(request.revoke == true ? "; earlier invitations are void" : "")"
+        "until \(ends), by \(request.by ?? "an operator")\(request.revoke == true ? "; earlier invitations are revoked" : "")"
     )
     // This member is known to be up, so it comes first.
     let core = zone.plan.core.sorted { $0.name == plan.node && $1.name != plan.node }.map(\.endpoint)
@@ -70,7 +70,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
     var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
     warnings += emptiedPools(by: before) + Self.words(missing)
     if missing.contains(where: { $0.fault == nil }) {
-      warnings.append("a later change of these servers' labels on such a member replaces this one")
+      warnings.append("if these servers' labels are changed on an unreachable member, that change replaces this one")
     }
     return APIZoneAnswer(names: records.map(\.name.text), warnings: warnings)
   }
@@ -116,8 +116,9 @@ actor ZoneOrders: AgentPart, ClusterReading {
     _ = await cluster.overrides.spread(intents.part(of: try entries.map { try .server($0.server, of: $0.pool) }))
     return entries.map { entry in
       let name = "\(entry.pool)/\(entry.server)"
-      controls.record("server_ordered", subject: name, cause: "maint, since its machine has left the zone with a drain")
-      return "\(name) stands in the file, and stays out of its pool until afloat server \(name) ready"
+      controls.record("server_ordered", subject: name, cause: "maint, since its machine left the zone while drained")
+      return
+        "\(name) is listed in the configuration file, and stays out of its pool until you run afloat server \(name) ready"
     }
   }
 
@@ -136,7 +137,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
       case .drain(var request):
         guard request.node == nil, request.force != true else {
           throw Refusal(
-            .conflict, "a server can only drain itself, and only within the rules (run this on a core member)")
+            .conflict, "a server can only drain itself, and not with --force (run this on a core member)")
         }
         request.node = name.text
         request.by = Self.user(request.by)
@@ -145,7 +146,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
         var answer = try await drains.undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name)
         if core.isolation != nil {
           let unheard = core.unheardMembers.map(\.name.text).shortList
-          answer.unwritten.append("warning: \(plan.node) does not hear \(unheard), where \(name) may still be drained")
+          answer.unwritten.append("warning: \(plan.node) cannot reach \(unheard), where \(name) may still be drained")
         }
         return .undrained(answer: answer)
       case .leave:
@@ -175,7 +176,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
         .invalid, "\"\(bad)\" cannot be a label (1 to 63 letters, digits and - _ . are allowed, as in app or rack-4)")
     }
     guard !labels.contains(ZoneTerms.coreLabel) else {
-      throw Refusal(.invalid, "the label \(ZoneTerms.coreLabel) stands for the members of the file")
+      throw Refusal(.invalid, "the label \(ZoneTerms.coreLabel) is reserved for the members in cluster.members")
     }
     guard labels.count <= ServerRecord.maximumLabelCount,
       labels.joined().utf8.count <= ServerRecord.maximumLabelByteCount
@@ -190,8 +191,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
 
   private static func words(_ missing: [Unconfirmed]) -> [String] {
     missing.map { one in
-      one.fault.map { "\(one.node) has it in memory only: \($0)" }
-        ?? "\(one.node) was not reached, and learns of it when it is"
+      one.fault.map { "\(one.node) has the change in memory only: \($0)" }
+        ?? "\(one.node) is unreachable, and gets the change when it reconnects"
     }
   }
 }

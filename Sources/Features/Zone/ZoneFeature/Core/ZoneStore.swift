@@ -50,8 +50,8 @@ final class ZoneStore: Sendable {
     } catch { damage = error }
     mayWrite = damage?.renameError == nil
     readFault = damage.map {
-      "the register of servers could not be read (\($0)); it is kept as "
-        + "\($0.renameError == nil ? file.asidePath : file.path), and this member takes the register of the others"
+      "the server registry could not be read (\($0)); it is kept as "
+        + "\($0.renameError == nil ? file.asidePath : file.path), and this member restores the registry from the other members"
     }
     self.file = file
     first = content
@@ -59,7 +59,7 @@ final class ZoneStore: Sendable {
   }
 
   var warnings: [String] {
-    let unwritten = state.withLock { $0.fault }.map { "the register of servers is in memory only: \($0)" }
+    let unwritten = state.withLock { $0.fault }.map { "the server registry is in memory only: \($0)" }
     return [readFault, unwritten].compactMap { $0 }
   }
 

@@ -18,15 +18,17 @@ extension RollingCluster {
     StoredRolling, warnings: [String]
   ) {
     let reboots = request.reboot == true
-    guard reboots == (request.command == nil) else { throw Refusal(.invalid, "a run has either reboot or a command") }
+    guard reboots == (request.command == nil) else {
+      throw Refusal(.invalid, "a rolling run needs either reboot or a command, but not both")
+    }
     let parallel = request.parallel ?? 1
     guard (1...Self.maximumParallel).contains(parallel) else {
-      throw Refusal(.invalid, "parallel is 1 to \(Self.maximumParallel)")
+      throw Refusal(.invalid, "parallel must be from 1 to \(Self.maximumParallel)")
     }
     let timeout = request.timeoutMilliseconds ?? Self.usualRollingTimeout.milliseconds
     // Every drain of a server in a pool takes `DrainProgress.quietFor`, and a report on top.
     guard (5_000...Self.longestRollingTimeout.milliseconds).contains(timeout) else {
-      throw Refusal(.invalid, "the timeout is 5 s to 24 h")
+      throw Refusal(.invalid, "the timeout must be from 5 s to 24 h")
     }
     let environment = ["PATH": RollingProgram.usualPath].merging(request.environment ?? [:]) { $1 }
     let command = request.command.map {
@@ -44,7 +46,9 @@ extension RollingCluster {
 
   private func targets(of request: APIRollingRequest) throws -> [RollingTarget] {
     let names = request.nodes ?? []
-    guard names.isEmpty != (request.label == nil) else { throw Refusal(.invalid, "a run has either a label or nodes") }
+    guard names.isEmpty != (request.label == nil) else {
+      throw Refusal(.invalid, "a rolling run needs either a label or nodes, but not both")
+    }
     let members = plan.cluster.members.map { RollingTarget(name: $0.name, serial: nil) }
     if request.label == ZoneTerms.coreLabel { return members }
     if let label = request.label {
@@ -69,10 +73,10 @@ extension RollingCluster {
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
       throw Refusal(
-        .conflict, "every node of the run has a drain already: \(taken.shortList) (afloat undrain ends one)")
+        .conflict, "every node of the run is already drained: \(taken.shortList) (afloat undrain ends one)")
     }
     if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
-      throw Refusal(.conflict, "\(older) runs a version that follows no server's drain (upgrade it first)")
+      throw Refusal(.conflict, "\(older) runs a version that ignores the drains of servers (upgrade it first)")
     }
     for target in free where target.serial == nil {
       guard members.contains(where: { $0.name != target.name && $0.mayHold }) else {
@@ -83,16 +87,16 @@ extension RollingCluster {
     let silent = free.filter { life(of: $0) == nil }
     if let target = silent.first(where: { record.reboots || $0.serial == nil }) {
       throw Refusal(
-        .conflict, "the agent of \(target.name) is not heard (start it, or drain the node so that the run skips it)")
+        .conflict, "the agent of \(target.name) is unreachable (start it, or drain the node so that the run skips it)")
     }
     if record.reboots, let target = free.first(where: { life(of: $0)?.boot == nil }) {
-      throw Refusal(.conflict, "\(target.name) tells no boot id, so its reboot could not be seen (upgrade it first)")
+      throw Refusal(.conflict, "\(target.name) reports no boot id, so its reboot cannot be detected (upgrade it first)")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
-    warnings += core.unheardMembers.map { "\($0.name) is not heard: if it still runs, its clients are not drained" }
-    if !taken.isEmpty { warnings.append("nodes with a drain of somebody else are skipped: \(taken.shortList)") }
+    warnings += core.unheardMembers.map { "\($0.name) is unreachable: if it still runs, its clients are not drained" }
+    if !taken.isEmpty { warnings.append("nodes drained by somebody else are skipped: \(taken.shortList)") }
     if !silent.isEmpty {
-      warnings.append("the run stops at a node that stays silent: \(silent.map(\.name.text).shortList)")
+      warnings.append("the run stops at a node that stays unreachable: \(silent.map(\.name.text).shortList)")
     }
     do { _ = try await control.drain(APIDrainRequest(node: first.name.text, check: true), from: plan.node) } catch {
       warnings.append("the run has to wait: \(Self.withoutOverride(error))")

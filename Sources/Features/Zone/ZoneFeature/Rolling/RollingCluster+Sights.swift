@@ -78,7 +78,7 @@ extension RollingCluster {
       guard let received = progress.reports[member.name], progress.now - received.at <= DrainProgress.freshFor,
         received.report.draining.contains(node), let servers = received.report.servers
       else {
-        sight.ailment = "the balancer of \(member.name) does not report on it"
+        sight.ailment = "the balancer of \(member.name) does not report the state of this node's servers"
         continue
       }
       // Older versions tell nothing of checks, and a run may be their upgrade.
@@ -97,14 +97,14 @@ extension RollingCluster {
     guard let elector = controls.view.elector,
       elector.members.contains(where: { $0.name == node && $0.state == .alive })
     else {
-      return "its heartbeats are not heard"
+      return "its heartbeats do not arrive"
     }
     if let voters = elector.voters, voters.missing > 0 || (voters.silent + voters.uncounted).contains(node) {
       return "it does not vote"
     }
     for (service, view) in parts(of: node) where service.hasCopies && view?.phase != .leading {
       guard view?.role == .follower, view?.isStreaming == true else {
-        return "its copy of \(service.name) does not follow"
+        return "its replica of \(service.name) is not replicating from the leader"
       }
     }
     // The run itself may remove a listener, so only a gap in the pools counts.
@@ -118,7 +118,7 @@ extension RollingCluster {
     if let words = down.words.first { return words }
     if down.isPassing || reports[node]?.report.draining.contains(node) == true { return "its drain is still in force" }
     return parts(of: node).first { $0.view?.isFit != true && $0.view?.phase != .leading }.map {
-      "it could not lead \($0.service.name)"
+      "it is not eligible to lead \($0.service.name)"
     }
   }
 

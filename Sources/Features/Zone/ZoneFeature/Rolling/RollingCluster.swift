@@ -31,7 +31,7 @@ struct RollingCluster: ClusterReading, Sendable {
   /// The request names only its author, so it changes nothing in a drain that somebody else has just recorded.
   func drain(_ target: RollingTarget, author: String, _ drains: any DrainControl) async throws {
     guard canJudgeDrain(of: target.name) else {
-      throw Refusal(.unavailable, "\(plan.node) has just started, and cannot judge the drain yet")
+      throw Refusal(.unavailable, "\(plan.node) has just started, and cannot tell yet whether the drain is safe")
     }
     try keepMajority(without: target.name)
     do { _ = try await drains.drain(APIDrainRequest(node: target.name.text, by: author), from: plan.node) } catch {
@@ -64,7 +64,7 @@ struct RollingCluster: ClusterReading, Sendable {
     guard 2 * left.count <= status.voters.count else { return }
     throw Refusal(
       .conflict,
-      "without \(node), \(left.count) of \(status.voters.count) voters are at work, which is no majority (see afloat status)"
+      "without \(node), \(left.count) of \(status.voters.count) voters are available, which is not a majority (see afloat status)"
     )
   }
 
@@ -75,7 +75,7 @@ struct RollingCluster: ClusterReading, Sendable {
 
   /// Returns the refusal. A machine may go down before it answers, so silence counts as a yes.
   func reboot(_ target: RollingTarget) async -> String? {
-    guard let boot = target.boot, let life = life(of: target) else { return "its agent is not heard" }
+    guard let boot = target.boot, let life = life(of: target) else { return "its agent is unreachable" }
     guard life.boot == boot else { return nil }
     if target.serial != nil { return await zone.reboot(target.name) }
     let answer =
@@ -88,7 +88,7 @@ struct RollingCluster: ClusterReading, Sendable {
   /// Restarts this machine, unless that has happened since `boot`.
   func reboot(from boot: String, for member: NodeName) async -> ChannelAnswer {
     guard boot == bootID else { return .recorded(digest: 0) }
-    guard allDrains[plan.node] != nil else { return .refusal(Refusal(.conflict, "it has no drain")) }
+    guard allDrains[plan.node] != nil else { return .refusal(Refusal(.conflict, "it is not drained")) }
     controls.record("rebooting", subject: plan.node.text, cause: "asked by \(member)")
     return await MachineReboot.begin().map { .refusal(Refusal(.unavailable, $0)) } ?? .recorded(digest: 0)
   }

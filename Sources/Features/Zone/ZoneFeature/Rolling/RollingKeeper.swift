@@ -53,7 +53,7 @@ actor RollingKeeper: AgentPart {
       current = Current(stored)
     } catch {
       warning =
-        "the rolling run in \(store.path) does not go on: \(error) (undrain its nodes; a new run replaces the file)"
+        "the rolling run in \(store.path) cannot continue: \(error) (undrain its nodes; a new run replaces the file)"
     }
   }
 
@@ -141,7 +141,8 @@ actor RollingKeeper: AgentPart {
   private func existing() throws -> Current {
     guard let current else {
       throw Refusal(
-        .notFound, warning ?? "this member has no rolling run (a run lives on the core member where it was typed)")
+        .notFound,
+        warning ?? "this member has no rolling run (a run exists only on the core member where it was started)")
     }
     return current
   }
@@ -151,7 +152,7 @@ actor RollingKeeper: AgentPart {
     change(order)
     let fault = await save()
     wakes.continuation.yield()
-    if let fault { throw Refusal(.unavailable, "the order holds only until the agent restarts: \(fault)") }
+    if let fault { throw Refusal(.unavailable, "the request stays in effect only until the agent restarts: \(fault)") }
     var answer = try show()
     answer.cursor = cursor
     return answer
@@ -237,7 +238,7 @@ actor RollingKeeper: AgentPart {
       case .undrain: try await core.undrain(target, author: head.author, drains)
       case .act:
         // The disk may have taken long since the last look.
-        guard core.drained(by: head.author).contains(target.name) else { return "somebody lifted its drain" }
+        guard core.drained(by: head.author).contains(target.name) else { return "somebody undrained it" }
         if head.record.reboots { return await core.reboot(target).map { "it could not be rebooted: \($0)" } }
         guard let command = head.command else { return "\(store.path) has no command" }
         guard let address = core.address(of: target) else { return "it has no address" }

@@ -19,14 +19,16 @@ struct RollingProgram: Codable, Equatable, Sendable {
   var obstacle: String? {
     guard let program = words.first, !program.isEmpty else { return "the command is empty" }
     let texts = words + [folder] + environment.map { $0.key + $0.value }
-    if texts.contains(where: { $0.utf8.contains(0) }) { return "the command or its environment has a zero byte" }
-    guard folder.hasPrefix("/"), Files.exists(folder + "/.") else { return "the agent finds no folder \(folder)" }
+    if texts.contains(where: { $0.utf8.contains(0) }) { return "the command or its environment contains a NUL byte" }
+    guard folder.hasPrefix("/"), Files.exists(folder + "/.") else {
+      return "the agent cannot find the directory \(folder)"
+    }
     let places =
       program.contains("/")
       ? [program] : environment["PATH", default: ""].split(separator: ":").map { "\($0)/\(program)" }
     let paths = places.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }
     if paths.contains(where: { Files.isExecutable($0) && !Files.exists($0 + "/.") }) { return nil }
-    return "there is no executable program \(program) (a line for the shell needs -- sh -c '…')"
+    return "there is no executable program \(program) (a shell command line needs -- sh -c '…')"
   }
 
   /// Returns the cause of a failure. Cancelling the task kills the command with its descendants.
@@ -48,7 +50,7 @@ struct RollingProgram: Codable, Equatable, Sendable {
               done.resume(returning: "the command could not be started: \(error)")
             }
           }
-        } catch { done.resume(returning: "the command got no thread: \(error)") }
+        } catch { done.resume(returning: "cannot start a thread for the command: \(error)") }
       }
     } onCancel: {
       interruption.isWanted.store(true, ordering: .relaxed)

@@ -41,7 +41,7 @@ struct RollingStore: Sendable {
       do {
         try file.write(stored)
         done(nil)
-      } catch { done("the run could not be recorded: \(error) (make room in the state directory)") }
+      } catch { done("the run could not be recorded: \(error) (free up space in the state directory)") }
     }
   }
 }

@@ -66,7 +66,7 @@ final class CoreDialer {
         if let line = lines.first(where: { $0.connection?.token == token }) { advance(line) }
       }
     }
-    for line in lines { close(line, "this server is no member any more") }
+    for line in lines { close(line, "this server has left the zone") }
   }
 
   private func lookUpIfLost() {
@@ -83,7 +83,7 @@ final class CoreDialer {
     lookUpAt = Clock.monotonic + Self.lookUpInterval
     guard !lines.contains(where: \.schedule.isOpen) else { return }
     let wanted = link.credentials.core + found.prefix(Self.maximumFoundCount)
-    for line in lines where !wanted.contains(line.core) { close(line, "its name has another address") }
+    for line in lines where !wanted.contains(line.core) { close(line, "its host name now resolves to another address") }
     lines.removeAll { !wanted.contains($0.core) }
     for core in wanted where !lines.contains(where: { $0.core.endpoint == core.endpoint }) {
       lines.append(Line(core, atOnce: true))
@@ -110,7 +110,7 @@ final class CoreDialer {
     switch line.schedule.action(now: Clock.monotonic) {
     case .dial: dial(line)
     case .report: send(frame: ZoneFrame.alive, on: line)
-    case .giveUp: close(line, "no answer from \(line.core.endpoint)")
+    case .giveUp: close(line, "no response from \(line.core.endpoint)")
     case nil: break
     }
   }
@@ -145,7 +145,7 @@ final class CoreDialer {
       line.keyTurn += 1
       close(
         line,
-        "it does not accept this server's key (\(error)); a server that has missed an exchange of keys must join again")
+        "it does not accept this server's key (\(error)); a server that has missed a key rotation must join again")
     } catch {
       if line.connection === connection { close(line, "\(error)") }
     }
@@ -178,7 +178,7 @@ final class CoreDialer {
   private func follow() {
     let wanted = Set(lines.filter(\.schedule.isOpen).flatMap(\.told))
     guard !wanted.isEmpty else { return }
-    for line in lines where !wanted.contains(line.core) { close(line, "it has left the core") }
+    for line in lines where !wanted.contains(line.core) { close(line, "it is no longer a core member") }
     lines = wanted.sorted { ($0.name, $0.endpoint.description) < ($1.name, $1.endpoint.description) }.map { core in
       lines.first { $0.core == core } ?? Line(core, atOnce: lines.contains { $0.core.endpoint == core.endpoint })
     }
@@ -190,7 +190,7 @@ final class CoreDialer {
 
   private func send(frame: [UInt8], on line: Line) {
     guard let connection = line.connection else { return }
-    guard connection.enqueue(frame) else { return close(line, "it does not read") }
+    guard connection.enqueue(frame) else { return close(line, "it is not reading from the connection") }
     do { try connection.flush(now: Clock.monotonic, poller) } catch { close(line, "\(error)") }
   }
 

@@ -53,7 +53,7 @@ final class CoreLink: Sendable {
   func start() throws {
     try Threads.start("zone") { [self] in
       do { try CoreDialer(link: self).run() } catch {
-        shared.withLock { $0.ending = "the core cannot be dialled: \(error)" }
+        shared.withLock { $0.ending = "cannot connect to the core members: \(error)" }
       }
     }
   }
@@ -92,7 +92,7 @@ final class CoreLink: Sendable {
       case .drained, .undrained, .left, .shown: return answer
       }
     }
-    throw Refusal(.unavailable, ending ?? "no core member answers (afloat status says why)")
+    throw Refusal(.unavailable, ending ?? "no core member responds (afloat status says why)")
   }
 
   private func askOnce(_ request: ServerRequest, isolated: Set<CoreAddress>, patience: Duration) async -> (
@@ -159,7 +159,7 @@ final class CoreLink: Sendable {
     where (member.fault == nil) != before.contains(where: { $0.address == member.address && $0.fault == nil }) {
       controls.record(
         member.fault == nil ? "core_reached" : "core_lost", subject: member.name,
-        cause: member.fault ?? "it hears this server")
+        cause: member.fault ?? "it receives this server's reports")
     }
   }
 
@@ -233,7 +233,7 @@ final class CoreLink: Sendable {
       }
       return true
     } catch {
-      shared.withLock { $0.diskFault = "news of the core is in memory only: \(error)" }
+      shared.withLock { $0.diskFault = "updates from the core members are kept in memory only: \(error)" }
       return false
     }
   }

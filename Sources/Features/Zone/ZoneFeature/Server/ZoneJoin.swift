@@ -17,7 +17,7 @@ enum ZoneJoin {
     guard let (identity, key) = ZoneIdentity.read(token: order.invitation),
       case .invited(let invitation) = identity.holder
     else {
-      throw StartFailure("this is no invitation, or only a part of one (copy the whole line that afloat invite prints)")
+      throw StartFailure("the invitation is invalid or incomplete (copy the whole line that afloat invite prints)")
     }
     if let known = try? ServerCredentials.load(from: order.stateDirectory), known.name == order.name,
       Set(known.labels) == Set(invitation.labels),
@@ -69,8 +69,9 @@ enum ZoneJoin {
         let words =
           known.map {
             "has joined \($0.cluster) as \($0.name) already, with the labels [\($0.labels.joined(separator: ", "))]"
-          } ?? "has a damaged key of an earlier join"
-        throw StartFailure("this machine \(words) (run afloat leave first, or afloat leave --force without the core)")
+          } ?? "has a damaged key from an earlier join"
+        throw StartFailure(
+          "this machine \(words) (run afloat leave first, or afloat leave --force if the core is unreachable)")
       }
       if let bytes = try Files.readIfThere(claimPath(directory), limit: 32), bytes.count == 32 {
         return Hexadecimal.text(bytes)
@@ -95,7 +96,7 @@ enum ZoneJoin {
       let left = connection.startedAt + (connection.phase == .connecting ? connectTime : answerTime) - Clock.monotonic
       guard left > .zero else {
         throw StartFailure(
-          "no answer (is the member up, and does the firewall let TCP to port \(endpoint.port) through?)")
+          "no response (is the member up, and does the firewall let TCP to port \(endpoint.port) through?)")
       }
       guard poller.wait(timeout: left) > 0 else { continue }
       do {
@@ -108,10 +109,11 @@ enum ZoneJoin {
         }
       } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
         throw StartFailure(
-          "the invitation is not accepted: it is of another cluster, or older than the cluster's key (\(error))")
+          "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
       } catch  where connection.phase == .handshaking {
         throw StartFailure(
-          "it hung up: it is busy, or this is not its port for servers (cluster.zone_port, usually \(ZoneTerms.usualPort))"
+          "the member closed the connection: it is busy, or this is not its port for servers "
+            + "(cluster.zone_port, usually \(ZoneTerms.usualPort))"
         )
       } catch {
         // The core closes right behind its answer.

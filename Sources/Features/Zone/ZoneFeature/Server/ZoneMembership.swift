@@ -52,9 +52,9 @@ actor ZoneMembership: AgentPart, DrainControl {
     let deaf = membership.core.filter { $0.fault != nil }.map(\.name)
     if deaf.count == membership.core.count {
       sources.conditions.append(
-        Condition(.critical, .coreUnreachable, .zone, "no core member hears this server", nodes: deaf))
+        Condition(.critical, .coreUnreachable, .zone, "this server cannot reach any core member", nodes: deaf))
     } else if !deaf.isEmpty {
-      let message = "\(deaf.shortList) \(deaf.count == 1 ? "does" : "do") not hear this server"
+      let message = "this server cannot reach \(deaf.shortList)"
       sources.conditions.append(Condition(.degraded, .coreUnreachable, .zone, message, nodes: deaf))
     }
     sources.conditions += sources.drains.map {
@@ -69,7 +69,7 @@ actor ZoneMembership: AgentPart, DrainControl {
     guard let node, node != link.credentials.name.text else { return link }
     throw Refusal(
       .conflict,
-      "a server speaks for itself only: for \(node), run this on \(link.membership.core.map(\.name).shortList)")
+      "a server can only manage itself: for \(node), run this on \(link.membership.core.map(\.name).shortList)")
   }
 
   func look() async throws -> APIMembership {
@@ -126,8 +126,8 @@ actor ZoneMembership: AgentPart, DrainControl {
     let warnings =
       request.force == true
       ? [
-        "the core was not told: it lists \(name) until afloat forget \(name) "
-          + "(run that unless this machine was a copy: it would remove the original)"
+        "the core members were not told: they list \(name) until you run afloat forget \(name) "
+          + "(do not run it if this machine is a clone: it would remove the original)"
       ]
       : try await link.leave(patience: Self.orderPatience)
     link.end(because: "this server has left the zone (afloat join adds it again)")
@@ -136,5 +136,5 @@ actor ZoneMembership: AgentPart, DrainControl {
 }
 
 extension Refusal {
-  static var misunderstood: Refusal { Refusal(.unavailable, "the core's answer does not fit the request") }
+  static var misunderstood: Refusal { Refusal(.unavailable, "the core member's response does not match the request") }
 }
