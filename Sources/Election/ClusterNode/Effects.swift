@@ -42,8 +42,8 @@ package enum MoveRefusal: Hashable, Sendable {
     case .alreadyThere: "that node holds it already"
     case .targetNotAlive: "that node is not alive"
     case .targetNotHeardBothWays: "that node does not receive this node's heartbeats"
-    case .targetDraining: "that node is drained (afloat undrain ends that)"
-    case .targetNotEligible: "that node may not hold it now (afloat vips there says why)"
+    case .targetDraining: "that node is drained (run afloat undrain first)"
+    case .targetNotEligible: "that node is not eligible now (run afloat vips on that node for the cause)"
     case .targetHasOtherAddresses:
       "that node's configuration gives the VIP different addresses: make the files match and reload (afloat status shows both)"
     case .handoverUnderWay: "a handover is under way"

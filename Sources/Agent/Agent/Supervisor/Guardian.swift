@@ -54,7 +54,7 @@ final class Guardian: Sendable {
 
   /// Starts the thread. `report` is called on it, and must not block.
   init(plan: SupervisorPlan, gate: GateWarden?, report: @escaping @Sendable (Supervisor.Command) -> Void) throws {
-    guard let configuration = plan.elector else { preconditionFailure("a lone balancer has no guardian") }
+    guard let configuration = plan.elector else { preconditionFailure("a standalone balancer has no watchdog") }
     wakeUp = try WakeUp()
     try Threads.start("guardian") { [self] in
       do {

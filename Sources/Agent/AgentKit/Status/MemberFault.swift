@@ -12,12 +12,12 @@ package struct MemberFault: Equatable, Sendable {
   package var subject: NodeName
   /// The other members that it explains why they are not there.
   package var members: [NodeName]
-  /// `n3 signs with another key than this node`.
+  /// `n3 signs with a different key than this node`.
   package var words: String
   package var remedy: String
   package var lasting = TimeSpan.zero
 
-  /// `n3 signs with another key than this node (12 s): copy …`
+  /// `n3 signs with a different key than this node (12 s): copy …`
   package var text: String { "\(words) (\(Elapsed.words(Double(lasting.milliseconds)))): \(remedy)" }
 
   /// For so long, or a detection time, it may be the start of an agent or the end of an exchange of keys.
@@ -33,12 +33,12 @@ package struct MemberFault: Equatable, Sendable {
       faults.append(
         MemberFault(
           kind: .otherKey, subject: node, members: strange,
-          words: "this node signs with another key than \(list(strange))",
+          words: "this node signs with a different key than \(list(strange))",
           remedy: "copy the key file of \(strange[0]) to this node, then run afloat reload"))
     } else {
       faults += strange.map { name in
         MemberFault(
-          kind: .otherKey, subject: name, members: [name], words: "\(name) signs with another key than this node",
+          kind: .otherKey, subject: name, members: [name], words: "\(name) signs with a different key than this node",
           remedy: believed > 0
             ? "copy this node's key file to \(name), then run afloat reload there"
             : "copy the correct key file to the other node, then run afloat reload there")

@@ -50,7 +50,7 @@ struct SitePicture {
       }
     } else if link.presence == .silent {
       shown.fault =
-        faults.hint(of: SiteID(name), now) ?? "\(addresses[0]) does not answer on UDP port \(plan.dns.linkPort)"
+        faults.hint(of: SiteID(name), now) ?? "\(addresses[0]) does not respond on UDP port \(plan.dns.linkPort)"
     }
     return shown
   }
@@ -107,7 +107,7 @@ struct SitePicture {
     let own = site.site == plan.terms.own ? fitness.judge(name) : nil
     switch site.report.health {
     case _ where site.presence == .silent && own == nil:
-      (shown.health, shown.cause) = (.silent, "it does not answer on the link")
+      (shown.health, shown.cause) = (.silent, "it does not respond on the link")
     case .fit: shown.health = .fit
     case .unknown:
       (shown.health, shown.cause) = (

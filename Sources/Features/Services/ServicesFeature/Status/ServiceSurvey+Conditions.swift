@@ -158,8 +158,9 @@ extension ServiceSurvey {
     var notes: [(text: String, nodes: [String])] = []
     for member in service.members {
       guard let database = member.database else { continue }
+      let pending = database.pendingRestart.map { $0 == "program" ? "the updated PostgreSQL binary" : $0 }
       let restart =
-        "a restart is pending for \(database.pendingRestart.joined(separator: ", ")) (afloat service \(service.name) restart)"
+        "a restart is pending for \(pending.joined(separator: ", ")) (afloat service \(service.name) restart)"
       for note in database.notes + (database.pendingRestart.isEmpty ? [] : [restart]) + otherRules(database, service)
         + otherSettings(database, service)
       {
