@@ -98,7 +98,8 @@ class Demo:
         self.story.step("afloat dns, typed in helsinki")
         done = self.lab.helsinki.agent.afloat("dns")
         self.show(done.stdout)
-        self.story.see(done.returncode == 1 and "silent" in done.stdout, f"exit status {done.returncode}, because a site is silent")
+        self.story.see(done.returncode == 1 and "unreachable" in done.stdout,
+                       f"exit status {done.returncode}, because a site is unreachable")
 
     def the_site_returns(self) -> None:
         lab, story = self.lab, self.story

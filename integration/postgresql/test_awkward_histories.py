@@ -39,7 +39,7 @@ def test_servers_that_start_inside_a_batch_job_follow_and_lead(stage):
     begin_batch(system, leader)
     replica = system.others(leader)[0]
     replica.reboot()
-    system.wait_for_status(leader, f"^DEGRADED.*{replica.name} could not lead .it streams, and stays closed")
+    system.wait_for_status(leader, f"^DEGRADED.*{replica.name} is not eligible to lead .it streams, but accepts no connections")
     saved = replica.path(f"{DATA}/afloat_marks").read_text()
     system.sql(leader, "insert into batch values (0); select pg_switch_wal();" * 3)
     system.wait(lambda: replica.path(f"{DATA}/afloat_marks").read_text() != saved, "a later position of the saved marks")
@@ -169,7 +169,7 @@ def test_servers_that_only_seem_to_work_are_replaced_or_healed(stage):
     system.wait(lambda: system.sql(leader, "select 1", check=False) == "1", "the login of postgres")
     for replica in system.others(leader):
         system.shell(replica, f"rm {DATA}/pg_wal/????????????????????????")
-    system.wait(lambda: all("fetches the newest WAL again" in one.run("afloat", "events").stdout for one in system.others(leader)),
+    system.wait(lambda: all("fetching the newest WAL again" in one.run("afloat", "events").stdout for one in system.others(leader)),
                 "new receivers")
     system.write(1)
     system.wait_for_rows(3)

@@ -16,7 +16,7 @@ def set_back(system, leader):
     code = leader.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--unix-socket", "/run/afloat/afloat.sock", "http://a/v1/leader/db")
     assert code.stdout == "503"
     system.shell(leader, f"systemctl start {UNIT}")
-    system.wait_for_status(leader, "went back in time")
+    system.wait_for_status(leader, "has reverted to an older state")
     assert system.holder() is None
     assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
 
@@ -57,7 +57,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
 
     write_after_a_snapshot(system, leader)
     set_back(system, leader)
-    assert "has other WAL" in follow_by_hand(system, leader, system.others(leader)[0])
+    assert "has different WAL" in follow_by_hand(system, leader, system.others(leader)[0])
     leader.run("afloat", "resume", "db", "--from", system.others(leader)[0].name)
     system.wait_for_rows(2000)
 

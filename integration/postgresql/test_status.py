@@ -29,7 +29,7 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
     system.wait_for_status(other, "^DEGRADED.*previous ones stay: the library auto_explian is not installed")
     system.configure("")
     system.sql(leader, "alter role judge set session_preload_libraries = hints")
-    system.wait_for_status(other, "^DEGRADED.*sessions that preload it would be refused: the library hints")
+    system.wait_for_status(other, "^DEGRADED.*sessions that use session_preload_libraries would be refused: the library hints")
     system.sql(leader, "alter role judge reset all")
     system.shell(replica, f"install -m 600 /dev/null {DATA}/notes; echo 'default_transaction_read_only = on' > {ETC}/conf.d/own.conf")
     system.wait_for_status(other, "^DEGRADED.*sets default_transaction_read_only.*cannot read .*/notes")
@@ -99,7 +99,7 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
 
     replay = system.shell(replica, f"pgrep -P $(head -1 {DATA}/postmaster.pid) -f startup").strip()
     system.shell(replica, f"kill -STOP {replay}")
-    system.wait_for_status(other, f"^DEGRADED.*{replica.name}: its replay stands still")
+    system.wait_for_status(other, f"^DEGRADED.*{replica.name}: its replay has stalled")
     system.shell(replica, f"kill -CONT {replay}")
 
     system.configure("settings: {synchronous_commit: remote_apply, recovery_min_apply_delay: 1h}")

@@ -10,10 +10,10 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
     leader = system.ready_for_work()
     closed, other = system.others(leader)
     closed.host.run("nft", CLOSE)
-    system.wait_for_status(leader, "cannot sign in at it")
-    system.wait_for_status(leader, f"it cannot sign in at {closed.name}")
+    system.wait_for_status(leader, f"{leader.name} cannot log in to the database on {closed.name}")
+    system.wait_for_status(leader, f"it cannot log in to the database on {closed.name}")
     refused = leader.run("afloat", "move", "db", closed.name, check=False)
-    assert refused.returncode == 1 and "cannot sign in at it" in refused.stderr
+    assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
     system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
     system.write(100)
     assert system.fail_over(leader) is other and system.rows(other) == 100

@@ -51,7 +51,7 @@ tests:
         alertname: AfloatVIPWithoutHolder
         exp_alerts:
           - exp_labels: {severity: critical, job: afloat, vip: web}
-            exp_annotations: {summary: "Nobody holds VIP web", description: "Run afloat explain vip web."}
+            exp_annotations: {summary: "VIP web has no holder", description: "Run afloat explain vip web."}
   - interval: 1m
     input_series:
       - series: 'afloat_vip_held_here{job="afloat",instance="n1",vip="web"}'
@@ -97,7 +97,7 @@ tests:
         alertname: AfloatMemberDown
         exp_alerts:
           - exp_labels: {severity: warning, job: afloat, member: n3}
-            exp_annotations: {summary: "No node hears member n3", description: "Run afloat members."}
+            exp_annotations: {summary: "Member n3 is unreachable from all nodes", description: "Run afloat members."}
   - interval: 1m
     input_series:
       - series: 'afloat_member_loss_in_ratio{job="afloat",instance="n1",member="n3"}'
@@ -156,4 +156,4 @@ tests:
         alertname: AfloatCertificateEnding
         exp_alerts:
           - exp_labels: {severity: warning, job: afloat, name: example.org}
-            exp_annotations: {summary: "The certificate of example.org ends within 7 days", description: "Run afloat certificates."}
+            exp_annotations: {summary: "The certificate of example.org expires within 7 days", description: "Run afloat certificates."}

@@ -54,8 +54,8 @@ def agent(stage):
 @pytest.mark.parametrize("api, token, mode, words", [
     ("listen: '*:7780'", TOKEN, 0o600, "needs TLS"),
     ("listen: 'localhost:80'", TOKEN, 0o600, 'bound by listener "web"'),
-    ("listen: 'member:7780'", TOKEN, 0o600, "member needs a cluster"),
-    (f"{LOOPBACK}, tls: {{certificates: acme}}", TOKEN, 0o600, "orders no certificates"),
+    ("listen: 'member:7780'", TOKEN, 0o600, '"member" needs a cluster'),
+    (f"{LOOPBACK}, tls: {{certificates: acme}}", TOKEN, 0o600, "cannot request certificates by ACME"),
     (f"{LOOPBACK}, token: {TOKEN}", TOKEN, 0o600, "not the token itself"),
     (LOOPBACK, TOKEN, 0o644, "chmod 600"),
     (LOOPBACK, "short", 0o600, "16 to 512"),
@@ -82,7 +82,7 @@ def test_a_token_is_exchanged_and_its_streams_end_with_it(agent):
     stream = old.follow()
     next(stream)
     write_token(agent, f"\ufeff{new.token}\r", "new.token")
-    assert "other tokens" in succeeded(reload(agent, f"{LOOPBACK}, token: [file:new.token, file:api.token]"))
+    assert "tokens changed" in succeeded(reload(agent, f"{LOOPBACK}, token: [file:new.token, file:api.token]"))
     assert until(stream, "reloaded") and new.answers()
     agent.write(configuration(f"{LOOPBACK}, token: file:new.token"))
     assert old.ok("/v1/reload", {})["applied"]

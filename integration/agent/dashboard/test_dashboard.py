@@ -164,13 +164,13 @@ def test_blocked_multicast_is_named(site, page):
 
 def test_a_one_way_link_is_named(site, page):
     site.lan.cut([site.lan["n2"]], [site.lan["n3"]])
-    assert_on_first_screen(page, "fault-one-way", "n3 does not hear n2, a one-way link")
+    assert_on_first_screen(page, "fault-one-way", "n3 receives no heartbeats from n2, a one-way link")
     assert "one-way" in page.text("#links tbody tr:nth-child(3) td:nth-of-type(2)")
     for name in ("n2", "n3"):
-        wait_for_words(site[name], "n3 does not hear n2, a one-way")
+        wait_for_words(site[name], "n3 receives no heartbeats from n2, a one-way")
         for command in ("status", "members"):
             text = site[name].afloat(command).stdout
-            assert "n3 does not hear n2" in text and "n2 does not hear" not in text
+            assert "n3 receives no heartbeats from n2" in text and "n2 receives no heartbeats" not in text
     site.lan.heal()
 
 
@@ -198,7 +198,7 @@ def test_a_wrong_key_is_named(site, page):
     site["n2"].stop()
     site["n2"].write(site.configuration(), key=keygen())
     site["n2"].start()
-    assert_on_first_screen(page, "fault-key", "n2 signs with another key")
+    assert_on_first_screen(page, "fault-key", "n2 signs with a different key")
     page.wait_for("#pools", "Traffic through n2 is not fully counted")
     page.inspect("fault-key-whole")
     site["n2"].stop()

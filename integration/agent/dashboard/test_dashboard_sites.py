@@ -64,14 +64,14 @@ def site():
 
 def test_the_map_shows_both_sites_and_the_answer(site, page):
     page.wait_for("#sites .link", "round trip")
-    page.wait_for("#sites li .place", "answer for www")
-    page.wait_for("#names", "berlin: fit")
-    page.wait_for("#names", "helsinki: fit, active")
-    assert re.search(r"heard round trip [\d.]+ ms", page.text("#sites .link"))
+    page.wait_for("#sites li .place", "active for www")
+    page.wait_for("#names", "berlin: healthy")
+    page.wait_for("#names", "helsinki: healthy, active")
+    assert re.search(r"\breachable round trip [\d.]+ ms", page.text("#sites .link"))
     assert page.text("#sites .here").startswith(f"berlin here {site.berlin.host.address}")
     assert page.text(ANSWER).startswith(f"helsinki {site.helsinki.host.address}")
     assert "www.ha.example.com" in page.text("#names")
-    assert "1 of 1 names served · 2 of 2 sites heard · 1 of 1 servers up" in page.text("#verdict")
+    assert "1 of 1 names served · 2 of 2 sites reachable · 1 of 1 servers up" in page.text("#verdict")
     page.inspect("sites-light")
     page.inspect("sites-phone-dark", PHONE, "dark")
 
@@ -79,28 +79,28 @@ def test_the_map_shows_both_sites_and_the_answer(site, page):
 def test_an_unfit_site_shows_its_way_to_the_other_without_buttons(site, page):
     site.backends[0].fall_ill()
     try:
-        page.wait_for("#sites .here", "unfit for www")
+        page.wait_for("#sites .here", "unhealthy for www")
         page.wait_for("#names", "clients here are forwarded to helsinki")
         page.wait_for("#ways", "app@helsinki")
         assert page.value("document.querySelector('#ways button')") is None
         page.inspect("sites-forwarding")
     finally:
         site.backends[0].recover()
-    page.wait_for("#names", "berlin: fit")
+    page.wait_for("#names", "berlin: healthy")
 
 
 def test_a_dead_site_turns_silent_and_its_name_moves(site, page):
     page.wait_for(ANSWER, "helsinki")
-    page.wait_for("#names", "berlin: fit")
+    page.wait_for("#names", "berlin: healthy")
     site.lan.silence(site.helsinki.host)
     site.helsinki.kill()
-    page.wait_for("#sites .link", "silent last heard")
+    page.wait_for("#sites .link", "unreachable last seen")
     page.wait_for(ANSWER, f"berlin {site.berlin.host.address}")
-    page.wait_for("#sites .here", "answer for www")
-    page.wait_for("#names", "helsinki: silent")
-    page.wait_for("#verdict", "1 of 2 sites heard")
+    page.wait_for("#sites .here", "active for www")
+    page.wait_for("#names", "helsinki: unreachable")
+    page.wait_for("#verdict", "1 of 2 sites reachable")
     page.inspect("sites-silent-dark", scheme="dark")
     page.inspect("sites-silent-phone", PHONE)
     page.tab_to("Find an event")
     page.press("site_lost")
-    page.wait_for("#timeline ol", "helsinki fell silent")
+    page.wait_for("#timeline ol", "helsinki is unreachable")

@@ -37,7 +37,7 @@ def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, p
     page.wait_for("#pools", "1,000 up")
     crowd.vanish(3)
     with site.traffic(80):
-        page.wait_for("#zone", "3 silent")
+        page.wait_for("#zone", "3 unreachable")
         page.wait_for("#pools", "997 up")
         page.wait_for(".pool dl", " ms")
     assert page.value("document.querySelectorAll('*').length") < 1000

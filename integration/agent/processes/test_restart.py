@@ -128,7 +128,7 @@ def test_leftovers_of_killed_processes_are_removed(stage):
     holder = cluster.holder()
     command = [executables() + "/afloat", "agent", "--remove-leftovers", "--run-dir", holder.directory + "/run"]
     refused = holder.host.run(*command, check=False)
-    assert refused.returncode == 1 and "an agent runs in" in refused.stderr + refused.stdout
+    assert refused.returncode == 1 and "an agent is running in" in refused.stderr + refused.stdout
     for pid in (holder.pid, holder.elector):
         os.kill(pid, signal.SIGSTOP)
     for pid in (holder.elector, holder.pid):

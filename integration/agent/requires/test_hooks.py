@@ -72,4 +72,4 @@ def test_a_hook_that_hangs_delays_no_move(stage):
     assert first.stop() == 0
     assert time.monotonic() - began < 12
     with open(first.log, encoding="utf-8") as log:
-        assert "hook (gained): the agent stops and it was killed" in log.read()
+        assert "hook (gained): it was killed because the agent is stopping" in log.read()

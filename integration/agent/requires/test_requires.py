@@ -39,7 +39,7 @@ def test_a_missing_file_moves_the_vip_and_the_last_holder_keeps_it(stage):
     cluster = require(stage, "{file: @/ready}", nodes=2)
     cluster.start()
     for agent in cluster.agents:
-        wait_until(lambda: "ready: it is not there" in (vip(agent).get("ineligible") or ""), 20, "a cause")
+        wait_until(lambda: "ready: it does not exist" in (vip(agent).get("ineligible") or ""), 20, "a cause")
         touch(agent, "ready")
     wait_until(lambda: cluster.agreed(), 20, "a holder")
     first = cluster.holder()
@@ -52,9 +52,9 @@ def test_a_missing_file_moves_the_vip_and_the_last_holder_keeps_it(stage):
         cluster.wait_for_holder(other_than=first)
         # Planned: no detection time in it.
         assert probe.outage_after(struck) < 1000
-    assert "ready: it is not there" in wait_until(lambda: vip(first).get("ineligible"), 10, "a cause")
+    assert "ready: it does not exist" in wait_until(lambda: vip(first).get("ineligible"), 10, "a cause")
     lost = [event for event in first.query("events") if event["kind"] == "vip_lost"][-1]
-    assert "this node may not hold it any more: file" in lost["cause"], lost
+    assert "this node is no longer eligible: file" in lost["cause"], lost
     # Now nobody may: whoever has it keeps it, and says so, on every node.
     os.remove(os.path.join(second.directory, "ready"))
     wait_until(lambda: vip(second).get("ineligible"), 10, "the second to miss it too")
@@ -62,12 +62,12 @@ def test_a_missing_file_moves_the_vip_and_the_last_holder_keeps_it(stage):
     assert cluster.holders() == [second]
     wait_until(lambda: second.afloat("status").returncode == 1, 10, "DEGRADED")
     text = second.afloat("status").stdout
-    assert text.startswith("DEGRADED") and "is kept by a node that should not hold it: file" in text, text
+    assert text.startswith("DEGRADED") and "stays on this node, which is not eligible: file" in text, text
     text = first.afloat("status").stdout
-    assert text.startswith("DEGRADED") and f"VIP web is kept by {second.name}, which should not hold it" in text, text
+    assert text.startswith("DEGRADED") and f"VIP web stays on {second.name}, which is not eligible" in text, text
     required = vip(second)["requires"]
     assert [(one["met"], one["strict"]) for one in required] == [(False, False)]
-    assert required[0]["requirement"].startswith("file ") and required[0]["cause"] == "it is not there"
+    assert required[0]["requirement"].startswith("file ") and required[0]["cause"] == "it does not exist"
 
 
 def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage):
@@ -78,10 +78,10 @@ def test_where_nobody_has_what_is_required_somebody_holds_it_all_the_same(stage)
     second = next(agent for agent in cluster.agents if agent is not first)
     wait_until(lambda: second.afloat("status").returncode == 1, 10, "DEGRADED")
     text = second.afloat("status").stdout
-    assert f"VIP web is kept by {first.name}, which should not hold it" in text, text
+    assert f"VIP web stays on {first.name}, which is not eligible" in text, text
     first.kill()
     wait_until(lambda: second in cluster.holders(), 20, "the other to take it")
-    assert "ready: it is not there" in vip(second)["ineligible"]
+    assert "ready: it does not exist" in vip(second)["ineligible"]
 
 
 def test_a_strict_requirement_leaves_nobody(stage):
@@ -94,7 +94,7 @@ def test_a_strict_requirement_leaves_nobody(stage):
         os.remove(os.path.join(agent.directory, "ready"))
     wait_until(lambda: cluster.holders() == [], 10, "nobody holds it")
     wait_until(lambda: cluster.agents[0].afloat("status").returncode == 2, 10, "CRITICAL")
-    assert "nobody holds VIP web, and this node may not: file" in cluster.agents[0].afloat("status").stdout
+    assert "VIP web has no holder, and this node is not eligible: file" in cluster.agents[0].afloat("status").stdout
     touch(cluster["n2"], "ready")
     wait_until(lambda: [one.name for one in cluster.holders()] == ["n2"], 10, "n2 holds it")
 
@@ -211,5 +211,5 @@ def test_a_script_that_cannot_be_run_is_warned_of_before(stage, fault):
         os.chmod(path, 0o644 if fault == "plain" else 0o777)
     done = agent.afloat("check", agent.configuration)
     assert done.returncode == 0
-    words = {"missing": "no such file", "plain": "it is not executable", "open": "others than its owner may change it"}
+    words = {"missing": "no such file", "plain": "it is not executable", "open": "it is writable by group or others"}
     assert f"VIP web requires the script {agent.directory}/check: {words[fault]}" in done.stdout, done.stdout

@@ -156,7 +156,7 @@ def test_a_file_with_errors_is_refused_with_all_of_them(pool):
     assert done.returncode == 2
     assert done.stderr.count("afloat.yaml:") >= 2 and "stays as it was" in done.stderr
     warnings = pool.agent.query("status")["warnings"]
-    assert any("refused" in warning and "the one before is in force" in warning for warning in warnings), warnings
+    assert any("refused" in warning and "the previous one stays in effect" in warning for warning in warnings), warnings
     assert set(pool.states().values()) == {"up"}
     assert events(pool.agent, "reload_refused")
     pool.write()
@@ -474,6 +474,6 @@ def test_what_this_machine_lacks_is_said(pool, tmp_path):
     for command in (["reload", "--check"], ["reload"], ["check", pool.agent.configuration]):
         done = pool.agent.afloat(*command)
         assert done.returncode == 0, done.stderr
-        for words in ("listens on 203.0.113.9:80, which is no address of this machine", "may not enter",
+        for words in ("listens on 203.0.113.9:80, which is not an address of this machine", "may not enter",
                       "when_all_down of pool app, /nonexistent: "):
             assert words in done.stdout, (command, done.stdout)

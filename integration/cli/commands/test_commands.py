@@ -52,7 +52,7 @@ def test_check_accepts_the_minimal_file(check):
     ("n3: 192.0.2.13", "n3: 192.0.2.12", 8, "192.0.2.12"),
     ("check: {http: /healthz}", "check: {https: /healthz}", 16, "http"),
     ("    check:", "    check: {tls: maybe}\n    #", 16, "must be yes or no"),
-    ("    check:", "    check: {script: works}\n    #", 16, "is not a path from the root"),
+    ("    check:", "    check: {script: works}\n    #", 16, "is not an absolute path"),
     ("    check:", "    check: {script: /nonexistent/x}\n    #", 16, "no such file or directory"),
 ])
 def test_check_says_where_and_what(check, old, new, line, words):

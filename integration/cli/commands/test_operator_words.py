@@ -110,7 +110,7 @@ def test_a_move_to_a_drained_node_says_what_to_do(stage):
     other = next(agent for agent in cluster.agents if agent is not holder)
     assert holder.afloat("drain", other.name).returncode == 0
     refused = wait_until(lambda: (lambda done: done if done.returncode else None)(holder.afloat("move", "web", other.name)))
-    assert f"web cannot be moved to {other.name}: that node is drained (afloat undrain ends that)" in refused.stderr
+    assert f"web cannot be moved to {other.name}: that node is drained (run afloat undrain first)" in refused.stderr
 
 
 def test_a_previous_holder_says_that_it_keeps_the_address(stage):

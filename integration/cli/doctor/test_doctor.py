@@ -78,7 +78,7 @@ def test_a_cluster_that_is_well_has_no_finding_about_its_network(stage):
     before = {one["name"]: one["state"] for one in agent.query("members")}
     report = examine(agent, seconds=2)
     for name in ("n2", "n3"):
-        assert only(report.about("members", name)).startswith(f"ok: {name}: heard, and hears this node, by multicast")
+        assert only(report.about("members", name)).startswith(f"ok: {name}: heartbeats pass in both directions by multicast")
         assert report.member(name)["multicast_heartbeats"] > 0 and report.member(name)["hears_multicasts"] is True
         assert report.member(name)["channel"] == "connects"
     for area in ("configuration", "interfaces", "firewall", "permissions"):
@@ -142,7 +142,7 @@ def test_a_firewall_that_lets_the_cluster_pass_is_fine(pair):
     agent = pair.agents[0]
     nft(agent.host, ["iif lo accept", "ct state established,related accept", "ip saddr 192.0.2.0/24 udp dport 7076 accept",
                      "ip saddr 192.0.2.0/24 tcp dport 7076 accept"], "type filter hook input priority 0; policy drop;")
-    assert only(examine(agent).of("firewall")).startswith("ok: no rule of nftables stops heartbeats")
+    assert only(examine(agent).of("firewall")).startswith("ok: no rule of nftables blocks heartbeats")
 
 
 def test_missing_capabilities_are_named_with_what_they_cost(pair):
@@ -170,7 +170,7 @@ def test_a_user_hears_that_root_sees_more(pair):
     for path in (agent.configuration, os.path.join(agent.directory, "cluster.key")):
         os.chown(path, 65534, 65534)
     report = examine(agent, "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
-    assert any("this is not root" in line for line in report.of("permissions", "note"))
+    assert any("not running as root" in line for line in report.of("permissions", "note"))
     assert report.of("firewall", "note"), report.of("firewall")
 
 
@@ -248,9 +248,9 @@ def test_a_member_without_an_agent_and_one_that_is_not_there(stage):
     cluster = stage.cluster(nodes=3, start=False)
     cluster.lan.silence(cluster.lan.nodes[2])
     report = examine(cluster.agents[0])
-    assert only(report.about("members", "n2")).startswith("note: n2: the host answers at 192.0.2.12, and no agent runs there")
+    assert only(report.about("members", "n2")).startswith("note: n2: the host answers at 192.0.2.12, but no agent runs there")
     line = only(report.about("members", "n3"))
-    assert line.startswith("failure: n3: nothing is heard of it, and 192.0.2.13") or "cannot be reached" in line or \
+    assert line.startswith("failure: n3: no heartbeats arrive from it, and 192.0.2.13") or "cannot be reached" in line or \
         "no route to host" in line, line
 
 
@@ -259,7 +259,7 @@ def test_an_agent_elsewhere_is_heard_and_no_more_is_claimed(pair):
     wait_until(lambda: pair.agents[1].query("status"), 15, "the agent of n2")
     report = examine(pair.agents[0], seconds=2)
     line = only(report.about("members", "n2"))
-    assert line.startswith("note: n2: its heartbeats arrive here by multicast; whether it hears this node cannot be told")
+    assert line.startswith("note: n2: its heartbeats arrive here by multicast; the other direction cannot be checked")
     assert report.member("n2")["hears_multicasts"] is None
 
 
@@ -288,7 +288,7 @@ def test_two_doctors_try_the_way_between_them(pair):
     doctors = [begin(agent, 5) for agent in (one, two)]
     reports = [finish(doctor) for doctor in doctors]
     for report, other in zip(reports, ("n2", "n1")):
-        assert only(report.about("members", other)).startswith(f"ok: {other}: the doctors of both nodes hear each other by multicast")
+        assert only(report.about("members", other)).startswith(f"ok: {other}: probes pass in both directions by multicast")
         member = report.member(other)
         assert member["hears_multicasts"] is True and member["hears_unicasts"] is True
         assert member["multicast_probes"] > 0 and member["unicast_probes"] > 0
@@ -300,7 +300,7 @@ def test_two_doctors_find_a_way_that_only_goes_in_one_direction(pair):
     nft(two.host, ["udp dport 7076 drop"])
     doctors = [begin(agent, 5) for agent in (one, two)]
     mine, theirs = [finish(doctor) for doctor in doctors]
-    assert only(mine.about("members", "n2")).startswith("failure: n2: the doctor there does not hear this node's multicasts")
+    assert only(mine.about("members", "n2")).startswith("failure: n2: afloat doctor there does not receive this node's multicasts")
     assert only(theirs.about("members", "n1")).split(":")[0] in ("note", "failure")
     assert theirs.member("n1")["multicast_probes"] == 0
 
@@ -310,7 +310,7 @@ def test_two_doctors_of_a_cluster_that_uses_unicast(stage):
     cluster.lan.drop_multicasts()
     doctors = [begin(agent, 5) for agent in cluster.agents]
     for report, other in zip([finish(doctor) for doctor in doctors], ("n2", "n1")):
-        assert only(report.about("members", other)).startswith(f"ok: {other}: the doctors of both nodes hear each other by unicast")
+        assert only(report.about("members", other)).startswith(f"ok: {other}: probes pass in both directions by unicast")
 
 
 def test_another_machine_with_this_nodes_name(stage):
@@ -356,15 +356,15 @@ def test_one_of_two_interfaces_that_carries_nothing_is_named(stage):
     one = cluster.agents[0]
     wait_until(lambda: all(member["links"] for member in one.query("members")), 20, "the members to hear each other")
     report = examine(one, seconds=2)
-    assert only(report.about("members", "n2")).startswith("ok: n2: heard, and hears this node")
+    assert only(report.about("members", "n2")).startswith("ok: n2: heartbeats pass in both directions")
     assert set(report.member("n2")["hears_multicasts_on"]) == {"eth0", "eth1"}
     cluster.lan.silence(cluster.lan.nodes[1], second=True)
 
     def told():
         return "".join(examine(one).about("members", "n2"))
 
-    wait_until(lambda: "do not arrive on eth1, only on others" in told(), 20, "the interface that is deaf")
-    wait_until(lambda: "does not get this node's multicasts to 239.255.70.76:7076 by eth1" in told(), 20, "the other way")
+    wait_until(lambda: "do not arrive on eth1, only on other interfaces" in told(), 20, "the interface that is deaf")
+    wait_until(lambda: "does not get this node's multicasts to 239.255.70.76:7076 on eth1" in told(), 20, "the other way")
 
 
 def test_members_that_speak_over_ipv6(stage):
@@ -380,7 +380,7 @@ def test_members_that_speak_over_ipv6(stage):
         words = only(examine(cluster.agents[0], seconds=2).about("members", "n2"))
         return None if "has just started" in words else words
 
-    assert wait_until(said, 20, "a verdict on n2").startswith("ok: n2: heard, and hears this node, by multicast")
+    assert wait_until(said, 20, "a verdict on n2").startswith("ok: n2: heartbeats pass in both directions by multicast")
     nft(cluster.agents[0].host, ["ip6 daddr ff02::7076 drop"])
     assert "drops heartbeats of n2 to [ff02::7076]:7076" in "".join(examine(cluster.agents[0]).of("firewall", "failure"))
 
@@ -396,7 +396,7 @@ def test_a_peer_that_hears_nothing_of_this_node(pair):
     def told():
         return "".join(examine(one).about("members", "n2"))
 
-    wait_until(lambda: "failure: n2: heard here, and does not hear this node: a one-way link" in told(), 30,
+    wait_until(lambda: "failure: n2: its heartbeats arrive, but it receives none from this node: a one-way link" in told(), 30,
                "the one-way link")
 
 
@@ -404,10 +404,10 @@ def test_a_configuration_that_the_agent_does_not_run(pair):
     pair.start()
     pair.wait_for_holder()
     agent = pair.agents[0]
-    assert not [line for line in examine(agent).of("agent") if "another configuration" in line]
+    assert not [line for line in examine(agent).of("agent") if "configuration that differs" in line or "different configuration" in line]
     with open(agent.configuration, "a", encoding="utf-8") as file:
         file.write("# changed\n")
-    assert any("the agent runs another configuration" in line and "afloat reload" in line
+    assert any("the agent runs a configuration that differs" in line and "afloat reload" in line
                for line in examine(agent).of("agent", "warning"))
 
 

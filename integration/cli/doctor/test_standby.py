@@ -25,7 +25,7 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     standby.host.run("nft", "-f", "-", input=CLOSED)
     findings = standby.query("doctor", "--config", standby.configuration, "--for", "1s")["findings"]
     assert any(one["level"] == "failure" and "clients of listener web" in one["message"] and "port 80" in one["remedy"] for one in findings)
-    words = f"{standby.name} could not serve clients: its peers do not reach TCP port 80"
+    words = f"{standby.name} cannot serve clients: its peers cannot reach TCP port 80"
     wait_until(lambda: all(words in reasons(one) for one in cluster.agents), 30, words, every=0.3)
     refused = cluster.holder().afloat("drain")
     assert refused.returncode == 3 and words in refused.stderr
@@ -62,7 +62,7 @@ def test_a_standby_is_probed_on_the_interface_of_the_vip(stage):
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo accept", "iif { lo, eth1 } accept"))
-    words = f"{standby.name} could not serve clients: its peers do not reach TCP port 80"
+    words = f"{standby.name} cannot serve clients: its peers cannot reach TCP port 80"
     wait_until(lambda: words in reasons(holder), 30, words, every=0.3)
     assert words in holder.afloat("drain").stderr
 
@@ -91,7 +91,7 @@ def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
     time.sleep(8)
     holder.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
                            f"add rule inet own in ip daddr {cluster.vip} tcp dport 80 drop")
-    wait_until(lambda: f"do not reach TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
+    wait_until(lambda: f"cannot reach TCP port 80 at {cluster.vip}" in reasons(holder), 30, "the closed VIP", every=0.3)
     assert holder.query("status")["verdict"] == "CRITICAL"
 
 
@@ -101,7 +101,7 @@ def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip(stage):
     # The port has to be seen open first.
     time.sleep(8)
     holder.host.run("nft", "-f", "-", input=CLOSED)
-    wait_until(lambda: "could not serve clients" in reasons(holder), 30, "the closed port", every=0.3)
+    wait_until(lambda: "cannot serve clients" in reasons(holder), 30, "the closed port", every=0.3)
     time.sleep(2)
     assert cluster.agreed() is holder
 
@@ -111,7 +111,7 @@ def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("ip", "route", "add", "unreachable", cluster.lan.backends[0].address)
-    words = f"{standby.name} could not serve clients: it reaches no server of pool app"
+    words = f"{standby.name} cannot serve clients: it reaches no server of pool app"
     wait_until(lambda: words in reasons(holder), 40, words, every=0.3)
     assert words in holder.afloat("drain").stderr and holder.holder() == holder.name
     holder.stop()
@@ -136,7 +136,7 @@ def test_a_key_that_would_stop_the_next_start_is_named(stage):
         key.chmod(0o640)
     status = agent.query("status")
     assert status["verdict"] == "DEGRADED"
-    assert any("would not start again" in one and "chmod 600" in one for one in status["reasons"])
+    assert any("would fail at its next start" in one and "chmod 600" in one for one in status["reasons"])
 
 
 def test_a_node_that_stood_still_is_not_said_to_start(stage):
@@ -150,5 +150,5 @@ def test_a_node_that_stood_still_is_not_said_to_start(stage):
     for _ in range(40):
         seen |= {json.dumps([status["reasons"], status["warnings"]]) for status in (ask(one, "status") for one in cluster.agents)}
         time.sleep(0.05)
-    assert not [one for one in seen if "is starting" in one or "buffer space" in one], seen
+    assert not [one for one in seen if "is starting" in one or "is restarting" in one or "buffer space" in one], seen
     assert any(event["kind"] == "vip_lost" for event in holder.query("events"))

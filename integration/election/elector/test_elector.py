@@ -98,7 +98,7 @@ def test_a_cut_off_holder_is_replaced_and_one_holder_is_left_after_the_heal(stag
     break_it(lan[holder])
     successor = wait_for_holder(rest, timeout=3)
     gained = electors[successor].wait_for(lambda elector: elector.events("vipGained"))
-    assert gained[-1]["cause"] == f"{holder} fell silent"
+    assert gained[-1]["cause"] == f"{holder} became unreachable"
     if fault == "cable":
         electors[holder].wait_for(lambda elector: not elector.holds() and VIP not in elector.host.addresses(), 3)
         assert electors[holder].vip()["ineligible"] == "no carrier on the interface"
@@ -199,7 +199,7 @@ def test_what_an_earlier_elector_left_is_removed_before_the_first_heartbeat(stag
     electors.start(lan)
     electors["n1"].wait_for(lambda elector: elector.said("ready"))
     warning = electors["n1"].wait_for(lambda elector: elector.events("warning"))
-    assert warning[0]["cause"] == f"removed what an earlier elector left: {VIP}/24"
+    assert warning[0]["cause"] == f"removed addresses left by an earlier elector: {VIP}/24"
     # Killed while it holds the VIP: the next one finds its own address, even if the VIP is no longer configured.
     wait_for_holder(electors)
     electors["n1"].kill()

@@ -44,7 +44,7 @@ def test_the_survivor_serves_while_all_others_are_off(stage, network, transport)
         time.sleep(LONG_ENOUGH)
         probe.assert_unharmed()
     status = survivor.query("status")
-    assert not [text for text in status["warnings"] if "refused" in text], status["warnings"]
+    assert not [text for text in status["warnings"] if "refused" in text or "cannot send VIP" in text], status["warnings"]
 
 
 def test_two_that_live_hear_each_other_beside_two_that_are_off(stage):

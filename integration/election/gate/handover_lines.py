@@ -75,7 +75,7 @@ def move(cluster: Cluster, name: str) -> None:
     # After a stall of the machine a node listens for a moment, and takes no VIP.
     for _ in range(10):
         done = cluster.agents[0].afloat("move", "web", name)
-        if "may not hold it now" not in done.stderr:
+        if "is not eligible now" not in done.stderr:
             break
         time.sleep(0.2)
     assert done.returncode == 0, done.stdout + done.stderr

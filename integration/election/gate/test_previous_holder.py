@@ -86,7 +86,7 @@ def test_a_further_move_resets_the_first_holders_clients_at_once(stage):
     with pytest.raises(ConnectionResetError):
         line.connection.recv(1)
     assert first.afloat("drain", "--deadline", "15s").returncode == 0
-    assert "it has moved again" in first.afloat("events").stdout
+    assert "the VIP has moved again" in first.afloat("events").stdout
 
 
 def test_a_drain_waits_for_a_connection_whose_source_is_translated_to_the_vip(stage):

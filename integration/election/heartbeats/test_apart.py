@@ -52,14 +52,14 @@ def test_a_wrong_key_is_named_by_all_and_ends_with_a_reload(cluster):
     odd.stop()
     odd.write(cluster.configuration(), key=keygen())
     odd.start()
-    say(cluster.agents, "signs with another key than")
+    say(cluster.agents, "signs with a different key than")
     assert cluster.holders() == [cluster["n1"]], "it took the VIP of a holder that it hears"
     cluster.lan.silence(odd.host)
     wait_until(lambda: odd in cluster.holders(), 20, "a second holder")
     cluster.lan.restore(odd.host)
-    say(cluster.agents, "CRITICAL: n1 and n3 both hold VIP web", "signs with another key than")
-    assert "this node signs with another key than n1 and n2" in verdict(odd)
-    assert "n3 signs with another key than this node" in cluster["n2"].afloat("members").stdout
+    say(cluster.agents, "CRITICAL: n1 and n3 both hold VIP web", "signs with a different key than")
+    assert "this node signs with a different key than n1 and n2" in verdict(odd)
+    assert "n3 signs with a different key than this node" in cluster["n2"].afloat("members").stdout
     assert kinds(cluster["n2"]) >= {"key_differs", "two_holders"}
     odd.write(cluster.configuration(), key=cluster.key)
     assert odd.afloat("reload").returncode == 0
@@ -71,7 +71,7 @@ def test_a_firewall_in_one_direction_is_critical_on_all_nodes_until_it_is_gone(c
     deaf = cluster["n3"]
     rules = "table inet deaf {\n chain in {\n type filter hook input priority 0\n udp dport 7076 drop\n }\n}\n"
     deaf.host.run("nft", "-f", "-", input=rules)
-    say(cluster.agents, "CRITICAL: n1 and n3 both hold VIP web: n3 does not hear n1")
+    say(cluster.agents, "CRITICAL: n1 and n3 both hold VIP web: n3 receives no heartbeats from n1")
     deaf.host.run("nft", "delete table inet deaf")
     calm(cluster.agents)
 
@@ -120,7 +120,7 @@ def test_a_node_with_other_addresses_takes_the_vip_from_a_dead_holder_only(clust
     lists = "192.0.2.100/24 on n1 and n3, 192.0.2.101/24 on n2"
     say(cluster.agents, "DEGRADED: ", f"different addresses: {lists}")
     refused = first.afloat("move", "web", "n2")
-    assert refused.returncode != 0 and "gives it other addresses" in refused.stderr, refused
+    assert refused.returncode != 0 and "gives the VIP different addresses" in refused.stderr, refused
     assert cluster.holder() is first
     third.stop()
     cluster.lan.silence(first.host)

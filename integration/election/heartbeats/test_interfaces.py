@@ -108,7 +108,7 @@ def test_a_path_that_is_dead_is_told_of_while_the_other_works(stage, fault):
                     path["multicast"] and path["last_heard_ms"] < 1000 for path in paths(agent, other.name).values()), 15, "all paths")
         wait_until(lambda: agent.query("status")["verdict"] == "OK", 15, "a cluster that is well")
     assert paths(one, one.name) == {}
-    assert "HEARD HERE  ON eth0  ON eth1" in one.afloat("members").stdout
+    assert "HEARTBEATS FROM  ON eth0  ON eth1" in one.afloat("members").stdout
     holder = cluster.holder()
     (lan.pull_cable if fault == "cable" else lan.silence)(two.host, second=True)
     for agent in (one, three):
@@ -116,23 +116,23 @@ def test_a_path_that_is_dead_is_told_of_while_the_other_works(stage, fault):
         other = three if agent is one else one
         assert hears(agent, other.name, eth0=True, eth1=True)
         lost = wait_until(lambda: events(agent, "path_lost"), 5, "the event")
-        assert [(event["subject"], event["cause"]) for event in lost] == [("eth1", "n2 is not heard on eth1")]
+        assert [(event["subject"], event["cause"]) for event in lost] == [("eth1", "n2 is unreachable on eth1")]
     # For the node itself it is the whole network.
     wait_until(lambda: hears(two, "n1", eth0=True, eth1=False) and hears(two, "n3", eth0=True, eth1=False), 10, "both paths")
     wait_until(lambda: events(two, "path_lost"), 5, "the event")
     status = one.afloat("status")
     assert status.returncode == 1
-    assert re.match(r"DEGRADED: n2 is not heard on eth1 \(\d+ m?s\): heartbeats have one interface left\n", status.stdout), status.stdout
+    assert re.match(r"DEGRADED: n2 is unreachable on eth1 \(\d+ m?s\): heartbeats have one interface left\n", status.stdout), status.stdout
     assert re.match(
-        r"DEGRADED: no member is heard on eth1 \(\d+ m?s\): heartbeats have one interface left\n", two.afloat("status").stdout)
-    assert re.search(r"(?m)^n2 +yes +not for \d+ s$", one.afloat("members").stdout), one.afloat("members").stdout
+        r"DEGRADED: all members are unreachable on eth1 \(\d+ m?s\): heartbeats have one interface left\n", two.afloat("status").stdout)
+    assert re.search(r"(?m)^n2 +yes +none for \d+ s$", one.afloat("members").stdout), one.afloat("members").stdout
     wait_until(lambda: all(member["state"] == "alive" for member in one.query("members")), 2, "living members")
     assert cluster.holders() == [holder] and events(one, "member_dead") == []
     (lan.plug_cable if fault == "cable" else lan.restore)(two.host, second=True)
     wait_until(lambda: one.query("status")["verdict"] == two.query("status")["verdict"] == "OK", 10, "the end of the complaint")
     assert events(one, "path_back") == [], "it has to work for a while first"
     back = wait_until(lambda: events(one, "path_back"), 15, "the event")
-    assert [(event["subject"], event["cause"]) for event in back] == [("eth1", "n2 is heard on eth1 again")]
+    assert [(event["subject"], event["cause"]) for event in back] == [("eth1", "n2 is reachable on eth1 again")]
     assert len(events(one, "path_lost")) == 1
 
 

@@ -24,7 +24,7 @@ def test_the_matrix_is_known_everywhere_and_a_one_way_link_is_named(stage):
         assert all(0 <= one["loss_in"] < 0.5 and 0 < one["rtt_ms"] < 500 for one in known.values()), known
     third = cluster["n3"]
     text = third.afloat("members").stdout
-    assert "HEARS" in text and "OF n1" in text and "one-way" not in text, text
+    assert "RECEIVER" in text and "FROM n1" in text and "one-way" not in text, text
     # n1's packets do not reach n2 any more; n2's reach n1.
     cluster.lan.cut([cluster["n1"].host], [cluster["n2"].host])
     for agent in (cluster["n1"], third):
@@ -32,7 +32,7 @@ def test_the_matrix_is_known_everywhere_and_a_one_way_link_is_named(stage):
                             found["n1", "n2"]["hears"] and found["n1", "n2"]["heard"] is False)(links(agent)),
                    20, "the one-way link")
         text = agent.afloat("members").stdout
-        assert "link n2 does not hear n1, which hears n2: a one-way link" in text, text
+        assert "link n2 receives no heartbeats from n1, but the other direction works: a one-way link" in text, text
 
 
 def web(agent):
@@ -55,12 +55,13 @@ def test_a_holder_that_is_heard_by_others_only_is_named_with_who_says_so(stage):
         return vip.get("holder") == third.name and vip.get("holder_told_by") == first.name and vip
 
     vip = wait_until(hearsay, 10, "the first's word of the holder")
-    words = f"{third.name} holds it, as {first.name} says (not heard here)"
+    words = f"{third.name} holds it, according to {first.name} (the holder is unreachable from this node)"
     assert vip["cause"] == words and vip["since"] is None
     assert words in second.afloat("vips").stdout
     status = second.afloat("status")
     assert status.returncode == 1 and status.stdout.startswith("DEGRADED: "), status.stdout
-    assert f"{third.name} holds VIP web, as {first.name} says (not heard here)" in status.stdout and "nobody holds" not in status.stdout
+    assert f"{third.name} holds VIP web according to {first.name}, but is unreachable from this node" in status.stdout
+    assert "has no holder" not in status.stdout
     assert web(first)["holder"] == third.name and web(first)["holder_told_by"] is None
     # Nor has a node that starts now ever heard it.
     second.stop()
@@ -83,7 +84,7 @@ def test_a_node_that_nobody_hears_takes_nothing_when_it_starts(stage):
     # A firewall on the others, or a switch that works in one direction only.
     lan.cut([third.host], [holder.host, other.host])
     third.start()
-    words = "a member holds it that does not hear this node, and no other does"
+    words = "another member holds it, and no member receives this node's heartbeats"
     wait_until(lambda: web(third).get("ineligible") == words, 15, words)
     end = time.monotonic() + 7
     while time.monotonic() < end:

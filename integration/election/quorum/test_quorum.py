@@ -42,7 +42,7 @@ def test_a_holder_in_the_minority_lets_go_before_the_majority_has_another(stage)
         assert turns(found) == [holder.host.mac(), successor.host.mac()]
         assert 1000 * (found[1][0] - found[0][1]) < SOON_MS
         wait_until(lambda: "no majority of the voters" in reasons(holder), 5, "the minority to say why")
-        assert "no majority" in holder.query("vips")[0]["ineligible"]
+        assert "cannot reach a majority" in holder.query("vips")[0]["ineligible"]
         lan.heal()
         wait_until(lambda: cluster.agreed() is successor, 10, "agreement")
         time.sleep(0.5)
@@ -138,7 +138,7 @@ def test_voters_change_with_the_members_while_the_vip_stays(stage):
         # The witness never comes: the two that stay go on as two of three, by the old list.
         time.sleep(2)
         assert cluster.holders() == [holder]
-        assert f"a majority still counts the vote of {leaving.name}" in holder.afloat("status").stdout
+        assert f"the vote of {leaving.name} still counts after its removal" in holder.afloat("status").stdout
         probe.assert_unharmed()
 
 
@@ -147,7 +147,7 @@ def test_a_survivor_goes_on_alone_after_afloat_recover(stage):
     last, *gone = cluster.agents
     state = os.path.join(last.directory, "state")
     refused = last.afloat("recover", gone[0].name, gone[1].name, "--state-dir", state, "--yes-they-never-start-again")
-    assert refused.returncode != 0 and "the agent runs (stop it first)" in refused.stderr
+    assert refused.returncode != 0 and "the agent is running (stop it first)" in refused.stderr
     for agent in gone:
         strike(agent, signal.SIGKILL)
         agent.process.wait(10)

@@ -54,14 +54,14 @@ def test_wrong_dns_and_a_closed_port_are_explained_and_cost_no_order(site):
                   "add rule inet wall in tcp dport 80 drop")
     agent, authority = site(NAME, "typo.example.org", "old.example.org", prepare=prepare)
     says(agent, "DNS has no address for typo.example.org")
-    says(agent, f"old.example.org leads to {authority.host.address} instead of {agent.host.address}, and port 80 refuses")
-    says(agent, f"{NAME} leads to {agent.host.address}, but port 80 does not answer (open port 80 in the firewall")
+    says(agent, f"old.example.org resolves to {authority.host.address} instead of {agent.host.address}, and port 80 refuses")
+    says(agent, f"{NAME} resolves to {agent.host.address}, but port 80 does not answer (open port 80 in the firewall")
     says(agent, "DNS has no address for typo.example.org", "status")
     assert authority.orders == []
-    says(agent, "ACME has brought no certificate", "status")
+    says(agent, "ACME has issued no certificate", "status")
     site.host.run("nft", "delete table inet wall")
     served(agent, authority)
-    wait_until(lambda: "ACME has brought" not in agent.afloat("status").stdout, 10, "a better verdict")
+    wait_until(lambda: "ACME has issued" not in agent.afloat("status").stdout, 10, "a better verdict")
     file = Path(agent.directory, f"state/acme/certificates/{NAME}.pem")
     content = file.read_text()
     file.write_text("damaged")
@@ -82,7 +82,7 @@ def test_refusals_are_explained_and_a_restart_orders_nothing_again(site):
 
     def explained():
         says(agent, f"rateLimited: the test says so; next attempt at {until:%FT%H:%M}")
-        for words in ("longer than 64 KiB", "is not ACME", "the authority must reach port 80"):
+        for words in ("longer than 64 KiB", "is not valid ACME", "the authority must reach port 80"):
             says(agent, words)
 
     names = [NAME, "inside.example.org", *answers]

@@ -51,7 +51,7 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
         wait_until(lambda: n2.query("status")["verdict"].lower() == "ok")
         assert "forever" in copies(n1.host, WEB)[0]
         n1.write(cluster.configuration(cluster={}))
-        assert "cluster.adopt is removed" in n1.afloat("reload").stderr
+        assert "cluster.adopt cannot be removed" in n1.afloat("reload").stderr
         print(adopt(n2))
         adopt(n1)
         assert traffic.lap()["failed"] == 0
@@ -78,14 +78,14 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     cluster, _ = beside(stage, [instance(1, f"{WEB}/24", priority) for priority in (200, 50)], backends=1)
     n1, n2 = cluster.start().agents
     wait_until_ready(n2)
-    assert "keepalived decides" in n1.afloat("drain", "n1").stderr
+    assert "keepalived still manages" in n1.afloat("drain", "n1").stderr
     adopt(n2)
     wait_until(lambda: n1.server_states() == n2.server_states() == {"b1": "up"}, every=0.2)
     cluster.give_time_to_settle()
     # The VIP goes to the node whose balancer serves first, and the undoing brings it back.
     with served(cluster.lan, {WEB: [n1.host] if cluster.wait_for_holder() is n1 else [n2.host, n1.host]}):
         adopt(n2, "--undo")
-    assert "vip_gained" not in Path(n2.log).read_text().split("to undo it")[1]
+    assert "vip_gained" not in Path(n2.log).read_text().split("to undo the adoption")[1]
 
 
 def test_each_node_holds_some_and_gets_them_back(stage):
@@ -127,5 +127,5 @@ def test_a_run_outlives_its_agent_and_a_failed_undoing_turns_back(stage):
         wait_until(lambda: look(n1)["phase"] == "adopted", 30, every=0.3)
         Path(n1.directory, "keepalived.conf").unlink()
         wait_until_ready(n2, "--undo")
-        assert "n1: keepalived was started and does not run" in adopt(n2, "--undo", status=1)
+        assert "n1: keepalived was started but is not running" in adopt(n2, "--undo", status=1)
     assert n2.holder() == "n1" and len(copies(n1.host, WEB)) == 1

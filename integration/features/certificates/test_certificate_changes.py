@@ -19,7 +19,7 @@ def test_a_bad_replacement_keeps_the_old_certificate_and_is_told_of(start, tmp_p
            "missing an intermediate": new.certificate_pem + new.key_pem,
            "www.pem expired at": MIDDLE.issue(WWW, end=timedelta(hours=-1)).pem,
            # Its message has the words above too, so it comes second.
-           "present chain": ROOT.intermediate(end=timedelta(hours=-1)).issue(WWW).pem,
+           "current chain": ROOT.intermediate(end=timedelta(hours=-1)).issue(WWW).pem,
            "not valid before": MIDDLE.issue(WWW, start=timedelta(days=1)).pem}
     for words, content in bad.items():
         pki.replace(path, content)
@@ -88,10 +88,10 @@ def test_a_revocation_list_is_watched_and_survives_damage(start, tmp_path):
     bob.load_cert_chain(ROOT.client("bob").write(tmp_path / "bob"))
     wait_until(site.served, 20, "an answer for alice")
     pki.replace(revoked, pki.authority().revocations())
-    site.wait_for_warning("not signed by its key")
-    assert all("not signed by its key" in site.agent.afloat(command).stdout for command in ("certificates", "events"))
+    site.wait_for_warning("not signed by that authority's key")
+    assert all("not signed by that authority's key" in site.agent.afloat(command).stdout for command in ("certificates", "events"))
     pki.replace(revoked, ROOT.revocations(alice) + pki.authority("Late").revocations(end=timedelta(hours=-1)))
-    site.wait_for_warning('the list of "Late"')
+    site.wait_for_warning('the revocation list of "Late"')
     wait_until(lambda: not site.served(), 20, "a refusal for alice")
     pki.replace(revoked, b"")
     site.wait_for_warning("is empty")

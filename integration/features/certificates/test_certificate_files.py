@@ -137,13 +137,13 @@ SKIPPED = [
     ("b.key holds a key that no certificate uses", {"b.key": OTHER.key_pem}),
     ("b.pem holds a key that no certificate uses", {"b.pem": OTHER.key_pem}),
     ("b.crt is not served: it has no key", {"b.crt": pki.authority("other.example.org").certificate_pem}),
-    ("looks like an authority", {"b.pem": pki.authority("other.example.org").pem}),
+    ("looks like a CA certificate", {"b.pem": pki.authority("other.example.org").pem}),
     ("trust settings", {"b.pem": OTHER.certificate_pem.replace(b"CERTIFICATE", b"TRUSTED CERTIFICATE") + OTHER.key_pem}),
     ("b.bin is DER", {"b.bin": OTHER.der}),
     ("is a Java keystore", {"b.jks": b"\xfe\xed\xfe\xed\0\0\0\2"}),
     ("b.cer is not served: the full chain", {"x/fullchain.cer": LEAF.pem, "x/b.cer": OTHER.pem}),
     ("cert.pem is not served: the full chain", {"x/fullchain.pem": LEAF.pem, "x/cert.pem": LATER.certificate_pem}),
-    ("only live is read", {"x/live/README": b"", "x/archive/old.pem": LATER.pem, "x/b.pem": OTHER.pem}),
+    ("only the subdirectory live is read", {"x/live/README": b"", "x/archive/old.pem": LATER.pem, "x/b.pem": OTHER.pem}),
 ]
 
 
@@ -192,8 +192,8 @@ def test_check_finds_an_expired_revocation_list(check, tmp_path):
 
 
 MISFITS = [
-    ("is of an authority in client_ca", b"", pki.authority("Other").revocations()),
-    ("has no list of the intermediate", MIDDLE.certificate_pem, ROOT.revocations()),
+    ("was issued by an authority in client_ca", b"", pki.authority("Other").revocations()),
+    ("has no revocation list of the intermediate", MIDDLE.certificate_pem, ROOT.revocations()),
     ("ca expired at", (OLD := ROOT.intermediate("Old", end=PAST)).certificate_pem, OLD.revocations()),
 ]
 
@@ -209,10 +209,10 @@ POOL = "pools: {app: {servers: {s: 192.0.2.1:1}, tls: %s}}\n"
 MISTAKES = [
     ("write certificates: acme", 2, configuration("ACME")),
     ("must stand alone", 2, configuration("[acme, c]")),
-    ("name the folder", 2, configuration("c/*.pem")),
+    ("name the directory", 2, configuration("c/*.pem")),
     ("afloat.yaml:5:39: ", 2, configuration("c", "client_ca: c")),
     ("clientAuth", 2, configuration("c") + POOL % "{certificate: c/a.pem}"),
-    ("port 80 answers 403", 0, configuration("c", "client_ca: c/a.pem, redirect: no")),
+    ("port 80 responds with 403", 0, configuration("c", "client_ca: c/a.pem, redirect: no")),
     ("acme.ca: cannot read", 0,
      configuration("acme", f"acme: {{contact: a@{WWW}, names: {WWW}, directory: 'https://192.0.2.1', ca: typo}}")),
     ("in TLS again", 0, POOL % "yes" + "listeners: {web: {bind: '*:443', mode: tcp, routes: [{match: {sni: a.example}, pool: app}]}}"),

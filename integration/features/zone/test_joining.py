@@ -58,7 +58,7 @@ def test_bad_invitations_and_taken_names_are_refused_with_their_cause(zone):
     (first,), server = zone.add(1), zone.server()
     assert "revoked" in refused(server.join(revoked))
     for damaged in (token[:-7], token[:20] + f"{int(token[20], 16) ^ 1:x}" + token[21:], "token"):
-        assert "no invitation" in refused(server.join([addresses, damaged]))
+        assert "the invitation is invalid or incomplete" in refused(server.join([addresses, damaged]))
     assert f"afloat forget {first.name}" in refused(server.join(good, first.name))
     assert f"afloat forget {first.name}" in refused(server.join(good, first.name.upper()))
     assert "core member" in refused(server.join(good, "n2")) and "core member" in refused(server.join(good, "N2"))
@@ -135,7 +135,7 @@ def test_a_clone_is_refused_and_another_machine_discards_the_key(zone):
     for agent in (original, zone["n1"]):
         wait_for_words(agent, f"a second machine, at {clone.host.address}")
     left = clone.afloat("leave", "--force")
-    assert "has left" in succeeded(left) and "unless this machine was a copy" in left.stderr
+    assert "has left" in succeeded(left) and "if this machine is a clone" in left.stderr
     if Path("/etc/machine-id").exists() and Path("/etc/machine-id").read_text().strip():
         wait_until(lambda: "machine-id" in Path(other.log).read_text(), 10, "words about the machine-id")
         assert not other.key_file.exists()
@@ -164,7 +164,7 @@ def test_a_server_that_is_made_a_core_member_is_told_to_be_forgotten():
         for agent in zone.agents:
             agent.write(zone.configuration().replace("  members:\n", f"  members:\n    {server.name}: {server.host.address}\n"))
             succeeded(agent.afloat("reload", "--force"))
-        wait_for_words(server, "now stands in cluster.members")
+        wait_for_words(server, "is now listed in cluster.members")
         wait_for_words(zone["n1"], "still listed as a server")
         succeeded(zone["n1"].afloat("forget", server.name))
         wait_until(lambda: not server.key_file.exists(), 10, "the end of the key")

@@ -15,7 +15,7 @@ def partition(zone, *groups):
     try:
         for name, *others in groups:
             if not others:
-                wait_until(lambda name=name: "does not hear" in zone[name].afloat("drain", zone.servers[-1].name, "--check").stderr,
+                wait_until(lambda name=name: "cannot reach" in zone[name].afloat("drain", zone.servers[-1].name, "--check").stderr,
                            15, f"an isolated {name}", every=0.2)
         yield
     finally:
@@ -28,7 +28,7 @@ def test_a_servers_orders_go_to_the_majority(zone):
     with partition(zone, ["n1"], ["n2", "n3"]):
         succeeded(server.afloat("drain"))
         assert zone.rows(zone["n3"])[server.name]["state"] == "drained"
-        assert succeeded(server.afloat("undrain")) == f"{server.name} takes work again\n"
+        assert succeeded(server.afloat("undrain")) == f"{server.name} is back in service\n"
         assert zone.rows(zone["n3"])[server.name]["state"] == "alive"
         succeeded(hasty.afloat("leave", "--now"))
         succeeded(server.afloat("leave"))
@@ -41,10 +41,10 @@ def test_without_any_majority_a_server_is_told_who_does_not_know(zone):
     succeeded(server.afloat("drain", "--detach"))
     with partition(zone, ["n1"], ["n2"], ["n3"]):
         words = succeeded(server.afloat("undrain"))
-        assert "takes work again" in words and "n1 does not hear n2, n3" in words
-        assert "reaches no member of a majority" in refused(server.afloat("drain"))
+        assert "is back in service" in words and "n1 cannot reach n2, n3" in words
+        assert "cannot reach any member on the majority side" in refused(server.afloat("drain"))
         left = server.afloat("leave", "--now")
-        assert "has left" in succeeded(left) and "n2 was not reached" in left.stderr
+        assert "has left" in succeeded(left) and "n2 is unreachable" in left.stderr
     zone.wait_for_state(server.name, None)
 
 
@@ -67,7 +67,7 @@ def test_one_members_silence_does_not_give_a_servers_place_to_a_copy(zone):
     wait_until(lambda: not zone.rows(zone["n1"])[original.name]["heard"], 10, "silence at n1")
     shutil.copy(original.key_file, copy.key_file)
     copy.start()
-    wait_for_words(copy, f"has heard this server at {original.host.address}")
+    wait_for_words(copy, f"has seen this server at {original.host.address}")
     assert_stays(zone, original)
     original.host.run("ip", "route", "del", *way)
     wait_until(lambda: zone.rows(zone["n1"])[original.name]["heard"], 30, "the original at n1", every=0.1)
@@ -79,5 +79,5 @@ def test_a_second_source_address_is_named_and_does_not_flap(zone):
     server.host.run("ip", "addr", "add", f"{second}/24", "dev", "eth0")
     server.host.run("ip", "route", "add", zone["n1"].host.address, "via", "203.0.113.254", "src", second)
     server.start()
-    wait_for_words(server, f"has heard this server at {server.host.address} (a server needs one source address")
+    wait_for_words(server, f"has seen this server at {server.host.address} (a server needs one source address")
     assert_stays(zone, server)

@@ -82,7 +82,7 @@ def test_drains_of_others_stay_and_only_root_runs_commands(n1):
 
     succeeded(n1.afloat("drain", "s1", "--detach"))
     said = rolling(n1, 4, "--node", "s1", "s2", "--", "sh", "-c", "echo private >&2; exit 9")
-    assert "s1: skipped: it has a drain of root" in said
+    assert "s1: skipped: it is already drained by root" in said
     assert "s2 | private\ns2: failed: the command ended with exit status 9" in said
     assert "only root" in as_group_member("rolling", "-d", '{"label": "app", "command": ["true"]}')
     assert "only root" in as_group_member("rolling/resume", "-d", "{}")
@@ -97,7 +97,7 @@ def test_an_operators_drain_outlasts_the_run(zone, n1):
     rolling(n1, 0, "--node", "s1", "--detach", "--", "true")
     wait_until(lambda: drained(zone["n2"]), 10, "the run's drain")
     succeeded(zone["n2"].afloat("drain", "s1", "--detach"))
-    assert "drain of root@n2" in n1.afloat("rolling").stdout
+    assert "drained by root@n2" in n1.afloat("rolling").stdout
     assert drained(n1) == ["s1"]
 
 

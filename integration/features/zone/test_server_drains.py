@@ -87,7 +87,7 @@ def test_the_last_server_of_a_static_pool_is_not_drained(zone, servers):
 
 def test_a_server_gives_no_orders_about_others(zone, servers):
     for order in (["drain", "s2"], ["undrain", "n1"], ["forget", "s2"], ["label", "s1", "--add", "db"], ["invite"]):
-        assert "speaks for itself" in refused(zone["s1"].afloat(*order))
+        assert "can only manage itself" in refused(zone["s1"].afloat(*order))
 
 
 def test_silence_counts_in_pools_without_checks_and_checks_count_in_the_others(zone, servers):
@@ -124,8 +124,8 @@ def test_a_member_without_a_majority_drains_no_server(zone, servers):
     for name in ("n2", "n3"):
         zone[name].stop()
     try:
-        wait_until(lambda: "does not hear n2, n3" in " ".join(zone["n1"].afloat("drain", "s3", "--check").stderr.split()), 10, "a refusal")
-        assert "n2 is not heard" in zone["n1"].afloat("rolling", "--label", "app", "--check", "--", "true").stdout
+        wait_until(lambda: "cannot reach n2, n3" in " ".join(zone["n1"].afloat("drain", "s3", "--check").stderr.split()), 10, "a refusal")
+        assert "n2 is unreachable" in zone["n1"].afloat("rolling", "--label", "app", "--check", "--", "true").stdout
     finally:
         for name in ("n2", "n3"):
             zone[name].start()

@@ -43,7 +43,7 @@ def test_all_fall_silent_and_return_without_a_failed_request_or_a_flood_of_event
     holder = zone.wait_for_holder()
     with zone.traffic(80) as checked, zone.traffic(81) as unchecked:
         crowd.vanish()
-        wait_for_words(holder, "1000 of 1000 servers are silent")
+        wait_for_words(holder, "1000 of 1000 servers are unreachable")
         assert_short(holder)
         # A lone silent server would have left the pool by then.
         time.sleep(2)

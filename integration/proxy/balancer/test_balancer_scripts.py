@@ -127,7 +127,7 @@ def test_one_that_hangs_is_ended_with_all_that_it_started(place):
     path = script(place, f"echo waiting for the disk; sleep {mark} & sleep {mark}")
     with running(script_check(path, timeout=0.3)) as balancer:
         balancer.wait_state("app", "s", "down")
-        said(balancer, f"script {path} did not end within 300 ms: waiting for the disk")
+        said(balancer, f"script {path} did not finish within 300 ms: waiting for the disk")
         script(place, "exit 0")
         balancer.wait_state("app", "s", "up")
         wait_gone(mark)
@@ -215,9 +215,9 @@ def test_a_start_that_hangs_holds_up_nobody(place):
         balancer.wait_state("app", "s", "up")
         balancer.wait_state("other", "t", "up")
         with unreadable(bad):
-            said(balancer, f"script {bad} did not end within 300 ms")
+            said(balancer, f"script {bad} did not finish within 300 ms")
             began, count = time.monotonic(), balancer.statuses
-            said(balancer, f"script {bad} was killed and has not ended, it hangs in the kernel")
+            said(balancer, f"script {bad} was killed but has not exited: it hangs in the kernel")
             balancer.wait(lambda: balancer.statuses >= count + 4, "reports go on")
             assert time.monotonic() - began < 5
             assert balancer.server("app", "s")["state"] == "down" and balancer.server("other", "t")["state"] == "up"
@@ -245,7 +245,7 @@ def test_a_check_that_the_node_cannot_make_is_put_off(place, by):
         balancer.wait_state("app", "s", "up")
         allow_descriptors(balancer, 3)
         what = f"script {path} cannot be started" if by == "script" else "no connection can be opened"
-        words = f"checks are put off, this node lacks something for them: {what}: too many open files"
+        words = f"health checks are postponed because this node lacks resources: {what}: too many open files"
         balancer.wait(lambda: words in balancer.status["warnings"], words)
         time.sleep(1)  # tries enough to fail by
         balancer.fresh_status()

@@ -144,7 +144,7 @@ def test_a_server_that_refuses_or_hangs_is_taken_out():
         [listener("web", ["127.0.0.1:0"], "app")], [pool("app", servers, check=http_check(timeout=0.2))]
     ) as balancer:
         balancer.wait_state("app", "silent", "down")
-        assert balancer.server("app", "silent")["lastCheck"] == "no answer within 200 ms"
+        assert balancer.server("app", "silent")["lastCheck"] == "no response within 200 ms"
 
 
 def test_unknown_is_not_up():

@@ -155,10 +155,10 @@ def test_the_switch_of_a_route_without_a_name_never_becomes_another_routes(site)
     wait_until(lambda: here.agent.balancer and here.get("/pay") == "app", 15, "the balancer")
     assert here.get("/x") == "app"
     assert here.agent.query("listeners")[0]["switched"] == {}
-    assert here.warnings()[-1].startswith("the switch of route web/1 to pool green is not in force: at that place is")
+    assert here.warnings()[-1].startswith("the switch of route web/1 to pool green is not in effect: the route at that position now")
     done = here.switch("web/1", "--back")
     assert done.returncode == 0 and done.stdout == "web/1 goes to app, as configured\n", done
-    assert not [one for one in here.warnings() if "not in force" in one]
+    assert not [one for one in here.warnings() if "not in effect" in one]
 
 
 def test_the_rate_limit_of_a_route_without_a_name_stays_its_own(site):
@@ -198,13 +198,13 @@ def test_a_switch_is_refused_where_a_file_would_be(site, tmp_path):
     assert here.switch("web/default", "green").returncode == 0
     done = here.reload(MODES.replace("MODE", "tcp"))
     assert done.returncode == 2, done
-    assert 'route web/default is switched to pool green: pool "green" keeps clients by cookie' in done.stderr
+    assert 'route web/default is switched to pool green: pool "green" uses cookie affinity' in done.stderr
     assert here.get() == "green"
     # An agent that starts with it goes by the file.
     here.lone.stop()
     here.agent.start()
     wait_until(lambda: here.agent.balancer and here.get() == "app", 15, "the balancer")
-    assert [one for one in here.warnings() if "route web/default to pool green is not in force: pool" in one]
+    assert [one for one in here.warnings() if "route web/default to pool green is not in effect: pool" in one]
 
 
 def test_a_switch_to_a_pool_that_goes_and_comes_back_is_told_of(site):
@@ -214,15 +214,15 @@ def test_a_switch_to_a_pool_that_goes_and_comes_back_is_told_of(site):
     assert here.switch("main", "green").returncode == 0
     assert here.get("/m") == "green"
     done = here.reload(part)
-    warning = ("the switch of route main to pool green is not in force: there is no such pool "
-               "(afloat switch main --back forgets it)")
+    warning = ("the switch of route main to pool green is not in effect: there is no such pool "
+               "(afloat switch main --back removes it)")
     assert done.returncode == 0, done
-    assert "the switch of route main to pool green is no longer in force" in done.stdout
+    assert "the switch of route main to pool green is no longer in effect" in done.stdout
     assert f"warning: {warning}" in done.stdout
     assert here.get("/m") == "app"
     assert warning in here.warnings()
     done = here.reload(whole)
-    assert "route main goes to pool green, as an operator switched it before" in done.stdout, done
+    assert "route main goes to pool green, because of an earlier afloat switch" in done.stdout, done
     assert here.warnings() == []
     assert here.get("/m") == "green"
     # A route that is gone leaves a switch that can be forgotten.
@@ -247,6 +247,6 @@ pools:
     assert here.agent.afloat("server", "app/s2", "weight", "7").returncode == 0
     assert here.reload(text.replace(', s2: "{1}"', "")).returncode == 0
     done = here.reload(text)
-    assert ("server app/s2 is in maintenance and has weight 7, as an operator asked before "
-            "(afloat server app/s2 ready, afloat server app/s2 weight default ends that)") in done.stdout, done
-    assert "operator" not in here.reload(text).stdout
+    assert ("server app/s2 is in maintenance and has weight 7, because of an earlier override "
+            "(afloat server app/s2 ready, afloat server app/s2 weight default undoes that)") in done.stdout, done
+    assert "earlier" not in here.reload(text).stdout

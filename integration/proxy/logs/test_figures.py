@@ -216,12 +216,12 @@ def test_a_log_that_is_renamed_goes_on_in_a_new_file(front):
 def test_a_log_that_cannot_be_opened_is_refused_or_waited_for(front):
     one = front("{to: /no/such/folder/access.log}")
     status = one.agent.afloat("status").stdout
-    assert "there is no access log: cannot open /no/such/folder/access.log: no such file or directory" in status
+    assert "the access log is not being written: cannot open /no/such/folder/access.log: no such file or directory" in status
     assert ask(one, "/")[0] == 200, "requests matter more than lines"
     one.agent.write(configuration(one.names))
     assert one.agent.afloat("reload").returncode == 0
     # Lines that waited for a file are lost with it, and that is said; but nothing is missing any more.
-    assert "there is no access log" not in one.agent.afloat("status").stdout
+    assert "the access log is not being written" not in one.agent.afloat("status").stdout
     one.agent.write(configuration(one.names, "{to: /no/such/folder/access.log}"))
     refused = one.agent.afloat("reload")
     assert refused.returncode != 0

@@ -131,7 +131,7 @@ def test_another_address(stage):
     assert body == b"b2" and not head.get("set-cookie"), "the cookie is still the server's"
     wait_until(lambda: shown(lone) == ("up", f"{stage.two}:8080", "app.example"), 3, "what is shown")
     assert seen(lone)["weight"] == 33
-    assert re.search(rf"app\.example is {stage.two} now, it was {stage.one}", lone.agent.afloat("events").stdout)
+    assert re.search(rf"app\.example resolves to {stage.two} now, instead of {stage.one}", lone.agent.afloat("events").stdout)
     # The old one fails: that is nobody's trouble any more.
     stage.servers[0].close()
     time.sleep(1)
@@ -157,7 +157,7 @@ def test_a_pool_of_one_server_has_no_hole_when_that_moves(stage):
     third = lone.lan.backends[2]
     stage.resolver.names["app.example"] = stage.resolver.names["all.example"] = [third.address]
     assert lone.agent.afloat("reload").returncode == 0
-    words = f"app.example is {third.address} now: connection refused; this one is used until that works"
+    words = f"app.example now resolves to {third.address}: connection refused; the old address is used until the new one passes its check"
     wait_until(lambda: words in seen(lone)["last_check"], 5, words)
     end = time.monotonic() + 1.5
     while time.monotonic() < end:
@@ -177,7 +177,7 @@ def test_a_pool_of_one_server_has_no_hole_when_that_moves(stage):
     wait_until(lambda: lone.agent.server_states(pool="all") == {third.address: "up"}, 3, "one server")
     events = lone.agent.afloat("events").stdout
     assert f"{stage.one} is used until a check of the new one succeeds" in events
-    assert f"{third.address} is used from now on, and {stage.one} no more: 200 in" in events
+    assert f"{third.address} is now used instead of {stage.one}: 200 in" in events
     # And back, with both there.
     stage.resolver.names["app.example"] = stage.resolver.names["all.example"] = [stage.one]
     assert lone.agent.afloat("reload").returncode == 0
@@ -245,7 +245,7 @@ def test_a_silent_name_server_takes_no_server_away_and_holds_up_nothing(stage):
     wait_until(lambda: shown(lone)[0] == "starting", 2, "what is shown")
     assert seen(lone)["last_check"] == "app.example is being looked up"
     status = lone.agent.query("status")
-    assert status["verdict"] == "DEGRADED" and "pool all: names not looked up yet" in status["reasons"], status
+    assert status["verdict"] == "DEGRADED" and "pool all: its host names are not resolved yet" in status["reasons"], status
     wait_until(lambda: "Temporary failure" in seen(lone)["last_check"], 15, "the cause in words")
     wait_until(lambda: lone.agent.query("status")["verdict"] == "CRITICAL", 15, "a verdict")
     stage.resolver.silent = False
@@ -253,7 +253,7 @@ def test_a_silent_name_server_takes_no_server_away_and_holds_up_nothing(stage):
     wait_until(lambda: ask(lone)[1] == b"b1", 2 * SECONDS, "an answer")
     stage.resolver.silent = True
     wait_until(lambda: "Temporary failure" in seen(lone)["last_check"], 3 * SECONDS, "the cause in words")
-    assert seen(lone)["state"] == "up" and "the last one is kept" in seen(lone)["last_check"]
+    assert seen(lone)["state"] == "up" and "the last known address is kept" in seen(lone)["last_check"]
     assert ask(lone)[1] == b"b1"
 
 
@@ -291,7 +291,7 @@ def test_all_addresses_of_a_name(stage):
     assert lone.agent.afloat("server", f"all/{stage.one}", "drain").returncode == 0
     wait_until(lambda: members(lone)[stage.one] == "drain", 5, "the drain")
     refused = lone.agent.afloat("server", "all/s1", "drain")
-    assert refused.returncode != 0 and "by the addresses of all.example" in refused.stdout + refused.stderr
+    assert refused.returncode != 0 and "named after the addresses of all.example" in refused.stdout + refused.stderr
     assert lone.agent.afloat("server", f"all/{stage.one}", "ready").returncode == 0
     wait_until(lambda: members(lone)[stage.one] == "up", 5, "the server again")
 
@@ -310,7 +310,7 @@ def test_all_addresses_of_a_name(stage):
     assert body == b"b2" and not head.get("set-cookie"), "its cookie is the same again"
     events = lone.agent.afloat("events").stdout
     assert f"all/{stage.two}" in events and "it is an address of all.example" in events
-    assert "it is no address of all.example any more" in events
+    assert "it is no longer an address of all.example" in events
     # Many at once are one event.
     many = [f"192.0.2.{number}" for number in range(200, 220)]
     stage.resolver.names["all.example"] = [stage.one, stage.two, *many]

@@ -214,7 +214,7 @@ def test_a_server_lives_by_one_pasted_line_and_no_file(machines):
     assert "is a core member" in core.run("afloat", "join", core.host.address, "00", check=False).stderr
     core.run("systemctl", "start", "afloat")
     line = core.run("afloat", "invite", "--label", "app").stdout
-    assert f"as {server.name} (app); {core.name} hears it" in server.run("sh", "-c", line).stdout
+    assert f"as {server.name} (app); connected to {core.name}" in server.run("sh", "-c", line).stdout
     assert "needs none" in server.run("afloat", "check").stdout
 
     before = main_pid(server)

@@ -49,7 +49,7 @@ def test_a_rollback_that_needs_a_restart_writes_the_file(machines):
         file.write_text(SITE % ("routes", "first") + f"balancer: {{threads: {threads}}}\n")
         machine.run("systemctl", "restart", "afloat")
     done = machine.run("afloat", "config", "rollback", check=False)
-    assert done.returncode == 2 and "restart the agent" in done.stderr and "threads: 1" in file.read_text()
+    assert done.returncode == 2 and "needs a restart of the agent" in done.stderr and "threads: 1" in file.read_text()
 
 
 def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(machines):
