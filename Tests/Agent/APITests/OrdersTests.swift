@@ -42,8 +42,8 @@ import Testing
     #expect(advice(eligible: true) == "web cannot be moved to n2: a handover is under way")
     // The elector's own words say that.
     #expect(advice(draining: true) == "web cannot be moved to n2: a handover is under way")
-    #expect(advice(role: .witness).contains("n2 may not hold it, as its role is witness"))
-    #expect(advice().hasSuffix("it misses something that web requires (run afloat vips on n2, which says what)"))
-    #expect(advice(digest: 2).contains("its configuration file is another one"))
+    #expect(advice(role: .witness).contains("n2 is not eligible, as its role is witness"))
+    #expect(advice().hasSuffix("it fails a requirement of web (run afloat vips on n2 to see which)"))
+    #expect(advice(digest: 2).contains("its configuration file differs"))
   }
 }

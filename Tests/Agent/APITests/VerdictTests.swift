@@ -88,7 +88,7 @@ import Testing
     #expect(sources.status.reasons == ["tolerates 1 failure", "n3 is dead (12 s)"])
     var thin = sources
     thin.view.balancer!.pools[0].servers[1].state = .maint
-    #expect(thin.status.reasons.first == "tolerates 0 failures (by pool app)")
+    #expect(thin.status.reasons.first == "tolerates 0 failures (limited by pool app)")
     sources.view.elector!.members[1] = member(n2, .dead, ago: 500)
     #expect(sources.status.reasons == ["tolerates 0 failures", "n2 is dead (500 ms)", "n3 is dead (12 s)"])
   }
@@ -111,9 +111,10 @@ import Testing
     sources.view.elector!.vips[0].holder = nil
     sources.view.elector!.vips[0].ineligible = "the balancer is not ready"
     #expect(sources.status.verdict == .critical)
-    #expect(sources.status.reasons == ["nobody holds VIP web, and this node may not: the balancer is not ready"])
+    #expect(
+      sources.status.reasons == ["VIP web has no holder, and this node is not eligible: the balancer is not ready"])
     sources.view.elector!.vips[0].isHeldByDeafMember = true
-    #expect(sources.status.reasons == ["VIP web is held by a member that does not hear \(sources.node)"])
+    #expect(sources.status.reasons == ["VIP web is held by a member that receives no heartbeats from \(sources.node)"])
   }
 
   @Test func `a holder that is known from another member only degrades, and is not said to hold what it should not`()
@@ -125,7 +126,7 @@ import Testing
       ineligible: nil,
       eligible: [n1, n2], toldBy: n2)
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons == ["n3 holds VIP web, as n2 says (not heard here)"])
+    #expect(sources.status.reasons == ["n3 holds VIP web according to n2, but is unreachable from this node"])
     #expect(sources.vips[0].holder == "n3" && sources.vips[0].holderToldBy == "n2" && sources.vips[0].since == nil)
   }
 
@@ -137,7 +138,7 @@ import Testing
     sources.disputes = [Dispute(vip: "web", holders: [n1, n3], cause: "why")]
     #expect(sources.status.verdict == .critical)
     let key =
-      "n3 signs with another key than this node (12 s): copy this node's key file to n3, then afloat reload there"
+      "n3 signs with a different key than this node (12 s): copy this node's key file to n3, then run afloat reload there"
     #expect(sources.status.reasons == ["n1 and n3 both hold VIP web: why", "tolerates 1 failure", key])
     #expect(sources.vips[0].holders == ["n1", "n3"])
     #expect(sources.members.map(\.fault) == [nil, nil, key])
@@ -158,13 +159,14 @@ import Testing
     #expect(sources.status.verdict == .ok, "one that has just come may still be heard there")
     sources.view.elector!.members[1].paths = paths(false)
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons == ["n2 is not heard on eth1 (12 s): heartbeats have one interface left"])
+    #expect(sources.status.reasons == ["n2 is unreachable on eth1 (12 s): heartbeats have one interface left"])
     sources.view.elector!.members[2].paths = paths(false, ago: nil)
-    #expect(sources.status.reasons == ["no member is heard on eth1 (12 s): heartbeats have one interface left"])
+    #expect(
+      sources.status.reasons == ["all members are unreachable on eth1 (12 s): heartbeats have one interface left"])
     #expect(sources.members[2].paths[1] == APIPath(interface: "eth1", heard: false))
     // A member that is heard nowhere has no interface that is missing: it is dead, or others hear it.
     sources.view.elector!.members[1].paths[0].isHeard = false
-    #expect(sources.status.reasons == ["n3 is not heard on eth1 (never was): heartbeats have one interface left"])
+    #expect(sources.status.reasons == ["n3 is unreachable on eth1 (never reached): heartbeats have one interface left"])
   }
 
   @Test func `one server down degrades, all down is critical`() throws {
@@ -211,7 +213,7 @@ import Testing
     sources.view.balancer!.pools.append(PoolStatus(name: "spare", servers: [server]))
     for index in 0...1 { sources.view.balancer!.pools[0].servers[index].state = .down }
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons.first == "pool app has no server that is up; pool spare stands in")
+    #expect(sources.status.reasons.first == "pool app has no server that is up; its clients go to fallback pool spare")
     sources.view.balancer!.pools[1].servers[0].state = .down
     #expect(sources.status.verdict == .critical)
   }
@@ -233,7 +235,7 @@ import Testing
     #expect(sources.status.verdict == .critical)
     sources.view.balancer!.pools[0].isBeingLookedUp = true
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons == ["pool app: names not looked up yet"])
+    #expect(sources.status.reasons == ["pool app: its host names are not resolved yet"])
   }
 
   @Test func `servers that operators took out are no fault, unless none is left`() throws {
@@ -282,6 +284,6 @@ import Testing
     var sources = try healthy()
     sources.view.elector!.members[1].configurationDigest = 7
     #expect(sources.status.verdict == .ok)
-    #expect(sources.status.warnings.contains("n2 runs another configuration file"))
+    #expect(sources.status.warnings.contains("n2 runs a different configuration file"))
   }
 }

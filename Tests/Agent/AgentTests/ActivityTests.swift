@@ -36,16 +36,18 @@ import Testing
 
   @Test func `broken links are named by their direction, and many are counted`() {
     let back = LinkStatus(hearer: node(1), other: node(2), isHeard: true, loss: 0, roundTrip: nil)
-    #expect(faults([deaf(2, to: 1), back]).links.map(\.message)[0].hasPrefix("n2 does not hear n1, a one-way link"))
+    #expect(
+      faults([deaf(2, to: 1), back]).links.map(\.message)[0].hasPrefix(
+        "n2 receives no heartbeats from n1, a one-way link"))
     let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links.map(\.message)
-    #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 do not hear each other"))
+    #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 receive no heartbeats from each other"))
     #expect(
       faults((2...30).map { deaf(1, to: $0) }).links.map(\.message).dropFirst(3) == ["29 links are broken in all"])
   }
 
   @Test func `a node does not blame the member that it cannot hear`() {
     let told = faults([deaf(1, to: 2), deaf(2, to: 1), deaf(2, to: 3)].known(to: node(1))).links.map(\.message)
-    #expect(told.count == 1 && told[0].hasPrefix("n1 does not hear n2, a one-way or cut link"))
+    #expect(told.count == 1 && told[0].hasPrefix("n1 receives no heartbeats from n2, a one-way or cut link"))
   }
 
   @Test func `the sights of another member are known here`() {
@@ -81,6 +83,6 @@ import Testing
 
   @Test func `the other links of a member that does not hear this node are unknown`() {
     let told = faults([deaf(3, to: 1), deaf(3, to: 2)].known(to: node(1))).links.map(\.message)
-    #expect(told.count == 1 && told[0].hasPrefix("n3 does not hear n1"))
+    #expect(told.count == 1 && told[0].hasPrefix("n3 receives no heartbeats from n1"))
   }
 }

@@ -243,7 +243,7 @@ private final class Victim: Sendable {
     let heard = try await session.expectEnd()
     #expect(heard.first == .hello(ChannelHello(node: NodeName("n2")!, version: "0", intentsDigest: 0)))
     #expect(heard.dropFirst().allSatisfy { $0 == .keepAlive } && heard.count >= 3)
-    try await session.expect { victim.notes.disconnected.withLock { $0 } == ["nothing heard for 600 ms"] }
+    try await session.expect { victim.notes.disconnected.withLock { $0 } == ["nothing received for 600 ms"] }
   }
 }
 

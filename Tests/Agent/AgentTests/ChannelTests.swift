@@ -141,7 +141,7 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
     }
     let b = try End(settings)
     await eventually("refusal is noticed") {
-      a.link.conditions.map(\.message).contains { !$0.contains("not heard from") }
+      a.link.conditions.map(\.message).contains { !$0.contains("no contact yet") }
     }
     try await Task.sleep(for: .milliseconds(200))
     #expect(a.seen.connected.isEmpty && b.seen.connected.isEmpty)

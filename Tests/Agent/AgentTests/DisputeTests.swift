@@ -52,7 +52,7 @@ import Testing
     let first = disputes(
       view(holder: n1, own: n1, rivals: [n3], [member(n1), member(n2), member(n3, .dead, .otherKey)]), n1)
     #expect(
-      first.book.disputes.map(\.words) == ["n1 and n3 both hold VIP web: n3 signs with another key than this node"])
+      first.book.disputes.map(\.words) == ["n1 and n3 both hold VIP web: n3 signs with a different key than this node"])
     #expect(first.events.map(\.kind) == ["key_differs", "two_holders"])
     #expect(first.events[0].subject == "n3")
     let second = disputes(
@@ -62,7 +62,7 @@ import Testing
       view(
         holder: n3, own: n3, rivals: [n1], [member(n1, .dead, .otherKey), member(n2, .dead, .otherKey), member(n3)]),
       n3)
-    let words = "n1 and n3 both hold VIP web: this node signs with another key than n1 and n2"
+    let words = "n1 and n3 both hold VIP web: this node signs with a different key than n1 and n2"
     #expect(third.book.disputes.map(\.words) == [words])
     #expect(third.events[0].subject == "n3", "the odd one out is named, by itself too")
   }
@@ -71,7 +71,7 @@ import Testing
     let found = disputes(
       view(holder: n3, own: n3, [member(n1, .dead), member(n2, .dead), member(n3)]), n3,
       [NodeReport(node: n1, intentsDigest: 0, vipsHeld: ["web"]), NodeReport(node: n2, intentsDigest: 0, vipsHeld: [])])
-    #expect(found.book.disputes.map(\.words) == ["n1 and n3 both hold VIP web: n3 does not hear n1"])
+    #expect(found.book.disputes.map(\.words) == ["n1 and n3 both hold VIP web: n3 receives no heartbeats from n1"])
     var relay = NodeReport(node: n1, intentsDigest: 0, vipsHeld: ["web"])
     relay.rivals = ["web": [n3]]
     let told = disputes(view(holder: n1, own: n2, [member(n1), member(n2), member(n3, .dead)]), n2, [relay])
@@ -97,6 +97,6 @@ import Testing
     let events = book.note(
       view(holder: n1, own: n1, [member(n1), member(n3)]), node: n1, reports: [:], now: start + .seconds(5))
     #expect(book.disputes.isEmpty)
-    #expect(events.map { "\($0.kind) \($0.subject): \($0.cause)" } == ["one_holder web: n1 holds it alone"])
+    #expect(events.map { "\($0.kind) \($0.subject): \($0.cause)" } == ["one_holder web: n1 is the only holder"])
   }
 }

@@ -281,7 +281,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
     let answer = try await cluster.requests[0].setServer(APIServerRequest(pool: "app", server: "n2", state: .maint))
     #expect(answer.pending == ["n3"])
     let drain = try await cluster.requests[1].drain(APIDrainRequest(node: "n3"))
-    #expect(drain.steps.last == "recorded on 2 of 3 nodes (n3: as soon as reached)")
+    #expect(drain.steps.last == "recorded on 2 of 3 nodes (n3 will follow once reachable)")
     try await cluster.restart(2)
     await eventually("n3 caught up") {
       cluster.nodes[2].isDraining == true

@@ -37,7 +37,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
   @Test func `waits for a node that says nothing, unless it is dead`() {
     let silent = progress { $0.reports[n3] = nil }
     #expect(silent.blockers(of: n1).map(\.node) == ["n3"])
-    #expect(silent.blockers(of: n1).map(\.detail) == ["no news from its agent"])
+    #expect(silent.blockers(of: n1).map(\.detail) == ["its agent does not report"])
     let stale = progress { $0.now = $0.now + .milliseconds(3_001) }
     #expect(stale.blockers(of: n1).count == 3)
     let dead = progress {
@@ -55,7 +55,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
       }.blockers(of: n1).map(\.detail)
     }
     let follower = ServiceView(name: "db", leader: n1)
-    #expect(details(ServiceView(name: "db", phase: .leading, leader: n1), follower) == ["still led"])
+    #expect(details(ServiceView(name: "db", phase: .leading, leader: n1), follower) == ["still the leader"])
     #expect(details(follower, ServiceView(name: "db", phase: .promoting, leader: n1)) == ["no other node leads it yet"])
     let promoting = ServiceView(name: "db", phase: .promoting, leader: n2)
     #expect(details(ServiceView(name: "db", leader: n2), promoting) == ["no other node leads it yet"])
@@ -67,7 +67,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
     #expect(details(former, ServiceView(name: "db", leader: n2)) == ["no other node leads it yet"])
     #expect(
       details(ServiceView(name: "db", phase: .leading, leader: n1, isPaused: true), follower)
-        == ["paused (afloat resume db lets it go)"])
+        == ["paused (run afloat resume db)"])
   }
 
   @Test func `believes no elector that calls a node dead while its agent speaks, and never its own silence`() {
@@ -80,12 +80,12 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
       $0.members[0].alive = false
       $0.reports[n1] = nil
     }
-    #expect(gone.blockers(of: n1).map(\.detail) == ["no news from its agent"])
+    #expect(gone.blockers(of: n1).map(\.detail) == ["its agent does not report"])
   }
 
   @Test func `waits for a node that has not heard of it`() {
     let late = progress { $0.reports[n2]!.report.draining = [n3] }
-    #expect(late.blockers(of: n1).map(\.detail) == ["has not heard of the drain yet"])
+    #expect(late.blockers(of: n1).map(\.detail) == ["has not learned of the drain yet"])
   }
 
   @Test func `waits for VIPs, servers and clients, and says where`() {

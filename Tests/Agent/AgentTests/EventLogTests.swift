@@ -56,7 +56,7 @@ import Testing
     log.record("vip_gained", subject: "web", cause: "")
     log.flush(milliseconds: 5_000)
     #expect(log.newest(10).count == 1)
-    #expect(log.failure?.hasPrefix("events are not kept: cannot open /proc/nowhere") == true)
+    #expect(log.failure?.hasPrefix("events are not saved to disk: cannot open /proc/nowhere") == true)
   }
 
   @Test func `the file is renamed at its limit, and both files are read`() throws {

@@ -12,7 +12,7 @@ import Testing
   @Test(
     "what no server can have, or only this node for itself, is refused in words",
     arguments: [
-      ("0.0.0.0", "no address"), ("::", "no address"), ("224.0.0.1", "a multicast address"),
+      ("0.0.0.0", "the unspecified address"), ("::", "the unspecified address"), ("224.0.0.1", "a multicast address"),
       ("ff02::1", "a multicast address"), ("255.255.255.255", "a broadcast address"),
       ("fe80::1", "a link-local address"), ("169.254.1.1", "a link-local address"), ("127.0.0.1", "a loopback address"),
       ("127.9.9.9", "a loopback address"), ("::1", "a loopback address"),
@@ -41,7 +41,7 @@ import Testing
   }
 
   @Test("an answer of nothing is a failure") func nothing() {
-    #expect(NameLookup.judge("app.example", []) == .failure(NameFault(words: "there is none")))
+    #expect(NameLookup.judge("app.example", []) == .failure(NameFault(words: "the lookup returned no address")))
   }
 
   @Test("localhost, each address once, IPv4 first") func localhost() throws {

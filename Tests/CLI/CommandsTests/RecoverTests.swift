@@ -54,8 +54,8 @@ private final class Folder: Sendable {
 
   @Test(arguments: [
     ([], "name the members whose disks are lost for good (voters are n1, n2 and n3)"),
-    (["n4"], "n4 does not vote (voters are n1, n2 and n3)"),
-    (["n1", "n2"], "this node is n1, and its disk is here"),
+    (["n4"], "n4 is not a voter (voters are n1, n2 and n3)"),
+    (["n1", "n2"], "n1 is this node, so its disk is not lost"),
     (["n3"], "n1 and n2 are a majority without n3: start them, and change members: instead"),
   ])
   func refusesWhatIsNoLossOfAMajority(_ lost: [String], words: String) {

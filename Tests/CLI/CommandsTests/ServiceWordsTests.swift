@@ -23,11 +23,11 @@ import Testing
 
   @Test func `who leads, and every member with its reason`() {
     let expected = """
-      db: led by n1 for 3 h, term 17, with VIP db; each write is in 1 other copy before it is acknowledged
-      MEMBER  ROLE      COUNTS  POSITION    WHY
-      n1      leader    yes     5/14800     -
-      n2      follower  yes     up to date  could take over
-      n3      witness   no      -           votes only
+      db: led by n1 for 3 h, term 17, with VIP db; each write reaches 1 replica before it is acknowledged
+      MEMBER  ROLE      SYNCHRONOUS  POSITION    WHY
+      n1      leader    yes          5/14800     -
+      n2      follower  yes          up to date  could take over
+      n3      witness   no           -           votes only
 
       """
     #expect(views.services([service]) == expected)

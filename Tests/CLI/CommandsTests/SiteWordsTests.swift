@@ -32,23 +32,23 @@ import Testing
   @Test("the tables show the answer, the candidates and the sites") func tables() {
     #expect(
       views.dns(dns) == """
-        DEGRADED: berlin is unfit
-        zone ha.example.com, when_split serve, seen from berlin (n1 speaks for it)
+        DEGRADED: berlin is unhealthy
+        DNS zone ha.example.com, when_split serve, seen from berlin (represented by n1)
 
         NAME                SITE      ANSWER          TTL  REASON
         www.ha.example.com  helsinki  198.51.100.10  30 s  berlin is unfit
         forwarding the clients of www.ha.example.com to helsinki
 
-        NAME  CANDIDATE          HEALTH  FAILBACK  CAUSE
-        www   berlin             unfit   -         pool app has no server
-              helsinki (active)  fit     -         -
+        NAME  CANDIDATE          HEALTH     FAILBACK  CAUSE
+        www   berlin             unhealthy  -         pool app has no server
+              helsinki (active)  healthy    -         -
 
-        SITE      ADDRESSES      STATE  ROUND TRIP  FAULT
-        berlin    203.0.113.10   here            -  -
-        helsinki  198.51.100.10  heard     24.3 ms  -
+        SITE      ADDRESSES      STATE      ROUND TRIP  ERROR
+        berlin    203.0.113.10   here                -  -
+        helsinki  198.51.100.10  reachable     24.3 ms  -
 
         """)
-    #expect(views.siteSummary(dns) == "sites: berlin here, helsinki heard; www: helsinki (see afloat dns)\n")
+    #expect(views.siteSummary(dns) == "sites: berlin here, helsinki reachable; www: helsinki (see afloat dns)\n")
   }
 
   @Test(
@@ -64,8 +64,10 @@ import Testing
     dns.updates = APIDNS.Updates(server: "192.0.2.53:53")
     dns.updates?.fault = "REFUSED\u{1b}"
     let text = views.dns(dns)
-    #expect(text.hasPrefix("DEGRADED: helsinki is silent; berlin is unfit; updates fail\n"))
-    for words in ["in 9 m", "silent, heard 12 s ago", "failing: REFUSED\u{fffd}"] { #expect(text.contains(words)) }
+    #expect(text.hasPrefix("DEGRADED: helsinki is unreachable; berlin is unhealthy; updates fail\n"))
+    for words in ["in 9 m", "unreachable, last seen 12 s ago", "failing: REFUSED\u{fffd}"] {
+      #expect(text.contains(words))
+    }
     #expect(views.siteSummary(dns).contains("updates fail"))
   }
 

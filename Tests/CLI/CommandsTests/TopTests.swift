@@ -109,8 +109,8 @@ import Testing
     #expect(text.contains("app/s1       192.0.2.21:80  up        100            1   12.3      1500   10        10"))
     #expect(
       text.contains(
-        "pool app: 2 clients waiting for a server now, 4 had to wait (1 turned away because too many did, 2 after too long), "
-          + "10 sent again after a server failed them"))
+        "pool app: 2 clients waiting for a server now, 4 had to wait (1 rejected by a full queue, 2 timed out), "
+          + "10 retried after a server failure"))
     #expect(views.pools([pool], nil).contains("12.3      1500    -        10    -    -  200 in 1 ms"))
   }
 
@@ -126,6 +126,6 @@ import Testing
       #expect(lines.contains { $0.hasPrefix("POOL/SERVER") && $0.contains("STATE") && $0.contains("FAIL/S") })
     }
     let all = Views(style: Style(isColoured: false), now: APITime(unixNanoseconds: 0)).top(top)
-    #expect(all.contains("ENDINGS/S") && all.contains("RETRY/S") && all.contains("3XX"))
+    #expect(all.contains("TERMINATIONS/S") && all.contains("RETRY/S") && all.contains("3XX"))
   }
 }

@@ -79,10 +79,10 @@ import Testing
         mail  192.0.2.25/24, 192.0.2.26/24  nobody  -        none   -
         this node may not hold mail: its balancer does not run
 
-        MEMBER     ADDRESS     STATE                ROUND TRIP  LOSS IN   OUT
-        n1 (here)  192.0.2.11  alive                         -        -     -
-        n2         192.0.2.12  alive                   0.21 ms       0%  0.4%
-        n3         192.0.2.13  dead, heard 3 m ago           -     100%     -
+        MEMBER     ADDRESS     STATE                    ROUND TRIP  LOSS IN   OUT
+        n1 (here)  192.0.2.11  alive                             -        -     -
+        n2         192.0.2.12  alive                       0.21 ms       0%  0.4%
+        n3         192.0.2.13  dead, last seen 3 m ago           -     100%     -
 
         POOL/SERVER  ADDRESS          STATE     WEIGHT  CONNECTIONS  REQUESTS  FAILURES  LAST CHECK
         app/s1       192.0.2.21:8080  up           100           12    123456         0  200 in 2 ms
@@ -127,16 +127,16 @@ import Testing
 
   @Test("a lone balancer that works says OK and little else") func loneBalancer() {
     let status = APIStatus(verdict: .ok, reasons: [], cluster: nil, node: "edge", version: "0.1.0")
-    #expect(Self.plain.status(status) == "OK\nlone balancer edge, afloat 0.1.0\n")
+    #expect(Self.plain.status(status) == "OK\nstandalone balancer edge, afloat 0.1.0\n")
   }
 
   @Test("members show who runs another configuration") func members() {
     #expect(
       Self.plain.members(Self.members) == """
-        MEMBER     ADDRESS     ROLE     STATE                ROUND TRIP  LOSS IN   OUT  CONFIGURATION       WORST STALL  DETECTION  VERSION
-        n1 (here)  192.0.2.11  voter    alive                         -        -     -  00112233                 1.3 ms    35.0 ms  0.1.0
-        n2         192.0.2.12  voter    alive                   0.21 ms       0%  0.4%  99112233 (differs)            -    49.0 ms  0.1.0
-        n3         192.0.2.13  witness  dead, heard 3 m ago           -     100%     -  -                             -          -  -
+        MEMBER     ADDRESS     ROLE     STATE                    ROUND TRIP  LOSS IN   OUT  CONFIGURATION       WORST STALL  DETECTION  VERSION
+        n1 (here)  192.0.2.11  voter    alive                             -        -     -  00112233                 1.3 ms    35.0 ms  0.1.0
+        n2         192.0.2.12  voter    alive                       0.21 ms       0%  0.4%  99112233 (differs)            -    49.0 ms  0.1.0
+        n3         192.0.2.13  witness  dead, last seen 3 m ago           -     100%     -  -                             -          -  -
 
         """)
   }
@@ -162,11 +162,11 @@ import Testing
     #expect(
       Self.plain.paths(members) == """
 
-        HEARD HERE  ON eth0     ON eth1
-        n2          by unicast  not for 12 s
-        n3          yes         not yet
-        n4          no          never
-        n5          -           -
+        HEARTBEATS FROM  ON eth0     ON eth1
+        n2               by unicast  none for 12 s
+        n3               yes         not yet
+        n4               no          never
+        n5               -           -
 
         """)
     #expect(Self.plain.paths([members[0], member("n2", [APIPath(interface: "eth0", heard: true)])]) == "")
@@ -200,13 +200,14 @@ import Testing
     #expect(
       text == """
 
-        HEARS              OF n1             OF n2      OF n3
-        n1                     -  0% lost, 0.08 ms  0.4% lost
-        n2     20% lost, 0.09 ms                 -    nothing
-        n3               nothing           nothing          -
+        RECEIVER            FROM n1           FROM n2    FROM n3
+        n1                        -  0% lost, 0.08 ms  0.4% lost
+        n2        20% lost, 0.09 ms                 -    nothing
+        n3                  nothing           nothing          -
         link n2 misses 20% of the heartbeats of n1
-        link n3 does not hear n1, which hears n3: a one-way link (a firewall on n3? a switch that filters?)
-        link n2 and n3 do not hear each other
+        link n3 receives no heartbeats from n1, but the other direction works: a one-way link \
+        (check the firewall on n3, and filters on the switch)
+        link n2 and n3 receive no heartbeats from each other
 
         """)
     #expect(Self.plain.links([member("n1", [])]) == "")
@@ -223,7 +224,7 @@ import Testing
 
         """)
     #expect(Self.plain.vips([]) == "no VIPs\n")
-    #expect(Self.plain.members([]) == "no members: this is a lone balancer\n")
+    #expect(Self.plain.members([]) == "no members: this is a standalone balancer\n")
   }
 
   @Test("colour marks states and leaves the columns aligned") func colour() {

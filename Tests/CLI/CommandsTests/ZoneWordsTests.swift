@@ -25,7 +25,7 @@ import Testing
     (zone.alive, zone.drained, zone.silent, zone.labels) = (212, 2, 1, ["db": 15, "app": 200])
     zone.someSilent = [APIZoneServer(name: "web-117", labels: [], state: .silent, joined: now)]
     zone.someSilent[0].lastHeardMilliseconds = 40_200
-    #expect(views.zone(zone) == "servers: 212 alive, 2 drained, 1 silent: web-117, 40 s\nlabels: app 200, db 15\n")
+    #expect(views.zone(zone) == "servers: 212 alive, 2 drained, 1 unreachable: web-117, 40 s\nlabels: app 200, db 15\n")
   }
 
   @Test func aStatusOfAThousandServersFitsAScreen() {
@@ -53,10 +53,10 @@ import Testing
   @Test func aJoinWaitsForMembersAndPoolsAndTellsTheFirstTimeOfServing() {
     var report = JoinReport(cluster: "zone-a", name: "web-117")
     report.take(membership(.down, fault: "no answer"), elapsed: .seconds(1))
-    #expect(report.missing.count == 2 && report.text.contains("n1, n2 hear it; not serving yet"))
+    #expect(report.missing.count == 2 && report.text.contains("connected to n1, n2; not serving yet"))
     report.take(membership(.up, fault: "no answer"), elapsed: .milliseconds(1_800))
     report.take(membership(.up), elapsed: .seconds(3))
-    #expect(report.text == "joined zone-a as web-117 (app); n1, n2, n3 hear it; serving after 1.8 s\n")
+    #expect(report.text == "joined zone-a as web-117 (app); connected to n1, n2, n3; serving after 1.8 s\n")
   }
 
   @Test func aJoinNamesTheOrderThatEndsMaintenance() {

@@ -58,19 +58,19 @@ struct HostJudgementTests {
       interface("eth0", addresses: ["192.0.2.50/24"]), .failure,
       "eth0 does not have the address 192.0.2.11 of n1 (it has 192.0.2.50/24)"
     ),
-    (interface("eth0") { $0.takesMulticasts = false }, .failure, "eth0 takes no multicasts"),
+    (interface("eth0") { $0.takesMulticasts = false }, .failure, "eth0 has multicast disabled"),
     (interface("eth0") { $0.mtu = 1200 }, .failure, "eth0 has an MTU of 1200: heartbeats need 1280"),
     (
       interface("eth0") { $0.arpIgnore = 8 }, .failure,
-      "arp_ignore is 8 on eth0: it answers for no address, nor for a VIP"
+      "arp_ignore is 8 on eth0: it answers no ARP requests, even for VIPs"
     ),
     (
       interface("eth0", addresses: ["192.0.2.11/30"]) { $0.arpIgnore = 1 }, .warning,
-      "n2's address 192.0.2.12 is in no network of eth0: multicasts do not pass routers"
+      "n2's address 192.0.2.12 is outside the subnets of eth0: multicasts do not pass routers"
     ),
     (
       interface("eth0", addresses: ["192.0.2.11/24", "192.0.2.100/24"]), .warning,
-      "the address 192.0.2.100 of VIP web is on this machine already, and not by Afloat"
+      "the address 192.0.2.100 of VIP web is on this machine already, but Afloat did not add it"
     ),
   ]
 
@@ -92,7 +92,7 @@ struct HostJudgementTests {
     let twin = Self.interface("eth1", index: 3, addresses: ["192.0.2.12/24"])
     let found = Self.judge([Self.interface("eth0") { $0.reversePathFilter = 1 }, twin])
     #expect(found.map(\.level) == [.warning, .warning])
-    #expect(found[0].message.contains("both answer for a VIP") && found[1].message.contains("rp_filter"))
+    #expect(found[0].message.contains("both answer ARP for a VIP") && found[1].message.contains("rp_filter"))
     let calm = Self.judge([Self.interface("eth0") { ($0.arpIgnore, $0.arpAnnounce) = (1, 2) }, twin])
     #expect(calm.map(\.level) == [.ok])
   }
@@ -122,7 +122,7 @@ struct HostJudgementTests {
     #expect(Stalls.judge([Self.stall(0.08, 1.25)], timing).level == .ok)
     #expect(
       Stalls.judge([Self.stall(0.08, 1.25)], timing).message
-        == "a timer woke 1.2 ms late at the worst (core 1), 99 of 100 within 0.08 ms (heartbeat 10.0 ms, dead after 30.0 ms)"
+        == "a timer woke 1.2 ms late at worst (core 1), 99% within 0.08 ms (heartbeat 10.0 ms, dead after 30.0 ms)"
     )
     let late = Stalls.judge([Self.stall(0.1, 2), Self.stall(0.2, 14)], timing)
     #expect(late.level == .warning && late.message.contains("longer than a heartbeat"))

@@ -29,7 +29,7 @@ struct ReachTests {
   }
 
   static let cases: [(Reach, ReachWords.Setting, Finding.Level, String)] = [
-    (healthy(), beside, .ok, "n2: heard, and hears this node, by multicast, round trip 0.21 ms"),
+    (healthy(), beside, .ok, "n2: heartbeats pass in both directions by multicast, round trip 0.21 ms"),
     (
       healthy { $0.multicastHeartbeats = 0 }, beside, .warning,
       "n2: its multicasts to 239.255.70.76:7076 do not arrive here; its heartbeats come by unicast instead"
@@ -40,19 +40,19 @@ struct ReachTests {
     ),
     (
       healthy { ($0.agentIsHeard, $0.doesNotListUs) = (false, true) }, beside, .failure,
-      "n2: heard here, and its configuration does not list this node as a member"
+      "n2: its heartbeats arrive, but its configuration does not list this node as a member"
     ),
     (
       healthy { $0.agentIsHeard = false }, beside, .failure,
-      "n2: heard here, and does not hear this node: a one-way link"
+      "n2: its heartbeats arrive, but it receives none from this node: a one-way link"
     ),
     (
       healthy { $0.multicastsByInterface = ["eth0": 300, "eth1": 0] }, beside, .warning,
-      "n2: its multicasts to 239.255.70.76:7076 do not arrive on eth1, only on others"
+      "n2: its multicasts to 239.255.70.76:7076 do not arrive on eth1, only on other interfaces"
     ),
     (
       healthy { ($0.multicastsByInterface, $0.hearsMulticastsOn) = (["eth0": 300, "eth1": 299], ["eth1"]) }, beside,
-      .warning, "n2: does not get this node's multicasts to 239.255.70.76:7076 by eth0, only by others"
+      .warning, "n2: does not get this node's multicasts to 239.255.70.76:7076 on eth0, only on other interfaces"
     ),
     (healthy { $0.lossIn = 0.3 }, beside, .warning, "n2: 30 % of its heartbeats are lost on the way here"),
     (
@@ -61,39 +61,39 @@ struct ReachTests {
     ),
     (
       healthy { $0.channel = .silent }, beside, .warning,
-      "n2: 192.0.2.12 does not answer connections on TCP port 7076: drains and server states do not get there"
+      "n2: 192.0.2.12 does not answer connections on TCP port 7076: drains and server states do not reach it"
     ),
     (
       reach { ($0.state, $0.agentHears, $0.channel) = (.dead, false, .refused) }, beside, .warning,
-      "n2: the host answers at 192.0.2.12, and no agent runs there"
+      "n2: the host answers at 192.0.2.12, but no agent runs there"
     ),
     (
       reach { ($0.state, $0.channel) = (.dead, .connects) }, beside, .failure,
-      "n2: its agent runs (192.0.2.12 takes connections on port 7076), and none of its heartbeats arrives"
+      "n2: its agent runs (192.0.2.12 accepts connections on port 7076), but none of its heartbeats arrives"
     ),
     (
       reach { $0.channel = .connects }, alone, .failure,
-      "n2: its agent runs (192.0.2.12 takes connections on port 7076), and none of its heartbeats arrives"
+      "n2: its agent runs (192.0.2.12 accepts connections on port 7076), but none of its heartbeats arrives"
     ),
     (
       reach { $0.channel = .silent }, alone, .failure,
-      "n2: nothing is heard of it, and 192.0.2.12 does not answer"
+      "n2: no heartbeats arrive from it, and 192.0.2.12 does not answer"
     ),
     (
       reach { $0.channel = .refused }, alone, .note,
-      "n2: the host answers at 192.0.2.12, and no agent runs there"
+      "n2: the host answers at 192.0.2.12, but no agent runs there"
     ),
     (
       reach { ($0.multicastHeartbeats, $0.channel) = (300, .connects) }, alone, .note,
-      "n2: its heartbeats arrive here by multicast; whether it hears this node cannot be told without an agent here"
+      "n2: its heartbeats arrive here by multicast; the other direction cannot be checked without an agent here"
     ),
     (
       reach { ($0.multicastProbes, $0.hearsMulticasts) = (10, true) }, alone, .ok,
-      "n2: the doctors of both nodes hear each other by multicast"
+      "n2: probes pass in both directions by multicast"
     ),
     (
       reach { ($0.multicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, false, false) }, alone, .failure,
-      "n2: the doctor there does not hear this node's multicasts to 239.255.70.76:7076"
+      "n2: afloat doctor there does not receive this node's multicasts to 239.255.70.76:7076"
     ),
     (
       reach { ($0.unicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, true, true) }, alone, .warning,
@@ -101,11 +101,11 @@ struct ReachTests {
     ),
     (
       reach { ($0.unicastProbes, $0.hearsUnicasts) = (10, true) }, unicast, .ok,
-      "n2: the doctors of both nodes hear each other by unicast"
+      "n2: probes pass in both directions by unicast"
     ),
     (
       reach { ($0.unicastProbes, $0.hearsUnicasts) = (10, false) }, unicast, .failure,
-      "n2: the doctor there does not hear this node"
+      "n2: afloat doctor there receives no probes from this node"
     ),
     (
       reach { $0.refused = ["unknown key": 300] }, alone, .failure,

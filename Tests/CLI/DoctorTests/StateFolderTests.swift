@@ -14,22 +14,22 @@ import Testing
     #expect(Self.judge(facts).map(\.message) == ["/var/lib/afloat can be written, 12 GiB are free"])
     #expect(
       Self.judge(facts, exists: false).map(\.message) == [
-        "/var/lib/afloat will be made when the agent starts, 12 GiB are free"
+        "/var/lib/afloat will be created when the agent starts, 12 GiB are free"
       ])
     #expect((Self.judge(facts) + Self.judge(facts, exists: false)).allSatisfy { $0.level == .ok && $0.area == .state })
   }
 
   static let faults: [(FolderFacts, Finding.Level, String)] = [
-    (FolderFacts(isFolder: false), .failure, "is no folder"),
+    (FolderFacts(isFolder: false), .failure, "is not a directory"),
     (FolderFacts(fault: "read-only file system", isReadOnly: true), .failure, "mounted read-only"),
     (FolderFacts(fault: "permission denied"), .failure, "user root cannot write in /var/lib/afloat: permission denied"),
     (FolderFacts(owner: 1000), .warning, "belongs to alice"),
-    (FolderFacts(mode: 0o777), .warning, "others than its owner"),
+    (FolderFacts(mode: 0o777), .warning, "users other than its owner"),
     (FolderFacts(freeByteCount: 20 << 20), .warning, "20 MiB are free"),
     (
       FolderFacts(freeByteCount: 4096), .failure, "4 KiB are free for /var/lib/afloat: drains and events cannot be kept"
     ),
-    (FolderFacts(fileSystem: "tmpfs"), .warning, "is in memory (tmpfs): a reboot ends drains"),
+    (FolderFacts(fileSystem: "tmpfs"), .warning, "is in memory (tmpfs): a reboot loses drains"),
   ]
 
   @Test("each fault has its sentence, and a remedy", arguments: faults.indices) func fault(_ index: Int) {

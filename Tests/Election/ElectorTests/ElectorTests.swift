@@ -66,7 +66,8 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     #expect(fault { $0.heartbeat = .zero } == "heartbeat and dead_after must be positive")
     #expect(fault { $0.vips[0].addresses = [AddressPrefix("2001:db8::1/64")!] } == nil)
     #expect(
-      fault { $0.members[1].addresses = [IPAddress("2001:db8::12")!] } == "n2 has addresses of other families than n1")
+      fault { $0.members[1].addresses = [IPAddress("2001:db8::12")!] }
+        == "n2 uses different address families (IPv4, IPv6) than n1")
     #expect(fault { $0.interfaces = ["eth0", "eth1"] } == "this node has 1 addresses for 2 interfaces")
     #expect(
       fault { configuration in
@@ -75,7 +76,7 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
           vip.name = "vip\($0)"
           return vip
         }
-      } == "257 VIPs are more than the 256 that are possible")
+      } == "257 VIPs exceed the limit of 256")
   }
 
   @Test("a reload keeps what needs other sockets, and names it")

@@ -105,11 +105,11 @@ import Testing
   @Test("one event names the members, or says that it is all of them")
   func words() {
     func lost(_ members: [String], of count: Int) -> String { Hands.pathWords(members, of: count, "eth1", "") }
-    #expect(lost(["n2"], of: 1) == "n2 is not heard on eth1")
-    #expect(lost(["n3", "n2"], of: 3) == "n2, n3 are not heard on eth1")
-    #expect(lost(["n3", "n2"], of: 2) == "no member is heard on eth1")
-    #expect(Hands.pathWords(["n2"], of: 3, "eth1", " again") == "n2 is heard on eth1 again")
-    #expect(Hands.pathWords(["n3", "n2"], of: 3, "eth1", " again") == "n2, n3 are heard on eth1 again")
-    #expect(Hands.pathWords(["n3", "n2"], of: 2, "eth1", " again") == "every member is heard on eth1 again")
+    #expect(lost(["n2"], of: 1) == "n2 is unreachable on eth1")
+    #expect(lost(["n3", "n2"], of: 3) == "n2, n3 are unreachable on eth1")
+    #expect(lost(["n3", "n2"], of: 2) == "no member is reachable on eth1")
+    #expect(Hands.pathWords(["n2"], of: 3, "eth1", " again") == "n2 is reachable on eth1 again")
+    #expect(Hands.pathWords(["n3", "n2"], of: 3, "eth1", " again") == "n2, n3 are reachable on eth1 again")
+    #expect(Hands.pathWords(["n3", "n2"], of: 2, "eth1", " again") == "every member is reachable on eth1 again")
   }
 }

@@ -78,18 +78,18 @@ import Testing
   }
 
   @Test(arguments: [
-    ("drain/n1 1 n2\n", "line 2 of the intents: four words were expected"),
-    ("drain/n1 x n2 -\n", "line 2 of the intents: a counter and a node were expected"),
-    ("drain/n1 1 n2 reason=x\n", "intent drain/n1: not a drain"),
-    ("drain/n1/n2 1 n2 since=1\n", "intent drain/n1/n2: not a drain"),
-    ("server/app/s1 1 n1 state=gone\n", "intent server/app/s1: the state is drain, maint or ready"),
-    ("server/app/s1 1 n1 state=drain \n", "intent server/app/s1: not a list of fields"),
-    ("server/app/s1 1 n1 state=%64rain\n", "intent server/app/s1: not in canonical form"),
-    ("drain/n1 1 n2 -\ndrain/n1 2 n2 -\n", "line 3 of the intents: drain/n1 comes twice"),
-    ("drain 1 n2 -\n", "not a key of an intent: drain"),
+    ("drain/n1 1 n2\n", "line 2 of the override state: four words were expected"),
+    ("drain/n1 x n2 -\n", "line 2 of the override state: a counter and a node were expected"),
+    ("drain/n1 1 n2 reason=x\n", "override drain/n1: not a drain"),
+    ("drain/n1/n2 1 n2 since=1\n", "override drain/n1/n2: not a drain"),
+    ("server/app/s1 1 n1 state=gone\n", "override server/app/s1: the state must be drain, maint or ready"),
+    ("server/app/s1 1 n1 state=drain \n", "override server/app/s1: not a list of fields"),
+    ("server/app/s1 1 n1 state=%64rain\n", "override server/app/s1: not in canonical form"),
+    ("drain/n1 1 n2 -\ndrain/n1 2 n2 -\n", "line 3 of the override state: drain/n1 appears twice"),
+    ("drain 1 n2 -\n", "invalid override key: drain"),
     (
       "drain/n2 1 n2 -\ndrain/n1 2 n2 -\n",
-      "the intents are damaged: its digest or count is wrong, or it is not in canonical form"
+      "the override state is corrupt: its digest or count is wrong, or it is not in canonical form"
     ),
   ])
   func `that is wrong says where and why`(_ lines: String, _ message: String) {

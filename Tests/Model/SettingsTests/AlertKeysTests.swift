@@ -32,6 +32,10 @@ import Testing
     let file = try parse(web + "alerts: [{name: chat, webhook: file:/url, ca: /ca}]\n")
     let warnings = file.machineWarnings(
       program: { _ in nil }, folder: { _ in nil }, group: { _ in nil }, exists: { _ in false })
-    #expect(warnings == ["alerts to chat need /ca, which is not here", "alerts to chat need /url, which is not here"])
+    #expect(
+      warnings == [
+        "alerts to chat need /ca, which does not exist on this node",
+        "alerts to chat need /url, which does not exist on this node",
+      ])
   }
 }

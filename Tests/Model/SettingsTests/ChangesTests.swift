@@ -87,7 +87,7 @@ import Testing
     let changes = try parse(cluster + vips).changes(
       to: parse(other.replacing("name: zone-a", with: "name: zone-a\n  heartbeat: 20ms")))
     #expect(changes == ["member n3 is removed", "member n4 is new", "cluster: heartbeat 10ms → 20ms"])
-    #expect(try parse(web).changes(to: parse(cluster + web)).contains("a cluster instead of a lone balancer"))
+    #expect(try parse(web).changes(to: parse(cluster + web)).contains("a cluster instead of a standalone balancer"))
   }
 
   @Test(
@@ -111,7 +111,7 @@ import Testing
       pools:
         app: {servers: {s1: "192.0.2.21:8080"}}
       """)
-    let warning = "route web/1 is never reached: web/0 before it takes all of its requests (put it first)"
+    let warning = "route web/1 is never reached: the earlier route web/0 matches all of its requests (put it first)"
     #expect(configuration.warnings == (isHidden ? [warning] : []))
   }
 }

@@ -46,7 +46,7 @@ import Testing
       9:10: cluster.group: 192.0.2.1 is not a multicast address (from 224.0.0.0 to 239.255.255.255)
       11:9: cluster.members.n1 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
       12:9: cluster.members.n2 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
-      13:19: cluster.members.n3.address: fe80::1 is an address of one link only (write a global or unique local one, for instance 2001:db8::11)
+      13:19: cluster.members.n3.address: fe80::1 is a link-local address (write a global or unique local one, for instance 2001:db8::11)
       14:5: "bad name" cannot name a member (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)
       16:21: vips.web.addresses[0]: 192.0.2.100 has no prefix length (for instance 192.0.2.100/24)
       16:34: vips.web.addresses[1]: 192.0.2.0/24 is the address of the network itself (write a host's address, for instance 192.0.2.100/24)
@@ -61,7 +61,7 @@ import Testing
       19:52: listeners.web.pool: there is no pool "ap" (did you mean "app"?)
       19:62: listeners.web.mode cannot be "udp" (choose from http, tcp)
       20:15: listeners.tcp.bind: 0.0.0.0:80 is bound by listener "web" too (an address and port belong to one listener)
-      20:40: listeners.tcp.pool: pool "app" keeps clients by cookie, which a tcp listener cannot (use affinity: source, or mode: http)
+      20:40: listeners.tcp.pool: pool "app" uses cookie affinity, which a tcp listener does not support (use affinity: source, or mode: http)
       20:45: "served_by_header" has no meaning in a tcp listener (remove it, or use mode: http)
       20:87: "idle" has no meaning in a tcp listener (tunnel is the idle time-out of a connection in mode tcp)
       20:93: listeners.tcp.timeouts.idle must be a duration, not "5" (write a whole number with its unit: 60s; units are ms, s, m, h)
@@ -80,10 +80,10 @@ import Testing
   @Test(
     "one mistake gives one error",
     arguments: [
-      ("", "1:1: the file is empty (a minimal file has listeners and pools, and for a VIP cluster and vips)"),
+      ("", "1:1: the file is empty (a minimal file has listeners and pools, and a VIP also needs cluster and vips)"),
       (
         "# only a comment\n",
-        "1:1: the file is empty (a minimal file has listeners and pools, and for a VIP cluster and vips)"
+        "1:1: the file is empty (a minimal file has listeners and pools, and a VIP also needs cluster and vips)"
       ),
       ("log: {}\n", "1:1: there is nothing to do: no cluster and no listeners (add listeners and pools, or a cluster)"),
       ("[]", "1:1: the file must be a map, not a list (the keys cluster, vips, listeners, pools at the top level)"),
@@ -97,7 +97,7 @@ import Testing
       ),
       (
         "a: b: c",
-        "1:5: this is not YAML: mapping values are not allowed in this context (check the indentation, and put a space behind each colon)"
+        "1:5: this is not YAML: mapping values are not allowed in this context (check the indentation, and put a space after each colon)"
       ),
       (
         "bind: [*:80]",
@@ -138,7 +138,7 @@ import Testing
       ),
       (
         "log: {access: {to: access.log}}\n" + web,
-        "1:20: log.access.to cannot be \"access.log\" (choose from none, stdout, syslog, or write the whole path of a file,"
+        "1:20: log.access.to cannot be \"access.log\" (choose from none, stdout, syslog, or write the absolute path of a file,"
           + " for instance /var/log/afloat/access.log)"
       ),
       (
@@ -195,7 +195,7 @@ import Testing
       ),
       (
         "group: \"[ff01::1]:7076\"",
-        "7:10: cluster.group: ff01::1 does not leave the host (for instance [ff02::7076]:7076)"
+        "7:10: cluster.group: ff01::1 is a host-local multicast group (for instance [ff02::7076]:7076)"
       ),
       (
         "group: \"[ff02::7076]:7076\"",
@@ -330,7 +330,7 @@ import Testing
       ),
       (
         "{bind: \"*:80\", pool: app, served_by_header: Content-Length}",
-        "listeners.web.served_by_header: Content-Length has a meaning of its own in HTTP (for instance X-Served-By)"
+        "listeners.web.served_by_header: Content-Length is a reserved HTTP header (for instance X-Served-By)"
       ),
       (
         "{bind: \"*:80\", pool: app, forwarded: {trust: [192.0.2.1]}}",

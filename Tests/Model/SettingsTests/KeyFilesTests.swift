@@ -54,11 +54,11 @@ import Testing
       ),
       (
         FileContents(bytes: [], mode: 0o600),
-        "the file /etc/afloat/cluster.key is empty (it holds the one line that `afloat keygen` prints)"
+        "the file /etc/afloat/cluster.key is empty (it must hold the one line that `afloat keygen` prints)"
       ),
       (
         FileContents(bytes: Array("secret\n".utf8), mode: 0o400),
-        "the file /etc/afloat/cluster.key does not hold a key (it holds the one line that `afloat keygen` prints)"
+        "the file /etc/afloat/cluster.key does not hold a key (it must hold the one line that `afloat keygen` prints)"
       ),
     ]) func wrongKeys(_ contents: FileContents, _ expected: String)
   {

@@ -90,11 +90,11 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: {http: /, method: HEAD, expect: {body_contains: x}}",
-        "pools.app.check: the answer to HEAD has no body to look into (use method: GET, or remove what is expected of the body)"
+        "pools.app.check: the response to HEAD has no body to check (use method: GET, or remove body_contains and body_regex)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, retry: {budget: 20}",
-        "pools.app.retry.budget must be a share, not \"20\" (from 0% to 100%, for instance 20%)"
+        "pools.app.retry.budget must be a percentage, not \"20\" (from 0% to 100%, for instance 20%)"
       ),
       (
         "servers: {a: 0.0.0.0:80}",

@@ -119,7 +119,8 @@ import Testing
     let configuration = try parse(text)
     #expect(
       configuration.bindWarnings([IPAddress("198.51.100.7")!])
-        == ["listener web listens on 198.51.100.8:85, which is no address of this machine, of a member or of a VIP"])
+        == ["listener web listens on 198.51.100.8:85, which is not an address of this machine, of a member or of a VIP"]
+    )
     #expect(configuration.bindWarnings([]) == [], "not known")
     #expect(
       configuration.machineWarnings(
@@ -136,7 +137,7 @@ import Testing
     arguments: [
       (
         "{script: bin/works}",
-        "pools.app.check.script: \"bin/works\" is not a path from the root (it starts with /, for instance "
+        "pools.app.check.script: \"bin/works\" is not an absolute path (it starts with /, for instance "
           + "/usr/local/bin/app-works)"
       ),
       (
@@ -164,7 +165,7 @@ import Testing
       try parse(check("{send: {hex: \"0000 0008 04d2 162f\"}, expect: N}")).pools[0].check.kind
         == .tcp(send: [0, 0, 0, 8, 4, 0xd2, 0x16, 0x2f], expect: [78]))
     for (text, expected) in [
-      ("{send: \"\\xd2\"}", "has characters beyond ASCII"),
+      ("{send: \"\\xd2\"}", "has non-ASCII characters"),
       ("{send: {hex: \"0\"}}", "must be pairs of hexadecimal digits"),
       ("{send: {hex: \"zz\"}}", "must be pairs"), ("{send: !!binary \"AAAA\"}", "!!binary is not supported"),
     ] {
@@ -190,7 +191,7 @@ import Testing
       """
     #expect(
       errors(text) == [
-        "afloat.yaml:2:43: listeners.db.pool: pool \"spare\" keeps clients by cookie, which a tcp listener cannot "
+        "afloat.yaml:2:43: listeners.db.pool: pool \"spare\" uses cookie affinity, which a tcp listener does not support "
           + "(use affinity: source, or mode: http)"
       ])
   }
@@ -216,8 +217,8 @@ import Testing
         api: {servers: {s1: "192.0.2.22:80"}, affinity: cookie}
       """
     let words =
-      "pools \"api\" and \"app\" of listener \"web\" keep clients by one cookie, AFLOAT: who goes to both loses its server "
-      + "each time (give one of them affinity: {cookie: {name: OTHER}})"
+      "pools \"api\" and \"app\" of listener \"web\" share the affinity cookie AFLOAT: a client that uses both "
+      + "loses its server each time (give one of them affinity: {cookie: {name: OTHER}})"
     #expect(try parse(text).warnings.filter { $0.contains("cookie") } == (isWarned ? [words] : []))
     #expect(
       try parse(text.replacing("cookie}\n  api", with: "{cookie: {name: S}}}\n  api")).warnings.filter {
@@ -294,7 +295,7 @@ import Testing
   @Test("a tcp listener has no page to show") func sorrySiteOfTCP() {
     let text = web.replacing("{servers:", with: "{when_all_down: {respond: {}}, servers:")
     let lines = errors(text.replacing("pool: app}", with: "pool: app, mode: tcp}"))
-    let words = "pool \"app\" has a page for when all its servers are down, which is HTTP"
+    let words = "pool \"app\" has an HTTP page in when_all_down, which a tcp listener cannot send"
     #expect(lines.count == 1 && lines[0].hasSuffix(words + " (use when_all_down: {pool: NAME}, or mode: http)"))
   }
 
@@ -317,7 +318,7 @@ import Testing
       ),
       (
         "when_all_down: {pool: app}",
-        "4:31: pools.app.when_all_down.pool: the pools stand in for each other in a ring (let one answer error 503)"
+        "4:31: pools.app.when_all_down.pool: the fallback pools form a loop (give one of them when_all_down: error 503)"
       ),
       (
         "when_all_down: 503",
@@ -325,7 +326,7 @@ import Testing
       ),
       (
         "when_all_down: {pool: app, respond: {}}",
-        "4:24: pools.app.when_all_down says pool and respond (keep one of them)"
+        "4:24: pools.app.when_all_down has pool and respond (keep one of them)"
       ),
       (
         "when_all_down: {}",
@@ -341,7 +342,7 @@ import Testing
       ),
       (
         "retry: {methods: [POST]}",
-        "4:27: pools.app.retry.methods[0]: \"POST\" may not be sent twice (idempotent, safe, none, or a list of GET, HEAD, OPTIONS, TRACE, PUT, DELETE)"
+        "4:27: pools.app.retry.methods[0]: \"POST\" is not an idempotent method, so it cannot be retried (idempotent, safe, none, or a list of GET, HEAD, OPTIONS, TRACE, PUT, DELETE)"
       ),
       (
         "retry: {on: [conect]}",
@@ -353,7 +354,7 @@ import Testing
       ),
       (
         "passive: {at_most: 50}",
-        "4:28: pools.app.passive.at_most must be a share, not \"50\" (from 0% to 100%, for instance 20%)"
+        "4:28: pools.app.passive.at_most must be a percentage, not \"50\" (from 0% to 100%, for instance 20%)"
       ),
     ]) func mistakes(_ keys: String, _ expected: String)
   {

@@ -40,7 +40,7 @@ private func file(
 
   @Test func twoVotersAreRefusedWithTheAdviceToAddAWitness() {
     let lines = errors(file(members: "n1: 192.0.2.11, n2: 192.0.2.12, n3: {address: 192.0.2.13, role: observer}"))
-    #expect(lines.count == 1 && lines[0].contains("8:45: vips.db.quorum: of two voters neither is a majority"))
+    #expect(lines.count == 1 && lines[0].contains("8:45: vips.db.quorum: with two voters a majority needs both"))
     #expect(lines.first?.contains("add a third member with role: witness") == true)
   }
 
@@ -56,7 +56,7 @@ private func file(
   @Test func aLeaseWithoutQuorumIsAMistake() {
     #expect(
       errors(file("lease: 120ms")) == [
-        "afloat.yaml:8:37: vips.db.lease is of no use without a quorum (write quorum: majority, or remove it)"
+        "afloat.yaml:8:37: vips.db.lease has no effect without a quorum (write quorum: majority, or remove it)"
       ])
   }
 
@@ -65,8 +65,8 @@ private func file(
     #expect(LeaseAdvice.condition(configuration, stall: .milliseconds(60))?.message == nil)
     #expect(
       LeaseAdvice.condition(configuration, stall: .milliseconds(95))?.message
-        == "the lease of VIP db is 120ms, and this machine stood still for 95 ms: with 3 heartbeats of 20ms that is longer "
-        + "(lease: 160ms, or another profile)")
+        == "the lease of VIP db is 120ms, and this machine stalled for 95 ms: the stall plus 3 heartbeats of 20ms "
+        + "is longer than the lease (set lease: 160ms, or another profile)")
     #expect(LeaseAdvice.condition(try parse(file("quorum: none")), stall: .seconds(1)) == nil)
   }
 }

@@ -48,7 +48,7 @@ import Testing
       ("[proces]", "vips.web.requires[0] cannot be \"proces\" (did you mean \"process\"?)"),
       (
         "[{script: uplink}]",
-        "vips.web.requires[0].script: \"uplink\" is not a path from the root (it starts with /, for instance "
+        "vips.web.requires[0].script: \"uplink\" is not an absolute path (it starts with /, for instance "
           + "/usr/local/bin/uplink-works)"
       ),
       (
@@ -63,7 +63,7 @@ import Testing
       (
         "[{process: /usr/bin/nginx}]",
         "vips.web.requires[0].process: \"/usr/bin/nginx\" is not the name of a process (the name of its executable "
-          + "without folders, for instance nginx)"
+          + "without a directory, for instance nginx)"
       ),
       (
         "[{file: /a, process: b}]",
@@ -75,7 +75,7 @@ import Testing
           + "/usr/local/bin/uplink-works, every: 2s})"
       ),
       ("[balancer, balancer]", "vips.web.requires[1]: balancer is there twice (keep one)"),
-      ("[{balancer: no}]", "vips.web.requires[0].balancer: what is not required is left out (remove it)"),
+      ("[{balancer: no}]", "vips.web.requires[0].balancer: a requirement cannot be turned off (remove it)"),
       ("[{balancer: yes, strikt: yes}]", "unknown key \"strikt\" in vips.web.requires[0] (did you mean \"strict\"?)"),
       ("[{file: /a, strict: maybe}]", "vips.web.requires[0].strict must be yes or no, not \"maybe\""),
       ("balancer", "vips.web.requires must be a list, not \"balancer\" (for instance [balancer])"),
@@ -106,7 +106,7 @@ import Testing
       ])
     #expect(
       errors(text.replacing("/usr/local/bin/changed", with: "changed")).first?.hasSuffix(
-        "vips.web.on_change: \"changed\" is not a path from the root (it starts with /, for instance "
+        "vips.web.on_change: \"changed\" is not an absolute path (it starts with /, for instance "
           + "/usr/local/bin/vip-changed)") == true)
   }
 }

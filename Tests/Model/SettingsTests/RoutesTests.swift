@@ -113,7 +113,7 @@ import Testing
       ),
       (
         "{pool: app, respond: {}}",
-        "9: listeners.web.routes[0] says pool and respond (one of pool, redirect, respond, static)"
+        "9: listeners.web.routes[0] has pool and respond (one of pool, redirect, respond, static)"
       ),
       (
         "{match: {host: \"a.test:80\"}, pool: app}",
@@ -133,7 +133,7 @@ import Testing
       ),
       (
         "{match: {path: \"/a?b\"}, pool: app}",
-        "24: listeners.web.routes[0].match.path: \"/a?b\" is more than a path (the query of a request is not compared)"
+        "24: listeners.web.routes[0].match.path: \"/a?b\" has a query or a fragment (the query of a request is not compared)"
       ),
       (
         "{match: {path_prefix: a}, pool: app}",
@@ -145,7 +145,7 @@ import Testing
       ),
       (
         "{match: {method: get}, pool: app}",
-        "26: listeners.web.routes[0].match.method: \"get\" is not a method that comes here (methods have upper case: GET)"
+        "26: listeners.web.routes[0].match.method: \"get\" is not a method that routes can match (methods are upper case: GET)"
       ),
       (
         "{match: {source: 192.0.2.1}, pool: app}",
@@ -154,7 +154,7 @@ import Testing
       ("{match: {sni: a}, pool: app}", "18: \"sni\" has a meaning only in a tcp listener (match by host here)"),
       (
         "{match: {not: {}}, pool: app}",
-        "23: listeners.web.routes[0].match.not is empty, so the route would take nothing (remove it)"
+        "23: listeners.web.routes[0].match.not is empty, so the route would match nothing (remove it)"
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
@@ -166,11 +166,11 @@ import Testing
       ),
       (
         "{redirect: {to: \"www.{host}{uri}\"}}",
-        "25: listeners.web.routes[0].redirect.to: \"www.{host}{uri}\" is neither an address with a host nor a path (for instance https://www.{host}{uri}, https://www.example.org{uri} or /new{path})"
+        "25: listeners.web.routes[0].redirect.to: \"www.{host}{uri}\" is neither a URL with a host nor a path (for instance https://www.{host}{uri}, https://www.example.org{uri} or /new{path})"
       ),
       (
         "{redirect: {to: \"https://{path}\"}}",
-        "25: listeners.web.routes[0].redirect.to: \"https://{path}\" is neither an address with a host nor a path (for instance https://www.{host}{uri}, https://www.example.org{uri} or /new{path})"
+        "25: listeners.web.routes[0].redirect.to: \"https://{path}\" is neither a URL with a host nor a path (for instance https://www.{host}{uri}, https://www.example.org{uri} or /new{path})"
       ),
       (
         "{redirect: {to: \"/{hots}\"}}",
@@ -182,11 +182,11 @@ import Testing
       ),
       (
         "{respond: {status: 204, body: x}}",
-        "39: listeners.web.routes[0].respond.body: an answer with status 204 has no body (remove it)"
+        "39: listeners.web.routes[0].respond.body: a response with status 204 has no body (remove it)"
       ),
       (
         "{respond: {headers: {Content-Length: 3}}}",
-        "30: listeners.web.routes[0].respond.headers.Content-Length: Content-Length belongs to one connection; the balancer writes it itself (remove it)"
+        "30: listeners.web.routes[0].respond.headers.Content-Length: Content-Length is a hop-by-hop header; the balancer writes it itself (remove it)"
       ),
       (
         "{pool: app, headers: {request: {set: {X-A: \"b\\r\\nc\"}}}}",
@@ -198,7 +198,7 @@ import Testing
       ),
       (
         "{pool: app, headers: {request: {remove: X-Forwarded-For}}}",
-        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is the balancer's own (the listener's forwarded: says what it writes; with {style: none} that is nothing, and routes may)"
+        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is set by the balancer (configure it with forwarded: in the listener; with {style: none}, routes may set it)"
       ),
       (
         "{pool: app, headers: {response: {add: {\"X A\": b}}}}",
@@ -206,7 +206,7 @@ import Testing
       ),
       (
         "{respond: {}, rewrite: {prefix: {from: /a, to: /}}}",
-        "23: listeners.web.routes[0].rewrite has no meaning for a response of our own (remove it)"
+        "23: listeners.web.routes[0].rewrite has no meaning for a fixed response (remove it)"
       ),
       (
         "{pool: app, rate_limit: {per: ip, requests: 1}}",
@@ -214,7 +214,7 @@ import Testing
       ),
       (
         "{pool: app, rate_limit: {}}",
-        "21: listeners.web.routes[0].rate_limit needs \"requests\" (how many are taken in each period)"
+        "21: listeners.web.routes[0].rate_limit needs \"requests\" (the number of requests allowed in each period)"
       ),
       (
         "{pool: app, rewrite: {prefix: {from: /a}}}",
@@ -261,7 +261,7 @@ import Testing
   @Test("a route behind one that takes everything, and two of one name, are refused") func unreachable() {
     #expect(
       errors(file("- {name: a, pool: app}\n- {name: a, match: {path: /x}, pool: api}")) == [
-        "afloat.yaml:7:9: listeners.web.routes[1] is never reached (the one at line 6 has no match and takes every request; the first that matches wins)",
+        "afloat.yaml:7:9: listeners.web.routes[1] is never reached (the route at line 6 has no match: and takes every request; the first matching route wins)",
         "afloat.yaml:7:16: listeners.web.routes[1].name: another route is called \"a\" too (names of routes are unique)",
       ])
   }

@@ -54,7 +54,7 @@ private func file(_ services: String, vip: String = "", members: String = member
     ("strict: yes, synchronous: 0", "needs a synchronous replica"), ("settings: {port: 1}", "Afloat depends on it"),
     ("settings: {a: \"x\\ny\"}", "line break"), ("settings: {\"a b\": 1}", "cannot name a setting"),
     ("hba: [host all all 192.0.2.1 md5]", "prefix length"), ("hba: [host all all 192.0.2.0/24 scram]", "no method"),
-    ("hba: [all all md5]", "must begin with"), ("members: {n9: {promote: no}}", "no member with a database"),
+    ("hba: [all all md5]", "must begin with"), ("members: {n9: {promote: no}}", "not a member with a database"),
   ]) func aWrongDatabaseOptionIsNamed(_ option: String, _ words: String) {
     let found = errors(file("db: {kind: postgresql, vip: db, postgresql: {\(option)}}"))
     #expect(found.count == 1 && found[0].contains(words), "\(found)")
@@ -106,7 +106,7 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "db: {kind: unit}",
-        "10:3: services.db needs \"units\" (the units of systemd that run where the service leads, for instance [nfs-server])"
+        "10:3: services.db needs \"units\" (the systemd units that run on the leader, for instance [nfs-server])"
       ),
       (
         "db: {kind: postgresql, units: [a]}",
@@ -122,7 +122,7 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "db: {kind: unit, units: [a b]}",
-        "10:28: services.db.units[0]: \"a b\" cannot name a unit of systemd "
+        "10:28: services.db.units[0]: \"a b\" cannot name a systemd unit "
           + "(a name as systemctl shows it, for instance nfs-server.service)"
       ),
       (
@@ -148,8 +148,8 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "db: {kind: postgresql, vip: db, postgresql: {synchronous: 3}}",
-        "10:61: services.db.postgresql.synchronous is 3, but of 3 members that may lead only 2 can have a copy besides "
-          + "the leader's (at most 2; fewer let writes go on when one fails)"
+        "10:61: services.db.postgresql.synchronous is 3, but only 2 of the 3 members that may lead can be replicas "
+          + "(at most 2; with fewer, writes continue when a replica fails)"
       ),
       (
         "db: {kind: postgresql, vip: db, lease: 50ms}",
@@ -171,11 +171,11 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         ", lease: 200ms",
-        "8:44: vips.db.lease is 200ms, but the VIP follows service \"db\", whose lease is 120ms (write it at the service only)"
+        "8:44: vips.db.lease is 200ms, but the VIP follows service \"db\", whose lease is 120ms (set lease on the service only)"
       ),
       (
         ", requires: [{file: /run/ready}]",
-        "8:37: vips.db.requires has no effect: the VIP follows service \"db\" wherever that leads (remove it)"
+        "8:37: vips.db.requires has no effect: the VIP follows service \"db\" to its leader (remove it)"
       ),
     ] as [(String, String?)]) func aVIPFollows(_ options: String, _ expected: String?)
   {
@@ -189,7 +189,7 @@ private func file(_ services: String, vip: String = "", members: String = member
     let two = "n1: 192.0.2.11, n2: 192.0.2.12"
     #expect(
       errors(file(service, members: two)) == [
-        "afloat.yaml:9:1: services need three voters: of two neither is a majority, so that each failure leaves them without a "
+        "afloat.yaml:9:1: services need three voters: with two, a majority needs both, so any failure leaves them without a "
           + "leader (add a third member with role: witness, which votes and has no data)"
       ])
     #expect(errors(file(service, members: "n1: 192.0.2.11")).count == 1)
@@ -205,7 +205,7 @@ private func file(_ services: String, vip: String = "", members: String = member
     #expect(warnings.count == 1 && warnings[0].contains("acknowledged are lost"))
     #expect(
       try parse(file("db: {kind: postgresql, vip: db}", vip: ", prefer: [n1]")).warnings == [
-        "vips.db.prefer has no effect: the VIP follows service \"db\" (write it there)"
+        "vips.db.prefer has no effect: the VIP follows service \"db\" (set it on the service)"
       ])
     let other = try parse(file("db: {kind: postgresql, vip: db, postgresql: {cluster: 15/orders}}"))
     #expect(other.warnings.first?.contains("has no ports") == true)

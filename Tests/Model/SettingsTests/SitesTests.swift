@@ -30,12 +30,12 @@ private func file(
       (file(sites: "a: 203.0.113.10"), "one site"), (file(sites: "a: 203.0.113.10, b: 203.0.113.10"), "its own"),
       (file(sites: "a: 203.0.113.10/24, b: 192.0.2.1"), "without prefix"),
       (file(sites: "a: 203.0.113.10, b: '2001:db8::1'"), "same family"),
-      (file(sites: "c: 203.0.113.10, b: 192.0.2.1"), "none of the sites"),
+      (file(sites: "c: 203.0.113.10, b: 192.0.2.1"), "not one of the sites"),
       (file(dns: "when_split: majority"), "three voters"), (file(dns: "witness: 192.0.2.30"), "no meaning"),
       (file(dns: "when_split: majority, witness: 192.0.2.30, dead_after: 5s"), "500ms to 4s"),
       (file(dns: "port: 80"), "both listen"), (file(name: "www.example.com: {}"), "only the part before"),
       (file(name: "ns-a: {}"), "name server"), (file(name: "www: {}, WWW: {}"), "twice"),
-      (file(name: "www: {prefer: [x]}"), "no site"), (file(name: "www: {ttl: 1500ms}"), "whole seconds"),
+      (file(name: "www: {prefer: [x]}"), "not a site"), (file(name: "www: {ttl: 1500ms}"), "whole seconds"),
       (file(name: "'@': {last_resort: copy.example.net}"), "cannot be a CNAME"),
       (
         file(
@@ -57,7 +57,7 @@ private func file(
     "warnings name what would surprise at a failover",
     arguments: [
       (file(sites: "a: 203.0.113.10, b: 127.0.0.2"), "loopback"),
-      (file(name: "www: {alias: w.ha.example.com}"), "inside the zone"),
+      (file(name: "www: {alias: w.ha.example.com}"), "inside the DNS zone"),
       (file(name: "www: {requires: [{pool: app, at_least: 2}]}"), "which has 1"),
       (
         file(name: "www: {requires: [{pool: app}]}") + """

@@ -48,7 +48,7 @@ import Testing
       "2:2: there is a non-breaking space (U+00A0) here (write `  name: zone-a`)"
     ),
     ("name: zone-a", "name:\u{a0}zone-a", "2:8: there is a non-breaking space (U+00A0) here (write `  name: zone-a`)"),
-    ("name: zone-a", "name:zone-a", "2:7: there is no space behind a colon here (write `  name: zone-a`)"),
+    ("name: zone-a", "name:zone-a", "2:7: there is no space after a colon here (write `  name: zone-a`)"),
     ("name: zone-a", "name: “zone-a”", "2:9: there is a typographic quote (U+201C) here (write `  name: \"zone-a\"`)"),
     ("name: zone-a", "name：zone-a", "2:7: there is a full-width ： (U+FF1A) here (write `  name: zone-a`)"),
     (
@@ -65,7 +65,7 @@ import Testing
     ),
     (
       ", pool: app", ",pool:app",
-      "7:28: there is no space behind a colon here (write `  web: {bind: [\"*:80\"],pool: app}`)"
+      "7:28: there is no space after a colon here (write `  web: {bind: [\"*:80\"],pool: app}`)"
     ),
     ("cluster:\n", "```yaml\ncluster:\n", "1:1: there is a Markdown fence (```) here (remove this line)"),
   ]
@@ -83,7 +83,8 @@ import Testing
     let found = errors(text)
     #expect(found.count == 2)
     #expect(
-      found[0].contains("2:1: there is a tab (U+0009) here, and 5 more lines have the same (write `  name: zone-a`)"))
+      found[0].contains(
+        "2:1: there is a tab (U+0009) here, and 5 more lines have the same error (write `  name: zone-a`)"))
     #expect(found[1].contains("there is no pool \"ap\""))
   }
 

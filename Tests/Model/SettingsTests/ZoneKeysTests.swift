@@ -35,7 +35,7 @@ import Testing
 
   @Test(arguments: [
     ("zone_port: 7076", "the port of cluster.group"), ("zone_port: 0", "from 1 to 65535"),
-    ("max_draining: 10%", "a share needs a label"), ("max_draining: {app: 0%}", "from 1% to 100%"),
+    ("max_draining: 10%", "a percentage needs a label"), ("max_draining: {app: 0%}", "from 1% to 100%"),
     ("max_draining: {app: 1001}", "from 1 to 1000"),
   ])
   func aWrongClusterKeyIsOneError(line: String, words: String) {

@@ -118,16 +118,19 @@ import Testing
       return (registry, next, book)
     }
     var (bad, _, book) = registry("/bin/false")
-    #expect(bad.servers[0]?.succession == "app.example is 192.0.2.2 now: not checked yet")
-    let told = bad.apply(book.entries, news: ["app.example": "app.example is 192.0.2.2 now, it was 192.0.2.1"])
+    #expect(bad.servers[0]?.succession == "app.example now resolves to 192.0.2.2: not checked yet")
+    let told = bad.apply(
+      book.entries, news: ["app.example": "app.example resolves to 192.0.2.2 now, instead of 192.0.2.1"])
     #expect(
       told.map(\.cause) == [
-        "app.example is 192.0.2.2 now, it was 192.0.2.1; 192.0.2.1 is used until a check of the new one succeeds"
+        "app.example resolves to 192.0.2.2 now, instead of 192.0.2.1; 192.0.2.1 is used until a check of the new one succeeds"
       ])
     _ = bad.run(poller, from: Self.start) { $0.servers[0]?.succession.contains("exited") == true }
-    #expect(bad.servers[0]?.succession == "app.example is 192.0.2.2 now: script /bin/false exited with 1")
+    #expect(bad.servers[0]?.succession == "app.example now resolves to 192.0.2.2: script /bin/false exited with 1")
     #expect(!bad.hasProven && !bad.isProven(Self.key, Self.two))
-    #expect(bad.servers[0]?.condition(now: Self.start).hasSuffix("; this one is used until that works)") == true)
+    #expect(
+      bad.servers[0]?.condition(now: Self.start).hasSuffix(
+        "; the old address is used until the new one passes its check)") == true)
     bad.tryOut([], now: Self.start)
     #expect(bad.trials.isEmpty && bad.servers[0]?.succession == "")
     bad.close()
@@ -160,8 +163,8 @@ import Testing
     #expect(registry.warnings(now: Self.start + .seconds(59)).isEmpty)
     #expect(
       registry.warnings(now: Self.start + .seconds(61)) == [
-        "app/s is used at 192.0.2.1, which it has left: app.example is 192.0.2.3 now: not checked yet",
-        "pool all keeps addresses that its name has no more: no server at those that it has takes clients",
+        "app/s is still used at its old address 192.0.2.1: app.example now resolves to 192.0.2.3: not checked yet",
+        "pool all keeps addresses that its DNS name no longer lists: no server at the new addresses is available",
       ])
     registry.tryOut([], now: Self.start)
     registry.noteHeld(pools: [], now: Self.start)

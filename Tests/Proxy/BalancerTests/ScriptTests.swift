@@ -177,14 +177,14 @@ import Testing
     #expect(registry.warnings(now: due + .seconds(9)).isEmpty)
     #expect(
       registry.warnings(now: due + .seconds(11))
-        == ["checks by script are late: 32 run at once, and 13 wait for their turn"])
+        == ["script checks are delayed: 32 run at once, and 13 wait for their turn"])
     // Time-outs make room for those who wait, whose own time begins only then.
     let late = due + .seconds(61)
     #expect(registry.advance(now: late, poller: poller).count == ScriptRuns.largestCount)
     #expect(number { $0.probe.isRunning } == 13 && number { $0.waitsForTurn } == 0)
     #expect(number { $0.state == .starting } == 13 && number { $0.state == .down } == ScriptRuns.largestCount)
     let words = registry.servers.compactMap { $0?.health.lastCheck }.filter { !$0.isEmpty }
-    #expect(Set(words) == ["script \(path) did not end within 60 s"])
+    #expect(Set(words) == ["script \(path) did not finish within 60 s"])
     // Another check at once, by which all are up.
     check.kind = .script(path: "/bin/true")
     let layout = Layout(servers: [Array(0..<count)])
@@ -212,9 +212,9 @@ import Testing
     #expect(registry.trialsWait && registry.waitingTrials.count == 1)
     #expect(
       registry.warnings(now: due + .seconds(12))
-        == ["checks by script are late: 32 run at once, and 33 wait for their turn"])
+        == ["script checks are delayed: 32 run at once, and 33 wait for their turn"])
     let kept = registry.warnings(now: due + .seconds(61)).last
-    #expect(kept?.hasPrefix("app/s0 is used at 192.0.2.1, which it has left: ") == true)
+    #expect(kept?.hasPrefix("app/s0 is still used at its old address 192.0.2.1: ") == true)
     // All whose time is over are followed by others, but for one.
     _ = registry.advance(now: due + .seconds(61), poller: poller)
     #expect(!registry.trialsWait && registry.servers.count { $0?.waitsForTurn == true } == 1)
@@ -244,7 +244,7 @@ import Testing
     known.adopt(known.configuration, server("/bin/false").pool, nil, scripts, CheckSockets(), now: now)
     #expect(
       known.probe.start(now: now)
-        == .failure("script /bin/false was killed and has not ended, it hangs in the kernel"))
+        == .failure("script /bin/false was killed but has not exited: it hangs in the kernel"))
   }
 
   @Test("of those that do not end there are only so many; that is no failure of servers") func stuck() throws {
@@ -256,13 +256,13 @@ import Testing
     }
     let pool = Self.configuration(HealthCheckConfiguration(kind: .script(path: "/bin/true")), count: 1).pools[0]
     var probe = HealthProbe(pool.servers[0], pool, scripts: scripts, sockets: CheckSockets())
-    let lack = "128 scripts were killed and have not ended, they hang in the kernel"
+    let lack = "128 scripts were killed but have not exited: they hang in the kernel"
     #expect(probe.start(now: Clock.monotonic) == .notMade(lack))
     var registry = ServerRegistry(now: Instant(nanoseconds: 0), seed: 1)
     let now = Instant(nanoseconds: 0) + .seconds(5)
     registry.note(.notMade(lack), now)
     registry.note(.notMade(nil), now + .seconds(1))
-    let words = ["checks are put off, this node lacks something for them: \(lack)"]
+    let words = ["health checks are postponed because this node lacks resources: \(lack)"]
     #expect(registry.warnings(now: now + .seconds(9)) == words && registry.warnings(now: now + .seconds(11)).isEmpty)
   }
 }

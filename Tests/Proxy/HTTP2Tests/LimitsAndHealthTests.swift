@@ -43,7 +43,7 @@ import Testing
     arguments: [
       ("0", [0, 0, 0, 0, 2, 8, 1], nil), ("0", [0, 0, 0, 0, 2, 8, 2], "NOT_SERVING"),
       ("0", [0, 0, 0, 0, 0], "UNKNOWN"),
-      ("14", [0, 0, 0, 0, 2, 8, 1], "gRPC status 14"), (nil, [], "the answer is not one of gRPC"),
+      ("14", [0, 0, 0, 0, 2, 8, 1], "gRPC status 14"), (nil, [], "the response is not a gRPC response"),
     ] as [(String?, [UInt8], String?)])
   func verdict(_ status: String?, _ body: [UInt8], _ fault: String?) {
     let answer = "HTTP/1.1 200 OK\r\n" + (status.map { "grpc-status: \($0)\r\n" } ?? "") + "\r\n"

@@ -79,7 +79,7 @@ import Testing
       $0.view.elector?.members[2].refused = RefusedMember(.otherKey, lasting: .zero)
     }
     let texts = found.map(\.text)
-    #expect(texts.contains("member n3 is gone: it signs with another key than n1"))
+    #expect(texts.contains("member n3 is gone: it signs with a different key than n1"))
   }
 
   @Test("a stranger with a VIP's address is a problem") func duplicate() throws {

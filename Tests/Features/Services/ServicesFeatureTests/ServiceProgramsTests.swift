@@ -136,12 +136,12 @@ private let term = Term("17.n2")!
   }
 
   @Test(arguments: [
-    ("", "has to print what the copy holds, such as {\"role\":\"follower\",\"position\":0}"),
-    ("echo '{}'", "prints what is no report: 'role' is missing"),
-    ("echo '{\"role\":\"boss\"}'", "prints what is no report: 'boss' is not leader, follower, stopped or none"),
+    ("", "must print the replica's state, such as {\"role\":\"follower\",\"position\":0}"),
+    ("echo '{}'", "printed an invalid report: 'role' is missing"),
+    ("echo '{\"role\":\"boss\"}'", "printed an invalid report: 'boss' is not leader, follower, stopped or none"),
     (
       "echo '{\"role\":\"leader\",\"position\":1,\"history\":\"x\"}'",
-      "prints what is no report: 'x' in 'history' is not TERM@POSITION, such as 5.n1@0"
+      "printed an invalid report: 'x' in 'history' is not TERM@POSITION, such as 5.n1@0"
     ),
   ]) func `are told what is wrong with what they print`(script: String, reason: String) throws {
     let result = try hooks(script, hasCopies: true).run(.check, HookContext())

@@ -67,12 +67,12 @@ import Testing
   @Test func `without a leader the verdict says since when, and what each node lacks`() throws {
     let sources = try sources { views in
       views[n1] = nil
-      views[n2]?.reason = "has to hear 1 more of the copies on n1"
+      views[n2]?.reason = "it must reach 1 more of the replicas on n1"
     }
     #expect(sources.status.verdict == .critical)
     #expect(
       reasons(sources) == [
-        "service db has no leader for 12 s (n1: no word from its agent yet; n2: has to hear 1 more of the copies on n1)"
+        "service db has no leader for 12 s (n1: its agent has not reported yet; n2: it must reach 1 more of the replicas on n1)"
       ])
     #expect(sources.services[0].state == "no leader")
     #expect(sources.services[0].since == APITime(unixNanoseconds: 88_000_000_000))
@@ -105,7 +105,7 @@ import Testing
     database.signInErrors = ["n1": "password authentication failed"]
     #expect(
       reasons(try sources { $0[n2]?.database = database })
-        == ["service db: n2 is not ready (it cannot sign in at n1: password authentication failed)"])
+        == ["service db: n2 is not ready (it cannot log in to the database on n1: password authentication failed)"])
     #expect(reasons(try sources { $0[n2]?.problems = ["no gate"] }) == ["service db: n2: no gate"])
   }
 
@@ -154,9 +154,9 @@ import Testing
     }
     #expect(
       reasons(sources) == [
-        "service db is paused: nobody takes over (afloat resume db ends that)",
-        "service db: no other copy has each write before it is acknowledged, instead of 1",
-        "service db: n2 could not lead (the data here has left that of n1)",
+        "service db is paused: no node takes over if the leader fails (run afloat resume db)",
+        "service db: each write reaches no replica before it is acknowledged, instead of 1",
+        "service db: n2 is not eligible to lead (the data here has left that of n1)",
       ])
     #expect(sources.services[0].state == "paused")
   }

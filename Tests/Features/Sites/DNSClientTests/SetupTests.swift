@@ -105,7 +105,9 @@ import Testing
 
   @Test("names, aliases and bare domains must lead to the sites") func names() {
     let stranger = IPAddress("192.0.2.99")!
-    expectProblem("no site") { if $0.name == "www.\(Self.zone)" { $1.answers = [DNSRecord($0.name, stranger)] } }
+    expectProblem("not a site's address") {
+      if $0.name == "www.\(Self.zone)" { $1.answers = [DNSRecord($0.name, stranger)] }
+    }
     expectProblem("not fail over") {
       if $0.name == "www.example.com" { $1.answers = [DNSRecord($0.name, Self.berlin)] }
     }

@@ -36,7 +36,7 @@ import Testing
     arguments: [
       ("", "no TSIG key"), ("c2VjcmV0", "no TSIG key"), ("key a { secret", "no TSIG key"),
       ("hmac-md5:a:c2VjcmV0", "algorithm"), ("c2VjcmV0:a:hmac-sha256", "algorithm"),
-      ("hmac-sha256:a..b:c2VjcmV0", "no domain name"), ("hmac-sha256:a:c2VjcmV0x", "base64"),
+      ("hmac-sha256:a..b:c2VjcmV0", "not a domain name"), ("hmac-sha256:a:c2VjcmV0x", "base64"),
       ("hmac-sha256:a:c2VjcmV0\nhmac-sha256:b:c2VjcmV0", "2 keys"),
     ])
   func refusals(_ text: String, _ words: String) throws {
@@ -53,7 +53,7 @@ import Testing
     #expect(try job().fault(of: .success(reply))?.contains("no valid signature") == true)
     reply.isVerified = true
     #expect(try job().fault(of: .success(reply)) == nil)
-    #expect(try job().fault(of: .failure(DNSFault("timed out")))?.hasPrefix("no answer from 192.0.2.53:53") == true)
+    #expect(try job().fault(of: .failure(DNSFault("timed out")))?.hasPrefix("no response from 192.0.2.53:53") == true)
   }
 
   @Test(

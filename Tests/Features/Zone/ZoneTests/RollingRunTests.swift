@@ -35,7 +35,7 @@ struct RollingRunTests {
     world.proceed()
     world.restart()
     #expect(world.run.state == .stopped && world.drained == ["b"])
-    #expect(world.run.record.targets[1].cause == "it did not come back within 5 s: no check has passed of app")
+    #expect(world.run.record.targets[1].cause == "it did not come back within 5 s: waiting for the health check of app")
     world.machines["b"]?.isBroken = false
     world.run.resume(skipping: false, now: world.now)
     world.proceed()
@@ -99,7 +99,7 @@ struct RollingRunTests {
     var world = try RollingWorld()
     world.maximumDraining = 0
     world.proceed()
-    #expect(world.run.record.targets[0].cause == "its drain was not admitted within 5 s: max_draining")
+    #expect(world.run.record.targets[0].cause == "its drain was not accepted within 5 s: max_draining")
   }
 
   @Test func aCancellationAtAnyStepLeavesNoDrain() throws {
