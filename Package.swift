@@ -280,6 +280,14 @@ let targets: [[Target]] = [
       tests("AdoptionFeatureTests", ["APIModel", "AdoptionFeature", "Control", "Primitives"]),
     ]),
   layer(
+    "Features/Apply",
+    [
+      module("Apply", ["Primitives"]),
+      module("ApplyFeature", ["Apply"]),
+      tests("ApplyTests", ["Apply"]),
+      tests("ApplyFeatureTests", ["ApplyFeature"]),
+    ]),
+  layer(
     "CLI",
     [
       module("Migration", ["Primitives"], optimized: .never),
@@ -308,7 +316,7 @@ let targets: [[Target]] = [
         "Simulator",
         [
           "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
-          "Alerts", "Sites",
+          "Alerts", "Sites", "Apply",
         ], optimized: .always),
       program(
         "afloat",
@@ -318,6 +326,7 @@ let targets: [[Target]] = [
           "ServicesFeature",
           "SitesFeature",
           "AlertsFeature",
+          "ApplyFeature",
           "ZoneFeature",
           "AdoptionFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),

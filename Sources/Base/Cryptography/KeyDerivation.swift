@@ -19,6 +19,12 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case sites = "afloat sites 1"
   /// The seed of the ACME account's key.
   case acmeAccount = "afloat acme account 1"
+  /// The key that signs the versions of `afloat apply`, from apply.key.
+  case versions = "afloat versions 1"
+  /// The identity and the pre-shared key of a member's invitation, from its secret.
+  case memberInvitation = "afloat member invitation 1"
+  /// The seed of the authority of `api.tls: auto`, from authority.key.
+  case apiAuthority = "afloat api authority 1"
 }
 
 package enum KeyDerivation {

@@ -74,6 +74,9 @@ package enum Host {
   /// What new files of this process are never permitted.
   package static func setFileCreationMask(_ mask: UInt32) { _ = umask(mode_t(mask)) }
 
+  /// Asks this process for a graceful stop.
+  package static func stopSelf() { _ = kill(getpid(), SIGTERM) }
+
   /// Writes to a closed pipe or socket are errors, not the end of the process.
   package static func ignoreBrokenPipes() { _ = signal(SIGPIPE, SIG_IGN) }
 }

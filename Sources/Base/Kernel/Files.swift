@@ -27,8 +27,8 @@ package enum Files {
   }
 
   /// Puts `bytes` in the place of `path`: temporary file, fsync, rename, fsync of the directory. On the disk on return.
-  package static func replace(_ path: String, with bytes: [UInt8], mode: UInt32 = 0o600) throws(SystemError) {
-    let temporary = path + ".new"
+  package static func replace(_ path: String, with bytes: [UInt8], mode: UInt32 = 0o600, temporary: String? = nil) throws(SystemError) {
+    let temporary = temporary ?? path + ".new"
     do {
       let file = FileDescriptor(
         owning: try checkedCall("create \(temporary)") {
@@ -99,7 +99,9 @@ package enum Files {
   package static func replaceKeepingOwner(_ path: String, with bytes: [UInt8], mode: UInt32) throws(SystemError) {
     var before = stat()
     let isThere = stat(path, &before) == 0
-    try replace(path, with: bytes, mode: mode)
+    // Operators call their own drafts NAME.new.
+    let directory = path.lastIndex(of: "/").map { path[...$0] } ?? ""
+    try replace(path, with: bytes, mode: mode, temporary: directory + ".afloat-new")
     if isThere { chown(path, before.st_uid, before.st_gid) }
   }
 

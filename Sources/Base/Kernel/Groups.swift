@@ -8,6 +8,18 @@ extension Files {
     getgrnam(name) == nil ? "there is no such group on this machine" : nil
   }
 
+  /// Nil for root's group, and for one without a name.
+  package static func group(of path: String) -> String? {
+    var information = stat()
+    guard stat(path, &information) == 0, information.st_gid != 0 else { return nil }
+    return withUnsafeTemporaryAllocation(of: CChar.self, capacity: 65_536) { room in
+      var entry = Glibc.group()
+      var found: UnsafeMutablePointer<Glibc.group>?
+      let code = getgrgid_r(information.st_gid, &entry, room.baseAddress!, room.count, &found)
+      return code == 0 && found != nil ? String(cString: entry.gr_name) : nil
+    }
+  }
+
   package static func changeGroup(_ path: String, to name: String) throws(SystemError) {
     guard let group = getgrnam(name)?.pointee.gr_gid else { throw SystemError("find the group \(name)", code: ENOENT) }
     try checkedCall("give \(path) to the group \(name)") { chown(path, uid_t.max, group) }

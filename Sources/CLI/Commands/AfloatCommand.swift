@@ -29,14 +29,18 @@ package struct AfloatCommand: ParsableCommand {
         afloat resume db              resume its failover
         afloat service db restart     restart its databases in a safe order
         afloat server app/s1 drain    no new clients for a server
-        afloat reload                 apply a changed configuration file
-        afloat config rollback        restore the previous configuration
+        afloat apply                  send the edited file to all members
+        afloat config rollback --all  restore the previous configuration on all
+        afloat reload                 load this node's file, on this node alone
+        afloat members remove n3      take a member out of the cluster
+        afloat key rotate             give the cluster a new key
       Servers of a zone:
         afloat invite --label app     print the join command for new servers
         afloat members --all          list them
         afloat leave                  drain this server and take it out
       Set up:
-        afloat keygen > cluster.key
+        afloat init --vip 192.0.2.100 --app 8080
+        afloat invite --member        print the join command for a new member
         afloat import haproxy.cfg keepalived.conf
         afloat check afloat.yaml
         afloat doctor                 check this host and its network for problems
@@ -53,11 +57,11 @@ package struct AfloatCommand: ParsableCommand {
       ListenersCommand.self, CertificatesCommand.self, ExplainCommand.self, AlertsCommand.self, DNSCommand.self,
       TopCommand.self, EventsCommand.self, DrainCommand.self, UndrainCommand.self, MoveCommand.self,
       PauseCommand.self, ResumeCommand.self, ServiceCommand.self, ServerCommand.self, SwitchCommand.self,
-      ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
+      InitCommand.self, ApplyCommand.self, ReloadCommand.self, AdoptCommand.self, RollingCommand.self,
       ConfigCommand.self,
       InviteCommand.self, JoinCommand.self, LeaveCommand.self, ForgetCommand.self, LabelCommand.self,
       ImportCommand.self, CheckCommand.self, DoctorCommand.self, RecoverCommand.self,
-      KeygenCommand.self, AgentCommand.self, VersionCommand.self,
+      KeyCommand.self, KeygenCommand.self, AgentCommand.self, VersionCommand.self,
     ])
 
   package init() {}
@@ -89,6 +93,10 @@ package struct AfloatCommand: ParsableCommand {
       if let agent = command as? AgentCommand { return await runAgent(agent) }
       if let recover = command as? RecoverCommand {
         try recover.run(openVoters)
+        return 0
+      }
+      if let removal = command as? RemoveMemberCommand {
+        try removal.run(openVoters)
         return 0
       }
       if let joining = command as? JoinCommand {

@@ -17,9 +17,13 @@ struct CertificatesCommand: ParsableCommand {
   @Flag(help: "List every certificate, not only the first \(Views.usualCertificateCount).")
   var all = false
 
+  @Flag(help: "Print the certificate of the authority behind api.tls: auto, for curl --cacert or Prometheus.")
+  var ca = false
+
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {
+    if ca { return try connection.show(Endpoints.authority) { $1.pem } }
     guard let name else {
       return try connection.show(Endpoints.certificates) { $0.certificates($1, all: all) }
     }

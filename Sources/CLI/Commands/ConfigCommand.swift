@@ -19,11 +19,22 @@ struct ConfigCommand: ParsableCommand {
     @OptionGroup var options: ConfigSourceOptions
 
     func run(_ source: ConfigSource) throws {
-      let entries = try source.list()
+      let entries = try source.listWithVersions()
       if options.connection.json { return Terminal.write(try JSONLine.text(entries)) }
-      var table = Table([("NUMBER", .right), ("ACCEPTED", .left), ("", .left)])
+      let hasVersions = entries.contains { $0.serial != nil }
+      var table =
+        hasVersions
+        ? Table([("NUMBER", .right), ("ACCEPTED", .left), ("VERSION", .right), ("AUTHOR", .left), ("APPLIED", .left), ("", .left)])
+        : Table([("NUMBER", .right), ("ACCEPTED", .left), ("", .left)])
       for entry in entries {
-        table.add("\(entry.number)", "\(entry.accepted.description)", Cell(entry.current ? "in force" : "", .good))
+        let (number, accepted) = (Cell("\(entry.number)"), Cell(entry.accepted.description))
+        let mark = Cell(entry.current ? "in effect" : "", .good)
+        guard hasVersions else {
+          table.add(number, accepted, mark)
+          continue
+        }
+        table.add(
+          number, accepted, Cell(entry.serial?.description ?? "-"), Cell(entry.author ?? "-"), Cell(entry.applied?.description ?? "-"), mark)
       }
       Terminal.write(entries.isEmpty ? "no accepted configuration is kept\n" : table.text(.ofOutput))
     }
@@ -31,7 +42,7 @@ struct ConfigCommand: ParsableCommand {
 
   struct Show: ParsableCommand, ConfigSubcommand {
     static let configuration = CommandConfiguration(abstract: "Print an accepted configuration.")
-    @Argument(help: "Its number (default: the one in force).") var number: Int?
+    @Argument(help: "Its number (default: the current one).") var number: Int?
     @OptionGroup var options: ConfigSourceOptions
 
     func run(_ source: ConfigSource) throws {
@@ -43,8 +54,8 @@ struct ConfigCommand: ParsableCommand {
   struct Diff: ParsableCommand, ConfigSubcommand {
     static let configuration = CommandConfiguration(
       abstract: "Show the differences between two accepted configurations.")
-    @Argument(help: "The earlier one (default: the one before the one in force).") var from: Int?
-    @Argument(help: "The later one (default: the one in force).") var to: Int?
+    @Argument(help: "The earlier one (default: the one before the current one).") var from: Int?
+    @Argument(help: "The later one (default: the current one).") var to: Int?
     @OptionGroup var options: ConfigSourceOptions
 
     func run(_ source: ConfigSource) throws {
@@ -72,14 +83,26 @@ struct ConfigCommand: ParsableCommand {
       abstract: "Write an accepted configuration back to the file, and reload.",
       discussion: """
         It becomes the newest of the list, so that another rollback undoes this one. If the agent is down or has refused
-        its file, the default is the last accepted one.
+        its file, the default is the last accepted one. With --all it works like afloat apply, and has its exit statuses.
         """)
-    @Argument(help: "Its number (default: the one before the one in force).") var number: Int?
+    @Argument(help: "Its number (default: the one before the current one).") var number: Int?
     @Option(help: ArgumentHelp("The file to write, if no agent runs.", valueName: "file"))
     var config: String = LocalNode.usualConfiguration
+    @Flag(help: "Apply the earlier content on all members, as a new version. Members, keys and tokens stay as they are.")
+    var all = false
+    @OptionGroup(title: "Options with --all") var applying: ApplyOptions
     @OptionGroup var options: ConfigSourceOptions
 
+    func validate() throws {
+      if applying.areGiven, !all { throw ValidationError("--check, --watch, --force and --allow-missing need --all") }
+    }
+
     func run(_ source: ConfigSource) throws {
+      if all {
+        var request = try applying.request()
+        request.number = number
+        return try options.connection.apply(Endpoints.rollbackAll, request)
+      }
       if let answer = try source.offline({ try $0.rollBack(to: number, file: config) }) {
         return Terminal.write(options.connection.json ? try JSONLine.text(answer) : ReloadAnswer.text(answer))
       }

@@ -39,6 +39,17 @@ struct ConfigSource {
     try offline { try $0.accepted() } ?? client.get(Endpoints.configurations)
   }
 
+  /// Adds the newest version of `afloat apply` to each entry. Only a running agent of this release knows them.
+  func listWithVersions() throws -> [APIAcceptedConfiguration] {
+    let versions = stored == nil ? (try? client.get(Endpoints.versions)) ?? [] : []
+    return try list().map { entry in
+      var entry = entry
+      let version = versions.last { $0.number == entry.number }
+      (entry.serial, entry.author, entry.applied) = (version?.serial, version?.author, version?.applied)
+      return entry
+    }
+  }
+
   func text(_ number: Int) throws -> APIConfigurationText {
     try offline { try $0.text(of: number) } ?? client.get(Endpoints.configurationText.query(["number": "\(number)"]))
   }

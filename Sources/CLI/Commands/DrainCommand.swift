@@ -46,6 +46,15 @@ struct DrainCommand: ParsableCommand {
   @Flag(help: "The drain ends when the node has rebooted.")
   var untilReboot = false
 
+  @Flag(help: "The drain ends when the node has rebooted and its health checks pass.")
+  var untilHealthy = false
+
+  @Flag(help: "Wait while the drain is refused, as when cluster.max_draining others are drained.")
+  var queue = false
+
+  @Option(help: ArgumentHelp("With --queue: give up after this long, up to 24h.", valueName: "duration"))
+  var queueTimeout = "1h"
+
   @Flag(help: "Override a refusal; needs --yes.")
   var force = false
 
@@ -75,22 +84,40 @@ struct DrainCommand: ParsableCommand {
       }
       atDeadline = known
     }
-    return APIDrainRequest(
+    var request = APIDrainRequest(
       node: node, reason: reason, deadlineMilliseconds: milliseconds, onDeadline: atDeadline, check: check ? true : nil,
-      untilReboot: untilReboot ? true : nil, force: force ? true : nil, by: Operator.name)
+      untilReboot: untilReboot || untilHealthy ? true : nil, force: force ? true : nil, by: Operator.name)
+    request.untilHealthy = untilHealthy ? true : nil
+    return request
   }
 
-  func validate() throws { _ = try request() }
+  private func queueTime() throws -> TimeSpan {
+    guard let span = Quantities.duration(queueTimeout), span <= .seconds(86_400) else {
+      throw ValidationError("--queue-timeout \(queueTimeout) is not a duration of up to 24h, such as 30m")
+    }
+    return queue ? span : .zero
+  }
+
+  func validate() throws { _ = (try request(), try queueTime()) }
+
+  /// A refusal that has an override goes by the present state, which may change.
+  private func ask(_ request: APIDrainRequest) throws -> AgentClient.Answer<APIDrainAnswer> {
+    let deadline = Clock.monotonic + (try queueTime())
+    var told = ""
+    while true {
+      do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault as ClientFault {
+        guard case .refused(let status, let error) = fault, status == 503 || error.override != nil, Clock.monotonic < deadline else {
+          throw CommandFailure(fault.description, exitStatus: Self.exitStatus(of: fault))
+        }
+        if exchange(&told, with: error.error) != error.error { Terminal.write("waiting: \(Words.printable(told))\n", toError: true) }
+        // A server may ask once in 5 s, and many may wait together.
+        Terminal.pause(min(.milliseconds(.random(in: 5_000...7_000)), max(.zero, deadline - Clock.monotonic)))
+      }
+    }
+  }
 
   func run() throws {
-    let request = try self.request()
-    let client = connection.client(timeout: .seconds(30))
-    let response: AgentClient.Answer<APIDrainAnswer>
-    do {
-      response = try client.ask(Endpoints.drain, request)
-    } catch let fault as ClientFault {
-      throw CommandFailure(fault.description, exitStatus: Self.exitStatus(of: fault))
-    }
+    let response = try ask(try request())
     let answer: APIDrainAnswer = try response.value()
     if check || detach || !answer.recorded {
       if connection.json { return Terminal.write(connection.line(response.bytes)) }

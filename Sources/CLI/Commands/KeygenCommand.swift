@@ -9,10 +9,11 @@ struct KeygenCommand: ParsableCommand {
     commandName: "keygen", abstract: "Make a new key for a cluster, or a token for the API.",
     discussion: "Example: (umask 077; afloat keygen > cluster.key), then copy the file to every node.")
 
-  func run() throws {
+  func run() throws { Terminal.write(Self.newKey()) }
+
+  static func newKey() -> String {
     // On Linux this is getrandom(2).
     var random = SystemRandomNumberGenerator()
-    let key = (0..<ClusterKey.byteCount).map { _ in UInt8.random(in: 0...255, using: &random) }
-    Terminal.write(ClusterKey.line(key) + "\n")
+    return ClusterKey.line((0..<ClusterKey.byteCount).map { _ in UInt8.random(in: 0...255, using: &random) }) + "\n"
   }
 }

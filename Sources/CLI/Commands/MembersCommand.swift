@@ -13,7 +13,7 @@ struct MembersCommand: ParsableCommand {
     discussion: """
       The servers of a zone are summarised; --all or a filter lists them, and --json then prints one page of them.
       Example: afloat members --label app --state unreachable
-      """)
+      """, subcommands: [RemoveMemberCommand.self])
 
   private static let states = APIZoneServer.State.allCases.map(\.shown) + ["old_key"]
 

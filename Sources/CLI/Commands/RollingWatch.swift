@@ -44,7 +44,7 @@ struct RollingWatch {
         guard Clock.monotonic < deadline else {
           throw CommandFailure("stopped watching: \(words); the run goes on when the agent starts")
         }
-        if !hasSaid { say("the agent does not answer; the run goes on when it is back") }
+        if !hasSaid { say("the agent does not respond; the run continues when it is back") }
         hasSaid = true
         Terminal.pause(.milliseconds(200))
       }

@@ -133,7 +133,7 @@ package struct Views {
     }
     for vip in vips {
       guard let why = vip.ineligible, vip.follows == nil else { continue }
-      text += "this node may not hold \(Words.printable(vip.name)): \(Words.printable(why))\n"
+      text += "this node is not eligible for \(Words.printable(vip.name)): \(Words.printable(why))\n"
     }
     return text
   }
@@ -204,6 +204,7 @@ package struct Views {
         line += ", deadline \(Words.until(deadline, now: now))"
       }
       if drain.untilReboot { line += ", until it reboots" }
+      if drain.untilHealthy == true { line += drain.untilReboot ? " and is healthy" : ", until it is healthy" }
       return line + "\n" + drain.blocking.map { "  waits for " + blocker($0) + "\n" }.joined()
     }.joined()
   }

@@ -47,8 +47,9 @@ package struct Doctor: Sendable {
     if !Files.exists(configurationFile), agent?.membership != nil || Files.exists("\(folder)/\(ZoneTerms.keyFile)") {
       return examineBareServer(folder)
     }
-    let loaded = load(&findings)
+    var loaded = load(&findings)
     let name = loaded.flatMap { self.name($0.configuration, &findings) }
+    if let name { loaded?.configuration.localize(for: name) }
     let cluster = loaded.flatMap { loaded in
       name.flatMap { loaded.configuration.elector(node: $0, keys: loaded.keys) }
     }

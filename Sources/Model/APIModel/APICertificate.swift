@@ -95,3 +95,14 @@ extension APITime {
 extension Endpoints {
   package static let certificates = APIEndpoint<NoBody, [APICertificate]>(get: "/v1/certificates")
 }
+
+/// The certificate of the authority behind `api.tls: auto`.
+package struct APIAuthorityCertificate: Codable, Equatable, Sendable {
+  package var pem: String
+
+  package init(pem: String) { self.pem = pem }
+}
+
+extension Endpoints {
+  package static let authority = APIEndpoint<NoBody, APIAuthorityCertificate>(get: "/v1/certificates/authority")
+}

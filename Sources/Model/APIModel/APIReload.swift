@@ -39,6 +39,10 @@ package struct APIAcceptedConfiguration: Codable, Equatable, Sendable {
   package var accepted: APITime
   /// Whether it is the one in force.
   package var current: Bool
+  /// `afloat config list` adds these three for a file that came by `afloat apply`.
+  package var serial: Int?
+  package var author: String?
+  package var applied: APITime?
 
   package init(number: Int, accepted: APITime, current: Bool) {
     self.number = number

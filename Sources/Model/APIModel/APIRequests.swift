@@ -28,6 +28,8 @@ package struct APIDrain: Codable, Equatable, Sendable {
   package var since: APITime
   @OrNull package var deadline: APITime?
   package var untilReboot: Bool
+  /// Absent unless the drain ends when the checks pass after a reboot.
+  package var untilHealthy: Bool?
   /// What still keeps it from being empty; empty when drained.
   package var blocking: [APIBlocker]
   /// Connections that were reset because the deadline had passed; absent where there were none.
@@ -35,9 +37,10 @@ package struct APIDrain: Codable, Equatable, Sendable {
 
   package init(
     node: String, phase: Phase, by: String, reason: String, since: APITime, deadline: APITime? = nil,
-    untilReboot: Bool = false, blocking: [APIBlocker] = [], ended: Int? = nil
+    untilReboot: Bool = false, untilHealthy: Bool? = nil, blocking: [APIBlocker] = [], ended: Int? = nil
   ) {
     self.ended = ended
+    self.untilHealthy = untilHealthy
     self.node = node
     self.phase = phase
     self.by = by
@@ -51,6 +54,7 @@ package struct APIDrain: Codable, Equatable, Sendable {
   enum CodingKeys: String, CodingKey {
     case node, phase, by, reason, since, deadline, blocking, ended
     case untilReboot = "until_reboot"
+    case untilHealthy = "until_healthy"
   }
 }
 
@@ -90,6 +94,8 @@ package struct APIDrainRequest: Codable, Equatable, Sendable, OperatorOrder {
   /// Only say whether it would be accepted and what would happen.
   package var check: Bool?
   package var untilReboot: Bool?
+  /// As `untilReboot`, and then the checks have to pass.
+  package var untilHealthy: Bool?
   /// Override a refusal.
   package var force: Bool?
   /// The user at the terminal, for the record. The agent puts the user of the connection first.
@@ -114,6 +120,7 @@ package struct APIDrainRequest: Codable, Equatable, Sendable, OperatorOrder {
     case deadlineMilliseconds = "deadline_ms"
     case onDeadline = "on_deadline"
     case untilReboot = "until_reboot"
+    case untilHealthy = "until_healthy"
   }
 }
 

@@ -115,12 +115,14 @@ package struct APIInviteRequest: Codable, Equatable, Sendable, OperatorOrder {
   package var validMilliseconds: Int64?
   /// Ends all earlier invitations.
   package var revoke: Bool?
+  /// A join may take this server's name while it is unreachable. `labels` default to that server's.
+  package var replace: String?
   package var by: String?
 
   package init() {}
 
   enum CodingKeys: String, CodingKey {
-    case labels, revoke, by
+    case labels, revoke, replace, by
     case validMilliseconds = "valid_ms"
   }
 }

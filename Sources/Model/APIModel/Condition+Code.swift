@@ -56,6 +56,8 @@ extension Condition {
     // The file
     case configurationFallback = "configuration_fallback"
     case startWouldFail = "start_would_fail"
+    case versionNotInstalled = "version_not_installed"
+    case versionConflict = "version_conflict"
     // Standbys
     case nodeCannotServe = "node_cannot_serve"
     // The zone
@@ -80,6 +82,9 @@ extension Condition {
     // Other warnings
     case configurationRefused = "configuration_refused"
     case configurationDiffers = "configuration_differs"
+    case restartNeeded = "restart_needed"
+    case editReplaced = "edit_replaced"
+    case applyUnavailable = "apply_unavailable"
     case switchNotInForce = "switch_not_in_force"
     case agentWarning = "agent_warning"
     case agentUnreachable = "agent_unreachable"

@@ -4,12 +4,19 @@ package import Primitives
 
 /// The arguments of `afloat join`, which needs no running agent.
 package struct JoinOrder: Sendable {
+  /// An invitation for a member begins with this.
+  package static let memberPrefix = "member-"
+
   package var core: [Endpoint]
   /// The host names among the members, each as `NAME:PORT`.
   package var coreNames: [String] = []
   package var invitation: String
   package var name: NodeName
   package var stateDirectory: String
+  /// For a member.
+  package var configurationFile = ""
+  /// For a server: it gets no clients until `afloat undrain`.
+  package var isDrained = false
 
   package init(core: [Endpoint], invitation: String, name: NodeName, stateDirectory: String) {
     self.core = core
@@ -17,4 +24,11 @@ package struct JoinOrder: Sendable {
     self.name = name
     self.stateDirectory = stateDirectory
   }
+}
+
+/// The same join may succeed later, so `--wait` repeats it.
+package struct JoinPostponed: Error, CustomStringConvertible {
+  package let description: String
+
+  package init(_ description: String) { self.description = description }
 }

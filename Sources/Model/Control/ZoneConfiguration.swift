@@ -16,6 +16,10 @@ package struct LabelledServers: Codable, Equatable, Sendable {
   package var label: String
   package var port: UInt16
   package var tls: ServerTLS?
+  /// With `core: yes`: the members, which are in the pool too.
+  package var members: [ServerConfiguration]?
+
+  package func isMember(_ name: NodeName) -> Bool { members?.contains { $0.member == name } ?? false }
 
   package init(label: String, port: UInt16, tls: ServerTLS?) {
     self.label = label

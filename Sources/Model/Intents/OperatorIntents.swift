@@ -20,6 +20,15 @@ package struct DrainIntent: Codable, Equatable, Sendable {
   package var by: String
   /// The node itself ends the drain after it has been restarted.
   package var untilReboot: Bool
+  /// The restart only clears `untilReboot`, and a member ends the drain once the node's checks pass.
+  package var untilHealthy: Bool?
+
+  /// The drain after the node's restart; nil if that ends it.
+  package var afterReboot: Self? {
+    var next = self
+    next.untilReboot = false
+    return untilHealthy == true ? next : nil
+  }
 
   package init(
     reason: String, sinceUnixNanoseconds: Int64, deadlineUnixNanoseconds: Int64? = nil, onDeadline: OnDeadline = .fail,
@@ -46,6 +55,7 @@ package struct DrainIntent: Codable, Equatable, Sendable {
       [
         "reason": reason, "since": String(sinceUnixNanoseconds), "deadline": deadlineUnixNanoseconds.map(String.init),
         "on-deadline": onDeadline.rawValue, "by": by, "until-reboot": untilReboot ? "yes" : nil,
+        "until-healthy": untilHealthy == true ? "yes" : nil,
       ], key: key)
   }
 
@@ -62,6 +72,7 @@ package struct DrainIntent: Codable, Equatable, Sendable {
     self.init(
       reason: value["reason"] ?? "", sinceUnixNanoseconds: since, deadlineUnixNanoseconds: deadline,
       onDeadline: onDeadline, by: value["by"] ?? "", untilReboot: value["until-reboot"] == "yes")
+    if value["until-healthy"] == "yes" { untilHealthy = true }
   }
 }
 

@@ -13,6 +13,7 @@ extension Changes {
     let label = differences("servers.members.label", before?.label as Any, after?.label as Any)
     guard let before, let after else { return label }
     return label + differences("servers.port", before.port, after.port)
+      + differences("servers.members.core", before.members != nil, after.members != nil)
       + differences("tls", before.tls as Any, after.tls as Any)
   }
 }

@@ -14,6 +14,11 @@ extension Configuration {
       before.members = []
       after.members = []
       after.drainShares = before.drainShares
+      (before.memberInterfaces, after.memberInterfaces) = ([:], [:])
+      for name in other.members.map(\.name) where cluster.members.contains(where: { $0.name == name }) {
+        lines += Changes.differences(
+          "member \(name): interface", cluster.memberInterfaces[name] as Any, other.memberInterfaces[name] as Any)
+      }
       lines += Changes.fields("cluster", before, after)
       lines += Changes.drainShares(cluster.drainShares, other.drainShares).map { "cluster: \($0)" }
     } else if cluster != nil || next.cluster != nil {

@@ -37,7 +37,12 @@ extension Configuration {
     package var listen: [Address] = []
     /// One file, or two while tokens are exchanged. Both this and `tls` are empty without `listen`.
     package var token: [KeyFile] = []
+    /// These tokens allow no change.
+    package var readToken: [KeyFile] = []
+    /// With `tls: auto` it has no paths.
     package var tls: ListenerTLS?
+    /// With `tls: auto`: the key of the authority that signs each node's certificate.
+    package var authority: KeyFile?
     package var view = Guard.token
     package var metrics = Guard.open
 

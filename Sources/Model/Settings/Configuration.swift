@@ -28,6 +28,12 @@ package struct Configuration: Equatable, Sendable {
     package var zonePort = ZoneTerms.usualPort
     /// The agents leave the VIPs to this program until `afloat adopt`.
     package var adopt: Predecessor?
+    /// Other members may replace this node's files by `afloat apply`.
+    package var apply = false
+    /// A server of the zone that is unreachable for this long is forgotten.
+    package var forgetAfter: TimeSpan?
+    /// Of members whose interfaces have other names than `interfaces`.
+    package var memberInterfaces: [NodeName: [String]] = [:]
     /// May lead a service, and have a copy of its data.
     package var leaders: [NodeName] { members.filter { $0.role == .voter }.map(\.name) }
   }
@@ -96,7 +102,7 @@ package struct Configuration: Equatable, Sendable {
   /// The file has a key that only matters with servers of a zone.
   package var expectsServers: Bool {
     guard let cluster else { return false }
-    return cluster.zonePort != ZoneTerms.usualPort || !cluster.drainShares.isEmpty
+    return cluster.zonePort != ZoneTerms.usualPort || !cluster.drainShares.isEmpty || cluster.forgetAfter != nil
       || pools.contains { $0.labelled != nil }
   }
 
@@ -179,6 +185,15 @@ package struct Configuration: Equatable, Sendable {
     if let node { return try checked(node.text, "node:") }
     if let name = NodeName(hostname), cluster?.members.contains(where: { $0.name == name }) ?? true { return name }
     return try checked(String(hostname.prefix { $0 != "." }), "the host's name")
+  }
+
+  /// Puts this member's own interfaces in the place of the cluster's, also for the VIPs.
+  package mutating func localize(for node: NodeName) {
+    guard let common = cluster?.interfaces, let own = cluster?.memberInterfaces[node] else { return }
+    cluster?.interfaces = own
+    for index in vips.indices {
+      if let place = common.firstIndex(of: vips[index].interface) { vips[index].interface = own[place] }
+    }
   }
 
   /// What the elector of `node` needs; nil for a lone balancer. `keys`: contents of `keyFiles`, in their order.

@@ -76,6 +76,9 @@ package struct LoadedConfiguration: Sendable {
   package var siteKeys: [[UInt8]] = []
   /// In the order of `api.token`.
   package var apiTokens: [[UInt8]] = []
+  package var apiReadTokens: [[UInt8]] = []
+  /// With `api.tls: auto`.
+  package var authorityKey: [UInt8]?
 
   /// Reads and validates the file at `path` and the keys that it names. Throws all errors at once.
   /// `mayLackKeys`: an absent key file is no error, as when a configuration is checked away from its nodes. `networks`: see
@@ -96,6 +99,8 @@ package struct LoadedConfiguration: Sendable {
     var problems = loaded.configuration.loadErrorPages(mayLackFiles: mayLackKeys || mayLackPages, read: read)
     loaded.keys = loaded.loadKeys(configuration.cluster?.keyFiles ?? [], besides: path, mayLackKeys, &problems, read)
     loaded.siteKeys = loaded.loadKeys(configuration.siteKeyFiles, besides: path, mayLackKeys, &problems, read)
+    let authority = [configuration.api.authority].compactMap(\.self)
+    loaded.authorityKey = loaded.loadKeys(authority, besides: path, mayLackKeys, &problems, read).first
     problems += loaded.loadTokens(besides: path, mayLack: mayLackKeys, read: read)
     guard problems.isEmpty else { throw SettingsError(file: path, problems: problems) }
     return loaded
@@ -105,7 +110,7 @@ package struct LoadedConfiguration: Sendable {
   package static func faultsOfSecrets(of configuration: Configuration, file: String, read: ReadFile) -> [String] {
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
     var problems = loaded.loadTokens(besides: file, mayLack: false, read: read)
-    for files in [configuration.cluster?.keyFiles ?? [], configuration.siteKeyFiles] {
+    for files in [configuration.cluster?.keyFiles ?? [], configuration.siteKeyFiles, [configuration.api.authority].compactMap(\.self)] {
       _ = loaded.loadKeys(files, besides: file, false, &problems, read)
     }
     return problems.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }

@@ -5,7 +5,7 @@ extension LoadedConfiguration {
 
   mutating func loadTokens(besides file: String, mayLack: Bool, read: ReadFile) -> [Problem] {
     var problems: [Problem] = []
-    for named in configuration.api.token {
+    for (index, named) in (configuration.api.token + configuration.api.readToken).enumerated() {
       let path = Self.resolve(named.path, besides: file)
       let making = "(umask 077; afloat keygen > \(path))"
       do throws(FileFault) {
@@ -22,7 +22,13 @@ extension LoadedConfiguration {
           let remedy = "name a new file in api.token: (umask 077; afloat keygen > NEW_FILE)"
           problems.append(Problem(named.position, "the token \(path) \(fault)", remedy))
         }
-        apiTokens += words
+        if index < configuration.api.token.count {
+          apiTokens += words
+        } else if words.contains(where: apiTokens.contains) {
+          problems.append(Problem(named.position, "the token \(path) equals api.token, so it is not read-only", "use another one"))
+        } else {
+          apiReadTokens += words
+        }
       } catch {
         if error.isAbsent, mayLack {
           absentKeys.append(path)

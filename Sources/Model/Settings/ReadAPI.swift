@@ -6,10 +6,10 @@ import Primitives
 extension Reader {
   private static let maximumAPIAddresses = 8
   private static let apiAddressExample = "127.0.0.1:7780"
-  private static let apiTLSShape = "{certificates: /etc/afloat/api-certificates}"
+  private static let apiTLSShape = "auto, or {certificates: /etc/afloat/api-certificates}"
 
   func api(_ field: Field, _ configuration: inout Configuration, hasCluster: Bool) {
-    let keys = Keys(["group", "listen", "token", "tls", "view", "metrics"])
+    let keys = Keys(["group", "listen", "token", "read_token", "tls", "view", "metrics"])
     guard let fields = self.fields(field, keys, shape: "{listen: \(Self.apiAddressExample), token: file:api.token}")
     else { return }
     var api = Configuration.API()
@@ -20,17 +20,19 @@ extension Reader {
     api.view = choice(fields["view"], guards) ?? api.view
     api.metrics = choice(fields["metrics"], guards) ?? api.metrics
     let token = fields["token"].flatMap { keyFiles($0, kind: "token", example: "file:api.token") }
+    let readToken = fields["read_token"].flatMap { keyFiles($0, kind: "token", example: "file:read.token") }
     let tlsField = fields["tls"].flatMap { isNo($0) ? nil : $0 }
     let tls = tlsField.flatMap { apiTLS($0) }
     guard let listen = fields["listen"] else {
-      if let key = ["token", "tls", "view", "metrics"].first(where: { fields[$0] != nil }) {
+      if let key = ["token", "read_token", "tls", "view", "metrics"].first(where: { fields[$0] != nil }) {
         remarks.append("api.\(key) has no effect without api.listen")
       }
       return
     }
     if isNo(listen) { return }
     api.token = token ?? [Configuration.KeyFile(path: "api.token", position: listen.position)]
-    api.tls = tls
+    (api.readToken, api.tls) = (readToken ?? [], tls)
+    if let tlsField, tlsField.text == "auto" { api.authority = .init(path: "authority.key", position: tlsField.position) }
     var taken = configuration.listeners.flatMap { listener in
       listener.bind.map { ($0, "listener \"\(listener.name)\"") }
     }
@@ -68,7 +70,7 @@ extension Reader {
     if !hasTLS, let open = endpoints.first(where: { !$0.address.isLoopback }) {
       add(
         field.position, "\(field.path): \(address) needs TLS, or the token would cross the network in the clear",
-        "add tls: \(Self.apiTLSShape), or listen on the loopback address 127.0.0.1:\(open.port)")
+        "add tls: auto, or listen on the loopback address 127.0.0.1:\(open.port)")
     }
     if let (_, owner) = taken.first(where: { other in endpoints.contains { $0.meets(other.0) } }) {
       add(field.position, "\(field.path): \(address) is bound by \(owner) too", "choose another port")
@@ -83,6 +85,7 @@ extension Reader {
   }
 
   private func apiTLS(_ field: Field) -> ListenerTLS? {
+    if field.text == "auto" { return ListenerTLS(certificates: .paths([])) }
     guard let fields = self.fields(field, Keys(["certificates"]), shape: Self.apiTLSShape) else { return nil }
     return required(fields, "certificates", "a directory, or a list of files") { paths -> ListenerTLS? in
       guard paths.text != "acme" else {

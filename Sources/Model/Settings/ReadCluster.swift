@@ -10,7 +10,7 @@ extension Reader {
   private static let clusterKeys = Keys(
     [
       "name", "interface", "key", "alone_after", "transport", "group", "heartbeat", "dead_after", "max_draining",
-      "members", "profile", "zone_port", "adopt",
+      "members", "profile", "zone_port", "adopt", "apply", "forget_after",
     ])
   private static let clusterShape = "name, interface, key and members"
 
@@ -34,6 +34,7 @@ extension Reader {
     let coreShare = shares.removeValue(forKey: ZoneTerms.coreLabel)
     let zonePort = self.zonePort(fields["zone_port"], group: group)
     let adopt = choice(fields["adopt"], ["keepalived": Configuration.Predecessor.keepalived])
+    let (apply, forgetAfter) = (flag(fields["apply"]) ?? false, self.forgetAfter(fields["forget_after"]))
     let members = required(fields, "members", "NAME: ADDRESS for each node") {
       self.members($0, interfaces ?? [], &references)
     }
@@ -44,7 +45,8 @@ extension Reader {
       group: group ?? .heartbeats(of: first.address.family), heartbeat: heartbeat,
       lease: profile.lease, deadAfter: deadAfter, aloneAfter: aloneAfter,
       maximumDraining: coreShare?.limit(of: members.count) ?? 1, members: members, drainShares: shares,
-      zonePort: zonePort, adopt: adopt)
+      zonePort: zonePort, adopt: adopt, apply: apply, forgetAfter: forgetAfter,
+      memberInterfaces: memberInterfaces(fields["members"], interfaces))
   }
 
   /// A key that must be there.
@@ -57,7 +59,7 @@ extension Reader {
   }
 
   /// One interface, or a list of them: redundant paths.
-  private func interfaces(_ field: Field) -> [String]? {
+  func interfaces(_ field: Field) -> [String]? {
     guard let items = list(field, orOne: true, item: "eth0, eth1") else { return nil }
     guard (1...Self.maximumInterfaces).contains(items.count) else {
       add(field.position, "\(field.path) names \(items.count) interfaces", "from 1 to \(Self.maximumInterfaces)")

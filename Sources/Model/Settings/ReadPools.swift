@@ -43,7 +43,7 @@ extension Reader {
       }
       guard isByLabel(field) else { return self.servers(field, tls, references, &discovery) }
       labelled = labelledServers(field, tls, references)
-      return []
+      return labelled?.members ?? []
     }
     // Without a word about checks, a server that refuses connections is taken out. A service knows its own health.
     let usual = HealthCheckConfiguration(kind: ofService == nil ? .tcp(send: [], expect: []) : .none)
@@ -369,15 +369,18 @@ extension Reader {
         "write NAME: ADDRESS:PORT for each server")
       return nil
     }
-    guard let port else { return nil }
-    return references.members.keys.sorted().compactMap { text in
+    return port.map { serversOfMembers(port: UInt16($0), tls, references) }
+  }
+
+  func serversOfMembers(port: UInt16, _ tls: ServerTLS?, _ references: References) -> [ServerConfiguration] {
+    references.members.keys.sorted().compactMap { text in
       guard !references.witnesses.contains(text), let name = NodeName(text),
         let address = references.members[text] ?? nil
       else {
         return nil
       }
       var server = ServerConfiguration(
-        name: text, endpoint: Endpoint(address: address, port: UInt16(port)), member: name)
+        name: text, endpoint: Endpoint(address: address, port: port), member: name)
       server.tls = tls
       return server
     }

@@ -18,6 +18,15 @@ extension Reader {
     return UInt16(port)
   }
 
+  func forgetAfter(_ field: Field?) -> TimeSpan? {
+    guard let field, field.text != "never" else { return nil }
+    guard let seconds = field.text.flatMap(Quantities.longSeconds), (5...366 * 86_400).contains(seconds) else {
+      wrongType(field, "never, or a duration from 5s to 366d", example: "24h")
+      return nil
+    }
+    return .seconds(seconds)
+  }
+
   /// `max_draining` by label. A number alone is the entry of the core.
   func drainShares(_ field: Field?) -> [String: DrainShare] {
     guard let field else { return [:] }
@@ -55,7 +64,7 @@ extension Reader {
 
   func labelledServers(_ field: Field, _ tls: ServerTLS?, _ references: References) -> LabelledServers? {
     guard let fields = self.fields(field, Keys(["members", "port"]), shape: "{members: {label: app}, port: 8080}"),
-      let members = fields["members"], let choice = self.fields(members, Keys(["label"]), shape: "{label: app}")
+      let members = fields["members"], let choice = self.fields(members, Keys(["label", "core"]), shape: "{label: app}")
     else { return nil }
     let port = required(fields, "port", "the port of the application on every server") { integer($0, 1...65_535) }
     let label = required(choice, "label", "the label given to afloat invite --label") { field -> String? in
@@ -70,7 +79,10 @@ extension Reader {
         "add cluster:, or write NAME: ADDRESS:PORT for each server")
       return nil
     }
+    let takesMembers = flag(choice["core"]) ?? false
     guard let label, let port else { return nil }
-    return LabelledServers(label: label, port: UInt16(port), tls: tls)
+    var servers = LabelledServers(label: label, port: UInt16(port), tls: tls)
+    if takesMembers { servers.members = serversOfMembers(port: UInt16(port), tls, references) }
+    return servers
   }
 }

@@ -23,11 +23,14 @@ struct Main {
     let vips = number("--vips").map { Int(clamping: $0) }
     let zone = number("--zone").map { Int(clamping: $0) }
     let zoneFault = plant.flatMap { ZoneFault(rawValue: $0) }
+    let applyFault = plant.flatMap { ApplyFault(rawValue: $0) }
     let isSound = arguments.allSatisfy { argument in
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
       case _ where arguments.contains("--alerts"): argument == "--alerts" || !argument.hasPrefix("-")
       case _ where arguments.contains("--sites"): argument == "--sites" || !argument.hasPrefix("-")
+      case "--plant" where arguments.contains("--apply"): applyFault != nil
+      case _ where arguments.contains("--apply"): argument == "--apply" || !argument.hasPrefix("-")
       case "--zone": ZoneSimulation.serverCounts.contains(zone ?? 0)
       case "--plant" where zone != nil: zoneFault != nil
       case _ where zone != nil: !argument.hasPrefix("-")
@@ -51,6 +54,7 @@ struct Main {
                afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
                afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
                afloat-sim --alerts|--sites [--seeds N] [--seed FIRST]
+               afloat-sim --apply [--seeds N] [--seed FIRST] [--plant FAULT]
           --seeds      histories to run: 100, or 1 with --seed
           --seed       the first of them: 1
           --nodes      members of the cluster, else drawn from each seed
@@ -62,17 +66,20 @@ struct Main {
           --zone       so many servers and their core, instead of the election
           --alerts     the sending of alerts, instead of the election
           --sites      failover between sites, instead of the election
+          --apply      one configuration for all members, instead of the election
           --plant      a known fault
         """)
       print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
       print("faults of services: \(ServiceWorld.faults.joined(separator: ", "))")
       print("faults of zones: \(ZoneFault.allCases.map(\.rawValue).joined(separator: ", "))")
+      print("faults of apply: \(ApplyFault.allCases.map(\.rawValue).joined(separator: ", "))")
       exit(2)
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
     if arguments.contains("--alerts") { return search(PlainWorld.alerts, seeds, from: first) }
     if arguments.contains("--sites") { return search(PlainWorld.sites, seeds, from: first) }
+    if arguments.contains("--apply") { return search(ApplyHistories(fault: applyFault), seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(

@@ -69,6 +69,20 @@ struct ZoneWorld: World {
   }
 }
 
+/// The agreement on one configuration, and the files on the members' disks.
+struct ApplyHistories: World {
+  let fault: ApplyFault?
+  var totals: [String: Int] = [:]
+
+  mutating func play(seed: UInt64, keepsLog: Bool) -> (violation: String?, log: [String]) {
+    let outcome = ApplySimulation(seed: seed, fault: fault)
+    totals.merge(outcome.counts, uniquingKeysWith: +)
+    return (outcome.violation, outcome.log)
+  }
+
+  func summary(after seconds: Double) -> [String] { totals.sorted { $0.key < $1.key }.map(line) }
+}
+
 /// A simulation without options, which counts one kind of thing.
 struct PlainWorld: World {
   let label: String

@@ -3,6 +3,7 @@
 internal import AdoptionFeature
 internal import AgentKit
 internal import AlertsFeature
+internal import ApplyFeature
 internal import CertificatesFeature
 internal import ServicesFeature
 internal import SitesFeature
@@ -13,6 +14,7 @@ let features: [any Feature.Type] = [
   ServicesFeature.self,
   SitesFeature.self,
   AlertsFeature.self,
+  ApplyFeature.self,
   ZoneFeature.self,
   AdoptionFeature.self,
 ]

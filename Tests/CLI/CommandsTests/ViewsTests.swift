@@ -77,7 +77,7 @@ import Testing
         VIP   ADDRESSES                     HOLDER  SINCE    FENCE  CAUSE
         web   192.0.2.100/24                n1      3 m ago  none   n3 is dead: nothing heard for 31 ms
         mail  192.0.2.25/24, 192.0.2.26/24  nobody  -        none   -
-        this node may not hold mail: its balancer does not run
+        this node is not eligible for mail: its balancer does not run
 
         MEMBER     ADDRESS     STATE                    ROUND TRIP  LOSS IN   OUT
         n1 (here)  192.0.2.11  alive                             -        -     -

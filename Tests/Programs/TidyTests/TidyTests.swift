@@ -20,6 +20,7 @@ import Testing
     "ACME": ["Primitives"],
     "Alerts": ["Primitives"],
     "AlertDelivery": ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"],
+    "Apply": ["Primitives"],
     "Zone": ["Primitives", "Intents"],
     "Sites": ["Primitives", "Quorum"],
     "DNS": ["Primitives"],
@@ -35,7 +36,7 @@ import Testing
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
-      "Sites",
+      "Sites", "Apply",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Gate": ["CGate", "Kernel", "Primitives"],
@@ -63,6 +64,7 @@ import Testing
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
+    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography"]),
     "AdoptionFeature": agentKit.union(["Wire"]),
     "Doctor": ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
@@ -70,7 +72,7 @@ import Testing
     ],
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
-      "AlertsFeature", "AdoptionFeature",
+      "AlertsFeature", "AdoptionFeature", "ApplyFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -80,7 +82,7 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS",
+    "DNS", "Apply",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [

@@ -5,12 +5,13 @@ package import AgentKit
 package import Settings
 
 extension RouteAccess {
-  package func refusalOnNetwork(hasToken: Bool, _ api: Configuration.API) -> Refusal? {
+  package func refusalOnNetwork(hasToken: Bool, isReadOnly: Bool = false, _ api: Configuration.API) -> Refusal? {
     if self == .open || self == .metrics && api.metrics == .open || self == .view && api.view == .open { return nil }
     guard hasToken else {
       return Refusal(
         .unauthorized, "this request needs the token (send the content of api.token as Authorization: Bearer TOKEN)")
     }
+    if isReadOnly, self == .operate { return Refusal(.forbidden, "this token is read-only (changes need api.token)") }
     return self == .local || self == .root
       ? Refusal(.forbidden, "this endpoint is not available over the network (run the command on the node)") : nil
   }

@@ -5,7 +5,7 @@ package import Primitives
 
 package struct TokenCheck: Sendable {
   package enum Outcome: Equatable, Sendable {
-    case absent, right, wrong
+    case absent, right, readOnly, wrong
     case barred(seconds: Int64)
   }
 
@@ -18,16 +18,17 @@ package struct TokenCheck: Sendable {
   private static let safeByteCount = 32
 
   private var digests: [SHA256Digest] = []
+  private var readDigests: [SHA256Digest] = []
   private var guesses: [IPAddress?: [SHA256Digest]] = [:]
   private var periodEnd = Instant(nanoseconds: 0)
 
   package init() {}
 
   /// True if an earlier token is no longer valid.
-  package mutating func take(_ tokens: [[UInt8]]) -> Bool {
-    let next = tokens.map(SHA256Digest.of)
-    defer { digests = next }
-    return !digests.allSatisfy(next.contains)
+  package mutating func take(_ tokens: [[UInt8]], readOnly: [[UInt8]] = []) -> Bool {
+    let (next, nextRead) = (tokens.map(SHA256Digest.of), readOnly.map(SHA256Digest.of))
+    defer { (digests, readDigests) = (next, nextRead) }
+    return !digests.allSatisfy(next.contains) || !readDigests.allSatisfy(nextRead.contains)
   }
 
   package mutating func judge(_ authorization: String?, from source: IPAddress, now: Instant) -> Outcome {
@@ -36,15 +37,15 @@ package struct TokenCheck: Sendable {
     guard parts.count == 2, parts[0].lowercased() == "bearer" else { return .absent }
     let token = Array(parts[1].utf8.drop { $0 == UInt8(ascii: " ") })
     let digest = SHA256Digest.of(token)
-    let isRight = digests.contains(digest)
-    if isRight, token.count >= Self.safeByteCount { return .right }
+    let right: Outcome? = digests.contains(digest) ? .right : readDigests.contains(digest) ? .readOnly : nil
+    if let right, token.count >= Self.safeByteCount { return right }
     if now >= periodEnd || guesses.isEmpty { (guesses, periodEnd) = ([:], now + Self.period) }
     let account = guesses[source] != nil || guesses.count < Self.maximumSources ? source : nil
     let earlier = guesses[account] ?? []
     guard earlier.count < Self.maximumGuesses else {
       return .barred(seconds: (periodEnd - now).milliseconds / 1_000 + 1)
     }
-    if isRight { return .right }
+    if let right { return right }
     if !earlier.contains(digest) { guesses[account] = earlier + [digest] }
     return .wrong
   }

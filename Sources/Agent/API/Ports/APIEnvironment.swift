@@ -13,6 +13,7 @@ package struct APIEnvironment: RunningAgent {
   package let parts: [any AgentPart]
   package let drains: any DrainControl
   package let plans: any PlanControl
+  package let configurations: any ConfigurationControl
   let events: any EventSource
   let overrides: any PoolOverrides
   /// Nil without a cluster.
@@ -26,6 +27,7 @@ package struct APIEnvironment: RunningAgent {
 
   package init(_ context: FeatureContext, started: APITime, parts: [any AgentPart]) {
     guard let plans = parts.first(offering: (any PlanControl).self),
+      let configurations = parts.first(offering: (any ConfigurationControl).self),
       let overrides = parts.first(offering: (any PoolOverrides).self)
     else { preconditionFailure("every agent has a reloader and overrides") }
     (node, controls, events) = (context.plan.node, context.controls, context.events)
@@ -33,6 +35,7 @@ package struct APIEnvironment: RunningAgent {
     self.started = started
     self.parts = parts
     self.plans = plans
+    self.configurations = configurations
     self.overrides = overrides
     drains = parts.first(offering: (any DrainControl).self) ?? NoDrains()
     others = parts.first(offering: (any OtherMembers).self)

@@ -11,7 +11,7 @@ internal import Settings
 
 enum APICaller: InitializableFromSource, Sendable {
   case socket(any Channel)
-  case network(Primitives.IPAddress, hasToken: Bool, Configuration.API)
+  case network(Primitives.IPAddress, TokenCheck.Outcome, Configuration.API)
 
   /// As the kernel fills it in (struct ucred).
   private struct Credentials {
@@ -25,7 +25,9 @@ enum APICaller: InitializableFromSource, Sendable {
   init(source: ApplicationRequestContextSource) { self = .socket(source.channel) }
 
   func refusal(of access: RouteAccess) async -> Refusal? {
-    if case .network(_, let hasToken, let api) = self { return access.refusalOnNetwork(hasToken: hasToken, api) }
+    if case .network(_, let token, let api) = self {
+      return access.refusalOnNetwork(hasToken: token == .right || token == .readOnly, isReadOnly: token == .readOnly, api)
+    }
     guard access == .root, await !isRoot else { return nil }
     return Refusal(.forbidden, "only root may send this command, because the agent runs it as root (use sudo)")
   }

@@ -48,7 +48,7 @@ package actor NetworkAPI: AgentPart {
     for endpoint in endpoints(loaded) where !ownPorts.contains(endpoint.port) && faults[endpoint] == nil {
       do { try ListeningSocket.checkIsFree(endpoint) } catch { throw Refusal(.conflict, Self.words(error)) }
     }
-    if !tokens.isEmpty, !loaded.apiTokens.isEmpty, tokens != loaded.apiTokens {
+    if !tokens.isEmpty, !loaded.apiTokens.isEmpty, tokens != loaded.apiTokens + loaded.apiReadTokens {
       reload.changes.append("api: tokens changed")
     }
     return PreparedReload(commit: { await self.take(loaded) })
@@ -64,8 +64,8 @@ package actor NetworkAPI: AgentPart {
       try? await sockets.removeValue(forKey: endpoint)?.flatMap { $0.close() }.get()
     }
     let gate = self.gate ?? NetworkGate(environment, certificates: certificates, logger: logger)
-    (self.gate, tokens, faults) = (gate, loaded.apiTokens, [:])
-    gate.take(loaded.configuration.api, tokens: tokens)
+    (self.gate, tokens, faults) = (gate, loaded.apiTokens + loaded.apiReadTokens, [:])
+    gate.take(loaded.configuration.api, tokens: loaded.apiTokens, readTokens: loaded.apiReadTokens)
     for endpoint in wanted where sockets[endpoint] == nil { open(endpoint, gate) }
     for fault in faults.values.sorted() { logger.warning("\(fault)") }
     retrying = Task {

@@ -55,10 +55,10 @@ final class NetworkGate: Sendable {
   }
 
   /// Other terms close all connections, so that no stream outlives the terms that admitted it.
-  func take(_ api: Configuration.API, tokens: [[UInt8]]) {
+  func take(_ api: Configuration.API, tokens: [[UInt8]], readTokens: [[UInt8]]) {
     let retired: [Connection] = state.withLock { state in
       let old = exchange(&state.api, with: api)
-      let isRevoked = state.tokens.take(tokens)
+      let isRevoked = state.tokens.take(tokens, readOnly: readTokens)
       return isRevoked || (old.listen, old.tls, old.view) != (api.listen, api.tls, api.view)
         ? state.connections.all : []
     }
@@ -112,9 +112,10 @@ final class NetworkGate: Sendable {
       if outcome == .right { state.connections.noteToken(on: connection) }
       return (outcome, state.api)
     }
-    let caller = APICaller.network(connection.source, hasToken: outcome == .right, api)
+    let caller = APICaller.network(connection.source, outcome, api)
     switch outcome {
-    case .absent: return try await answerWithoutToken(request, caller)
+    // A reader shares the limits of strangers, so that it cannot crowd out operators.
+    case .absent, .readOnly: return try await answerWithoutToken(request, caller)
     case .wrong: return try APIRoutes.refuse(Refusal(.unauthorized, "the token is wrong (api.token names its file)"))
     case .barred(let seconds): return try bar(connection.source, seconds: seconds)
     case .right:

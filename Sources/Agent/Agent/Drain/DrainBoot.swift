@@ -51,7 +51,8 @@ extension DrainTracker {
     guard let drain = store.intents.drain(of: node) else { return }
     guard boot.isOver(drain, bootedUnixNanoseconds: booted) else { return note(drain, boot, controls) }
     do {
-      try store.updateAtStart { try $0.setDrain(nil, of: node, author: node) }
+      try store.updateAtStart { try $0.setDrain(drain.afterReboot, of: node, author: node) }
+      guard drain.afterReboot == nil else { return }
       controls.record("undrained", subject: node.text, cause: "the machine was restarted (drain --until-reboot)")
     } catch {
       controls.record("warning", subject: node.text, cause: "cannot end the drain --until-reboot: \(error)")

@@ -171,7 +171,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
         deadline == 0 ? nil : intent.sinceUnixNanoseconds &+ passed &+ deadline * 1_000_000
     }
     if let action = request.onDeadline { intent.onDeadline = action == .force ? .force : .fail }
-    if let untilReboot = request.untilReboot { intent.untilReboot = untilReboot }
+    if let untilReboot = request.untilHealthy == true ? true : request.untilReboot {
+      (intent.untilReboot, intent.untilHealthy) = (untilReboot, request.untilHealthy == true ? true : nil)
+    }
     do {
       // Says what is wrong with the texts before anything else is done.
       var trial = Intents()

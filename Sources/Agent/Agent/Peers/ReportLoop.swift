@@ -39,7 +39,7 @@ actor ReportLoop: AgentPart, ClusterReading {
     var step = ClusterStep(node: node, intents: intents)
     step.report.vipsHeld = controls.view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
     for part in parts { await part.step(&step) }
-    (step.report.keyIDs, step.report.reloadsJointly) = (keyIDs, true)
+    step.report.keyIDs = keyIDs
     let (report, now) = (step.report, step.now)
     let since = reports[node].map { now - $0.at } ?? Self.longestInterval
     if reported == nil || since >= (report == reported ? Self.longestInterval : Self.shortestInterval) {

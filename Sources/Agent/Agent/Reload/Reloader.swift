@@ -10,7 +10,7 @@ internal import Logging
 internal import Primitives
 internal import Settings
 
-actor Reloader: AgentPart, PlanControl {
+actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   nonisolated let options: AgentOptions
   nonisolated let board: ConfigurationBoard
   nonisolated let history: ConfigurationHistory
@@ -23,10 +23,10 @@ actor Reloader: AgentPart, PlanControl {
   private let registry: (any ServerRegistry)?
   /// The one in force.
   private var plan: SupervisorPlan
-  private(set) var fileInForce: FileContents?
+  private var fileInForce: FileContents?
   /// The pools as the file in force says them, without the zone's servers.
   private var written: [PoolConfiguration]
-  var isBusy = false
+  private var isBusy = false
   /// A change of the zone's servers that is on its way to the balancer.
   private var following: Task<Bool, Never>?
   private var followingFault: String?
@@ -75,24 +75,35 @@ actor Reloader: AgentPart, PlanControl {
       return APIReloadAnswer(
         applied: request.check != true, changes: [], warnings: [], configuration: APISources.hexadecimal(0))
     }
+    let outcome: ReloadOutcome
     do {
-      return try await take(
-        try contents(), check: request.check ?? false, guardsPools: request.force != true, by: request.by)
-    } catch let late as LateReload {
-      throw late.complaint
+      let terms = ReloadTerms(request.check == true ? .check : .keep, isForced: request.force == true, by: request.by)
+      outcome = try await take(try contents(), terms)
+      if case .needsRestart(let refusal) = outcome { throw refusal }
     } catch let refusal as Refusal {
       if request.check != true { noteRefusal(refusal) }
       throw refusal
     }
+    return try outcome.answer()
   }
 
-  func begin() async throws {
+  func load(_ file: FileContents, _ terms: ReloadTerms) async throws -> ReloadOutcome {
+    try await begin()
+    defer { isBusy = false }
+    return try await take(file, terms)
+  }
+
+  func acceptedFile() -> FileContents? { fileInForce }
+  nonisolated func acceptedNumbers() -> [Int] { ((try? history.entries()) ?? []).map(\.number) }
+  nonisolated func acceptedFile(number: Int) throws -> FileContents { try history.contents(of: history.entry(number)) }
+
+  private func begin() async throws {
     guard !isBusy else { throw Refusal(.unavailable, "another reload is under way") }
     isBusy = true
     _ = await following?.value
   }
 
-  func contents() throws -> FileContents {
+  private func contents() throws -> FileContents {
     do throws(FileFault) {
       return try ConfigurationFiles.read(options.configurationFile)
     } catch {
@@ -109,21 +120,23 @@ actor Reloader: AgentPart, PlanControl {
     events.record("reload_refused", subject: plan.node.text, cause: words, level: .warning)
   }
 
-  /// - Parameter guardsPools: refuses a file that would stop serving clients.
-  func take(_ file: FileContents, check: Bool, guardsPools: Bool = false, by: String?) async throws -> APIReloadAnswer {
-    var (reload, restart) = try read(file)
-    if let restart = restart.take() { throw restart }
-    (reload.isCheck, reload.isForced) = (check, !guardsPools)
+  private func take(_ file: FileContents, _ terms: ReloadTerms) async throws -> ReloadOutcome {
+    var (reload, restart) = try read(file, others: terms.files)
+    (reload.isCheck, reload.isForced) = (terms.mode == .check || restart != nil, terms.isForced)
+    if let restart = restart.take() {
+      _ = try await prepareParts(&reload)
+      return .needsRestart(restart)
+    }
     try await compare(&reload)
     let prepared = try await prepareParts(&reload)
     let (configuration, next) = (reload.configuration, reload.plan)
     var answer = APIReloadAnswer(
       applied: false, changes: reload.changes, warnings: reload.warnings,
       configuration: APISources.hexadecimal(configuration.digest))
-    if check {
+    if terms.mode == .check {
       // A check binds only new addresses.
       try refusing { try next.balancer.map { try ListeningSockets.checkAreFree($0, before: supervisor.sockets) } }
-      return answer
+      return .taken(answer)
     }
     let complaint = try await handOver(next, pools: configuration.pools, prepared)
     if configuration.api.group != reload.before.api.group {
@@ -133,24 +146,25 @@ actor Reloader: AgentPart, PlanControl {
     board.accept(configuration)
     for part in prepared { await part.commit() }
     await follow(next, configuration)
-    if let warning = keep(file) { answer.warnings.append(warning) }
-    let who = by.map { ", asked by \($0)" } ?? ""
+    if terms.mode == .keep, let warning = keep(file) { answer.warnings.append(warning) }
+    let who = terms.by.map { ", asked by \($0)" } ?? ""
     let what = answer.changes.isEmpty ? "nothing changes" : answer.changes.joined(separator: "; ")
     events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
     if let complaint {
       events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
-      throw LateReload(complaint: complaint)
+      return .late(complaint)
     }
     answer.applied = true
-    return answer
+    return .taken(answer)
   }
 
   /// Throws `Refusal` with every error of the file. The result's refusal names everything that needs a restart.
-  private func read(_ file: FileContents) throws -> (reload: Reload, restart: Refusal?) {
+  private func read(_ file: FileContents, others: [String: FileContents]) throws -> (reload: Reload, restart: Refusal?) {
     try refusing {
       let path = options.configurationFile
-      let loaded = try ConfigurationFiles.load(path, text: file)
+      var loaded = try ConfigurationFiles.load(path, text: file, others: others)
       let node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
+      loaded.configuration.localize(for: node)
       try loaded.configuration.refuseUnusable(file: path, program: Files.faultOfProgram, group: Files.faultOfGroup)
       var next = try SupervisorPlan(loaded, node: node, directories: directories)
       try checkInterfaces(next)
@@ -272,26 +286,21 @@ actor Reloader: AgentPart, PlanControl {
     defer { isBusy = false }
     let rollback = try Rollback(
       to: request.number, of: options.configurationFile, history, fixesFile: board.refusal != nil)
-    var trial = try read(rollback.text)
-    (trial.reload.isCheck, trial.reload.isForced) = (true, true)
-    _ = try await prepareParts(&trial.reload)
-    if let restart = trial.restart {
+    if case .needsRestart(let restart) = try await take(rollback.text, ReloadTerms(.check)) {
       // The restart reads the file.
       throw Refusal(
         .conflict, "\(options.configurationFile) is rolled back, but not applied yet: \(restart)",
         lines: try rollback.write())
     }
     let warnings = try rollback.write()
-    do {
-      var answer = try await take(rollback.text, check: false, by: request.by)
-      answer.warnings += warnings
-      return answer
-    } catch let late as LateReload {
-      throw late.complaint
-    } catch {
+    let outcome: ReloadOutcome
+    do { outcome = try await take(rollback.text, ReloadTerms(.keep, by: request.by)) } catch {
       try rollback.undo()
       throw error
     }
+    var answer = try outcome.answer()
+    answer.warnings += warnings
+    return answer
   }
 
   // MARK: The servers of pools
@@ -348,9 +357,4 @@ actor Reloader: AgentPart, PlanControl {
     await cluster?.take(pools: pools)
     return true
   }
-}
-
-/// The new configuration is in force, but a child has not said in time that it goes by it.
-struct LateReload: Error {
-  let complaint: Refusal
 }

@@ -51,6 +51,9 @@ package enum AgentProgram {
         for line in try Leftovers.remove(runDirectory: options.runDirectory) { sink.write(line) }
         return 0
       }
+      if !options.checkOnly {
+        for feature in features { feature.repair(file: options.configurationFile, stateDirectory: options.stateDirectory) }
+      }
       var options = options
       let hasJoined = Files.exists("\(options.stateDirectory)/\(ZoneTerms.keyFile)")
       let isBare = hasJoined && !Files.exists(options.configurationFile)

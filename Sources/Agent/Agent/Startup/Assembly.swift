@@ -51,7 +51,7 @@ struct Assembly {
 
     reloader = Reloader(
       options, directories, context, supervisor: supervisor, written: file.loaded.configuration.pools, parts: parts)
-    var late: [any AgentPart] = [reloader, JointReload(node: file.node, reloader: reloader, cluster: context.cluster)]
+    var late: [any AgentPart] = [reloader]
     if let cluster = context.cluster { late.append(PoolFollower(cluster: cluster, reloader: reloader)) }
     lateParts = late
     agent = APIEnvironment(context, started: started, parts: parts + late)

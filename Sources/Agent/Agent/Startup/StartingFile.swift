@@ -37,8 +37,10 @@ struct StartingFile {
   private init(_ options: AgentOptions, text: FileContents?, isBare: Bool) throws {
     let path = options.configurationFile
     contents = isBare ? nil : text ?? (try? ConfigurationFiles.read(path))
-    loaded = isBare ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true)
+    var loaded = isBare ? .ofBareServer : try ConfigurationFiles.load(path, text: contents, mayLackPages: true)
     node = try loaded.configuration.nodeName(option: options.node, hostname: Host.name)
+    loaded.configuration.localize(for: node)
+    self.loaded = loaded
   }
 
   /// The changes that a reload would refuse for this machine's sake.

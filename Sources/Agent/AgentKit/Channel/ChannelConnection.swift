@@ -27,6 +27,8 @@ package final class ChannelConnection {
   let isDialer: Bool
   /// Set when it is dialed, or by the look-up of an accepted one's key; proved from `awaitingHello` on.
   package var peer: NodeName?
+  /// Set if the key of the handshake is that of an invitation.
+  var guestIdentity: [UInt8]?
   package var phase: Phase
   package let startedAt: Instant
   package var lastReceived: Instant

@@ -170,7 +170,9 @@ final class ChannelLoop {
         let address = accepted.address
         let unproved = connections.values.filter { !$0.isDialer && !$0.isProved }
         // Strangers are told nothing; a member's few connections are proved one by one.
-        guard peers.values.contains(where: { $0.address == address }), unproved.count < Self.maximumUnprovedCount,
+        // Guests get half of the places, so that they cannot keep members out.
+        let isMember = peers.values.contains { $0.address == address }
+        guard isMember || link.guests?.areExpected == true, unproved.count < Self.maximumUnprovedCount / (isMember ? 1 : 2),
           unproved.count(where: { $0.address == address }) < Self.maximumUnprovedPerAddress
         else { continue }
         let connection = ChannelConnection(
@@ -194,6 +196,10 @@ final class ChannelLoop {
 
   /// The key of an identity that somebody shows; nil for everybody whom we do not await at that address.
   private func key(for bytes: UnsafeBufferPointer<UInt8>, on connection: ChannelConnection) -> [UInt8]? {
+    // A handshake may offer several identities, and proves the last one that got a key.
+    let guestKey = link.guests?.key(for: Array(bytes))
+    connection.guestIdentity = guestKey == nil ? nil : Array(bytes)
+    if let guestKey { return guestKey }
     guard let identity = ChannelKeys.Identity(bytes), identity.listener == settings.node,
       identity.dialer < settings.node, peers[identity.dialer]?.address == connection.address
     else { return nil }
@@ -257,7 +263,10 @@ final class ChannelLoop {
 
   private func advance(_ connection: ChannelConnection, _ now: Instant) {
     do {
-      if try connection.advanceHandshake() { enqueue(.hello(link.makeHello()), on: connection, now) }
+      if try connection.advanceHandshake() {
+        if let identity = connection.guestIdentity { return handOver(ChannelGuest(connection: connection, identity: identity)) }
+        enqueue(.hello(link.makeHello()), on: connection, now)
+      }
       try connection.receive(now: now, into: buffer) { try receive($0, on: connection) }
       try connection.flush(now: now)
     } catch {
@@ -265,6 +274,12 @@ final class ChannelLoop {
       return
     }
     updateInterest(connection)
+  }
+
+  private func handOver(_ guest: ChannelGuest) {
+    connections[guest.connection.token] = nil
+    poller.remove(guest.connection.raw)
+    link.guests?.welcome(guest)
   }
 
   private func updateInterest(_ connection: ChannelConnection) {

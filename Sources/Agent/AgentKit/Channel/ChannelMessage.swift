@@ -47,6 +47,14 @@ package enum ChannelAnswer: Codable, Equatable, Sendable {
   case drainTurn(Intents?)
   /// `status` as in HTTP.
   case refused(status: Int, APIError)
+  /// Of a type that the command's part knows.
+  case value(MessageValue)
+
+  package init(encoding value: some Encodable) throws { self = .value(try MessageCoding.value(of: value)) }
+
+  package func decoded<Value: Decodable>(as type: Value.Type) -> Value? {
+    if case .value(let value) = self { try? MessageCoding.decode(type, from: value) } else { nil }
+  }
 
   package static func refusal(_ refusal: Refusal) -> Self { .refused(status: refusal.status, refusal.body) }
 

@@ -72,6 +72,7 @@ package final class ClusterLink: Sendable {
     var faults: [NodeName: String] = [:]
     var listenFault: String?
     var peers: [NodeName] = []
+    var guests: (any ChannelGuests)?
   }
 
   private let shared = Mutex(Shared())
@@ -120,6 +121,9 @@ package final class ClusterLink: Sendable {
   }
 
   package var connected: Set<NodeName> { shared.withLock { $0.connected } }
+
+  package func admit(_ guests: any ChannelGuests) { shared.withLock { $0.guests = guests } }
+  var guests: (any ChannelGuests)? { shared.withLock { $0.guests } }
 
   package var peers: [NodeName] { shared.withLock { $0.peers } }
 

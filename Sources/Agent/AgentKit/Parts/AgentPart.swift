@@ -70,6 +70,7 @@ extension [any AgentPart] {
 package protocol RunningAgent: Sendable {
   var drains: any DrainControl { get }
   var plans: any PlanControl { get }
+  var configurations: any ConfigurationControl { get }
   /// Everything that the status is made of, now.
   func sources() async -> APISources
   func status(of sources: APISources) -> APIStatus

@@ -11,6 +11,9 @@ package protocol Feature: Sendable {
   /// Makes the feature's parts once the listening sockets are open. The children have not started yet.
   typealias Builder = (FeatureContext) async throws -> [any AgentPart]
 
+  /// Comes before the configuration file is read, and undoes a change of it that was cut short.
+  static func repair(file: String, stateDirectory: String)
+
   /// Reads the feature's files, and may change the plan. An error prevents the start.
   static func prepare(_ start: inout PlannedStart) throws -> Builder
 
@@ -25,15 +28,16 @@ package protocol Feature: Sendable {
 }
 
 extension Feature {
+  package static func repair(file: String, stateDirectory: String) {}
   package static func review(_ file: inout FileReview) throws {}
   package static func storedName(in stateDirectory: String) -> NodeName? { nil }
   package static func runIfChild(_ arguments: [String]) {}
 }
 
-/// The feature behind `afloat join`, which needs no running agent.
+/// A feature behind `afloat join`, which needs no running agent.
 package protocol JoiningFeature: Feature {
-  /// Stores the server's key, and returns the name of the cluster.
-  static func join(_ order: JoinOrder) throws -> String
+  /// Stores the keys, and returns the name of the cluster. Nil if the invitation is of another kind.
+  static func join(_ order: JoinOrder) throws -> String?
 }
 
 package struct PlannedStart {

@@ -1,6 +1,6 @@
 // The first argument of `afloat join`: addresses or names of core members, separated by commas, each with or without a port.
 
-internal import Control
+package import Control
 internal import Kernel
 package import Primitives
 
@@ -24,7 +24,7 @@ package enum CoreAddresses {
   }
 
   /// A name without an address is skipped as long as another entry has one.
-  package static func endpoints(_ word: String) throws(CommandFailure) -> [Endpoint] {
+  package static func endpoints(_ word: String, usualPort usual: UInt16 = ZoneTerms.usualPort) throws(CommandFailure) -> [Endpoint] {
     // The quotes of `word` arrive here if no shell has read the line.
     let entries = word.split { $0 == "," || $0 == "'" }.map(String.init)
     guard (1...maximumCount).contains(entries.count) else {
@@ -33,7 +33,6 @@ package enum CoreAddresses {
     var endpoints: [Endpoint] = []
     var faults: [String] = []
     for entry in entries {
-      let usual = ZoneTerms.usualPort
       if let endpoint = IPAddress(entry).map({ Endpoint(address: $0, port: usual) }) ?? Endpoint(entry)
         ?? Endpoint("\(entry):\(usual)")
       {

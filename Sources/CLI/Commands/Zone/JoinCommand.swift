@@ -9,17 +9,19 @@ internal import Settings
 
 struct JoinCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "join", abstract: "Make this machine a server of a zone.",
+    commandName: "join", abstract: "Make this machine a member of a cluster, or a server of its zone.",
     discussion: """
-      Paste the line that `afloat invite` prints on a core member, as root. It needs no configuration file, starts the
-      agent where systemd runs it, and waits up to 10 s for the server to get clients. Running it again changes nothing.
-      Exit status: 0 joined; 1 not joined, or the agent fails or cannot reach the core; 2 usage.
+      Paste the line that `afloat invite` prints on a member, as root. It needs no configuration file, and starts the
+      agent where systemd runs it. A member gets the cluster's keys and files. For a server, it waits up to 10 s until the server
+      gets clients. Running it again changes nothing.
+      Exit status: 0 joined; 1 not joined, or the agent fails or cannot reach the cluster; 2 usage.
       """)
 
   private static let patience = TimeSpan.seconds(10)
   /// Ends the wait sooner if only a dead core member or a stopped application is left to wait for.
   private static let shortPatience = TimeSpan.seconds(4)
   private static let lookInterval = TimeSpan.milliseconds(100)
+  private static let retryPause = TimeSpan.seconds(2)
   /// A longer input is no invitation.
   private static let maximumInputByteCount = 4_096
 
@@ -29,7 +31,7 @@ struct JoinCommand: ParsableCommand {
   @Argument(help: "The invitation, or - to read it from standard input.")
   var invitation: [String]
 
-  @Option(help: ArgumentHelp("This server's name (default: the host's name up to its first dot).", valueName: "name"))
+  @Option(help: ArgumentHelp("This node's name (default: the host's name up to its first dot).", valueName: "name"))
   var node: String?
 
   @Option(
@@ -38,9 +40,26 @@ struct JoinCommand: ParsableCommand {
       valueName: "directory"))
   var stateDir: String?
 
+  @Option(help: ArgumentHelp("For a member: the file to write (default: /etc/afloat/afloat.yaml).", valueName: "file"))
+  var config: String?
+
+  @Option(help: ArgumentHelp("Keep trying for this long while the cluster is unreachable or busy, up to 24h.", valueName: "duration"))
+  var wait: String?
+
+  @Flag(help: "For a server: it gets no clients until afloat undrain.")
+  var drained = false
+
   @OptionGroup var connection: ConnectionOptions
 
+  private func waitingTime() throws -> TimeSpan {
+    guard let span = Quantities.duration(wait ?? "0s"), span <= .seconds(86_400) else {
+      throw ValidationError("--wait \(wait ?? "") is not a duration of up to 24h, such as 5m")
+    }
+    return span
+  }
+
   func validate() throws {
+    _ = try waitingTime()
     if invitation.count > 1, invitation[0].contains(where: { ".:".contains($0) }) {
       throw ValidationError("separate the addresses by commas, without spaces")
     }
@@ -50,16 +69,18 @@ struct JoinCommand: ParsableCommand {
   func run(_ join: (JoinOrder) throws -> String) throws {
     let (name, invitation) = (try name(), try token())
     let started = Clock.monotonic
-    let endpoints = try CoreAddresses.endpoints(core)
     let local = try LocalNode(connection.client(), stateDirectory: stateDir)
-    try refuseCoreMember(local)
-    var order = JoinOrder(core: endpoints, invitation: invitation, name: name, stateDirectory: local.stateDirectory)
-    order.coreNames = CoreAddresses.names(core)
-    var report: JoinReport
-    do { report = JoinReport(cluster: try join(order), name: name.text) } catch {
-      let refusal = "\(error)".split(separator: "\n").map { Words.printable(String($0)) }.joined(separator: "\n")
-      throw ClientFault.refused(status: 409, APIError(error: refusal))
+    var order = JoinOrder(core: [], invitation: invitation, name: name, stateDirectory: local.stateDirectory)
+    (order.coreNames, order.isDrained) = (CoreAddresses.names(core), drained)
+    order.configurationFile = config ?? LocalNode.usualConfiguration
+    if invitation.hasPrefix(JoinOrder.memberPrefix) {
+      if drained { throw ValidationError("--drained is for servers, and this invitation is for a member") }
+      let start = try MemberStart(order, local, connection)
+      return try start.finish(cluster: try attempt(order, port: Endpoint.heartbeats(of: .v4).port, join))
     }
+    try refuseCoreMember(local)
+    var report = JoinReport(cluster: try attempt(order, port: ZoneTerms.usualPort, join), name: name.text)
+    report.isDrained = drained
     guard try wakeAgent(local, report) else {
       let folder = local.isUsual ? "" : " --state-dir \(local.stateDirectory)"
       report.missing = ["no agent runs here yet (start it with: afloat agent\(folder))"]
@@ -70,11 +91,30 @@ struct JoinCommand: ParsableCommand {
     if report.heardBy.isEmpty { throw ExitCode(1) }
   }
 
+  /// Names are looked up for each attempt, since they may not exist yet either.
+  private func attempt(_ order: JoinOrder, port: UInt16, _ join: (JoinOrder) throws -> String) throws -> String {
+    let deadline = Clock.monotonic + (try waitingTime())
+    var (order, told) = (order, "")
+    while true {
+      do {
+        order.core = try CoreAddresses.endpoints(core, usualPort: port)
+        return try join(order)
+      } catch {
+        let words = "\(error)".split(separator: "\n").map { Words.printable(String($0)) }.joined(separator: "\n")
+        guard error is JoinPostponed || (error as? CommandFailure)?.exitStatus == 1, Clock.monotonic < deadline else {
+          throw error is CommandFailure ? error : ClientFault.refused(status: 409, APIError(error: words))
+        }
+        if exchange(&told, with: words) != words { Terminal.write("waiting: \(words)\n", toError: true) }
+        Terminal.pause(Self.retryPause)
+      }
+    }
+  }
+
   private func name() throws -> NodeName {
     let text = node ?? String(Host.name.prefix { $0 != "." })
     guard let name = NodeName(text) else {
       throw CommandFailure(
-        "\"\(Words.printable(text))\" cannot name a server (1 to 63 letters, digits, - _ . are allowed; use --node NAME)",
+        "\"\(Words.printable(text))\" cannot name a node (1 to 63 letters, digits, - _ . are allowed; use --node NAME)",
         exitStatus: 2)
     }
     return name
@@ -109,7 +149,7 @@ struct JoinCommand: ParsableCommand {
   /// False if the operator has to start the agent.
   private func wakeAgent(_ local: LocalNode, _ report: JoinReport) throws -> Bool {
     do {
-      guard local.agent != nil else { return try local.startUnit() }
+      guard local.agent != nil else { return try local.controlUnit("start") }
       _ = try connection.client().ask(Endpoints.join)
       return true
     } catch {

@@ -14,6 +14,8 @@ package struct JoinReport: Encodable {
   @OrNull private var servingMilliseconds: Double? = nil
   /// Empty once there is nothing left to wait for.
   package var missing: [String] = []
+  /// The server is not meant to get clients yet.
+  var isDrained = false
 
   enum CodingKeys: String, CodingKey {
     case cluster, name, labels, pools, missing
@@ -40,7 +42,7 @@ package struct JoinReport: Encodable {
       return missing.append("the core has not reported this server's pools yet (afloat members shows them)")
     }
     let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
-    missing += idle.map { pool, state in
+    missing += idle.filter { !isDrained || $0.value != .drain }.map { pool, state in
       let remedy =
         state == .maint
         ? "afloat server \(pool)/NAME ready on a core member ends that; afloat pools shows the name"

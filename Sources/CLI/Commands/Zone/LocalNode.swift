@@ -44,16 +44,16 @@ struct LocalNode {
   }
 
   /// False if systemd does not run this node's agent.
-  func startUnit() throws -> Bool {
+  func controlUnit(_ verb: String) throws -> Bool {
     guard isUsual, Files.exists("/run/systemd/system"),
       let systemctl = ["/usr/bin/systemctl", "/bin/systemctl"].first(where: Files.isExecutable)
     else { return false }
-    let result = try Program.run(systemctl, arguments: ["start", "afloat"], limit: 4_096, timeout: .seconds(60))
+    let result = try Program.run(systemctl, arguments: [verb, "afloat"], limit: 4_096, timeout: .seconds(60))
     if case .exited(0)? = result.ending { return true }
     // Status 5 says that the unit is not installed.
     if case .exited(5)? = result.ending { return false }
     let said = String(decoding: result.output.prefix { $0 != 10 }, as: UTF8.self)
     throw CommandFailure(
-      "systemctl start afloat failed: \(said.isEmpty ? "no output" : said) (see journalctl -u afloat)")
+      "systemctl \(verb) afloat failed: \(said.isEmpty ? "no output" : said) (see journalctl -u afloat)")
   }
 }

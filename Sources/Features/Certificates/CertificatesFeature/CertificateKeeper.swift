@@ -34,6 +34,7 @@ final class CertificateKeeper: AgentPart {
     var told: Set<CertificateFinding> = []
     var bareListeners: Set<String> = []
     var isLookPlanned = false
+    var automatic = AutomaticCertificate()
     lazy var loneSecret = SecureRandom.bytes(32)
   }
 
@@ -58,6 +59,12 @@ final class CertificateKeeper: AgentPart {
 
   func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
     table.get(Endpoints.certificates) { _ in self.rows }
+    table.get(Endpoints.authority) { _ in
+      guard let pem = await self.perform({ $0.automatic.authority?.certificate }) else {
+        throw Refusal(.notFound, "this node has no authority of its own (set api.tls: auto)")
+      }
+      return APIAuthorityCertificate(pem: pem)
+    }
   }
 
   func contribute(to sources: inout APISources) {
@@ -110,12 +117,14 @@ final class CertificateKeeper: AgentPart {
   /// The balancer holds the material of both plans while the children reload, and afterwards that of the plan in force.
   func prepare(_ reload: inout Reload) async throws -> PreparedReload? {
     let (loaded, file) = (reload.loaded, reload.path)
-    let next = try await perform { work in
+    var prepared = try await perform { work in
       Result {
         try CertificatePlan(
           reloading: loaded, file: file, stateDirectory: self.context.stateDirectory, after: work.plan)
       }
     }.get()
+    prepared.automatic = .init(loaded, node: context.plan.node)
+    let next = prepared
     reload.warnings += next.warnings
     return PreparedReload {
       await self.perform { work in
@@ -152,7 +161,7 @@ final class CertificateKeeper: AgentPart {
   }
 
   private func planLook(_ work: inout Work, after pause: TimeSpan) {
-    guard !work.isLookPlanned, !work.plan.stock.uses.isEmpty else { return }
+    guard !work.isLookPlanned, !work.plan.stock.uses.isEmpty || work.plan.automatic != nil else { return }
     work.isLookPlanned = true
     queue.asyncAfter(deadline: .now() + .nanoseconds(Int(pause.nanoseconds))) { [weak self] in
       guard let self else { return }
@@ -187,7 +196,9 @@ final class CertificateKeeper: AgentPart {
     var material = work.plan.survey.material
     if let staged = work.staged { material.include(staged.survey.material) }
     // The balancer must not hold the API's keys.
-    context.serveAPI(material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:])
+    let ofFiles = material.listeners.removeValue(forKey: Configuration.API.listenerName)?.certificates ?? [:]
+    work.automatic.follow(work.plan.automatic ?? work.staged?.automatic, now: now)
+    context.serveAPI(work.automatic.authority.map { [$0.served.identifier: $0.served] } ?? ofFiles)
     for name in material.listeners.keys {
       let secrets = work.plan.secrets.isEmpty ? [work.loneSecret] : work.plan.secrets
       material.listeners[name]?.ticketKeys = TicketKeys.derive(from: secrets, listener: name, unixSeconds: now)

@@ -22,6 +22,8 @@ struct CertificatePlan: Sendable {
   var survey: CertificateSurvey
   /// The cluster's keys; none for a lone balancer.
   let secrets: [[UInt8]]
+  /// With `api.tls: auto`.
+  var automatic: AutomaticCertificate.Terms?
   /// For the answer to a reload.
   private(set) var warnings: [String] = []
 

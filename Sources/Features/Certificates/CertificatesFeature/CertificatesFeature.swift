@@ -8,7 +8,8 @@ internal import Settings
 
 package enum CertificatesFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) throws -> Builder {
-    let first = try CertificatePlan(starting: start.loaded, file: start.path, stateDirectory: start.stateDirectory)
+    var first = try CertificatePlan(starting: start.loaded, file: start.path, stateDirectory: start.stateDirectory)
+    first.automatic = .init(start.loaded, node: start.plan.node)
     return { context in
       let keeper = CertificateKeeper(plan: first, context)
       let outlets = ACMEKeeper.Outlets(

@@ -5,6 +5,7 @@ package import Primitives
 package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case invitationOver, invitationRevoked, full
   case nameTaken(NodeName)
+  case stillReachable(NodeName)
   case nameOfCore(NodeName)
   case promoted(NodeName)
   case addressTaken(IPAddress, NodeName)
@@ -13,6 +14,14 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
   case heardElsewhere(IPAddress)
   case unknown, forgotten, moved, tooFast, tooManyJoins, unsound
 
+  /// The same request may succeed later.
+  package var isTemporary: Bool {
+    switch self {
+    case .stillReachable, .addressTaken, .tooFast: true
+    default: false
+    }
+  }
+
   package var description: String {
     switch self {
     case .invitationOver: "the invitation has expired (afloat invite on a core member makes a new one)"
@@ -20,6 +29,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .full: "the zone has its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME frees a slot)"
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
+    case .stillReachable(let name): "the server \(name) is still reachable, so it cannot be replaced (stop it first)"
     case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
     case .promoted(let name):
       "\(name) is now listed in cluster.members, so it cannot also be a server (run afloat forget \(name) on a core member)"

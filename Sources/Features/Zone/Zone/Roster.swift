@@ -17,6 +17,8 @@ package struct Roster: Sendable {
     package fileprivate(set) var state = State.awaited
     package fileprivate(set) var lastHeard: Instant?
     fileprivate var deadline: Instant
+    /// Its last report, or the time when this member learned of it.
+    fileprivate var since: Instant
 
     package var isSilent: Bool { state == .silent || state == .out }
   }
@@ -42,12 +44,18 @@ package struct Roster: Sendable {
 
   package subscript(serial: Serial) -> Presence? { servers[serial] }
 
+  /// The servers that have been unreachable for `span`. While half of all are unreachable, the cause may be here, so there are none.
+  package func expired(after span: TimeSpan, now: Instant) -> [Serial] {
+    let silent = servers.filter(\.value.isSilent)
+    return 2 * silent.count >= servers.count ? [] : silent.filter { now - $0.value.since >= span }.keys.sorted()
+  }
+
   mutating func add(_ serial: Serial, now: Instant) {
-    if servers[serial] == nil { servers[serial] = Presence(deadline: now + ZoneTiming.arrival) }
+    if servers[serial] == nil { servers[serial] = Presence(deadline: now + ZoneTiming.arrival, since: now) }
   }
 
   mutating func add(out serial: Serial, now: Instant) {
-    servers[serial] = Presence(state: .out, deadline: now)
+    servers[serial] = Presence(state: .out, deadline: now, since: now)
     out.insert(serial)
   }
 
@@ -60,7 +68,7 @@ package struct Roster: Sendable {
   mutating func hear(_ serial: Serial, now: Instant) -> Bool {
     guard let index = servers.index(forKey: serial) else { return false }
     let before = servers.values[index]
-    servers.values[index] = Presence(state: .heard, lastHeard: now, deadline: now + ZoneTiming.silence)
+    servers.values[index] = Presence(state: .heard, lastHeard: now, deadline: now + ZoneTiming.silence, since: now)
     if before.state == .out { out.remove(serial) }
     return before.isSilent
   }
@@ -68,7 +76,7 @@ package struct Roster: Sendable {
   /// This member has caused a silence itself, so every server gets more time.
   mutating func excuse(until: Instant) {
     servers = servers.mapValues {
-      Presence(state: $0.state, lastHeard: $0.lastHeard, deadline: max($0.deadline, until))
+      Presence(state: $0.state, lastHeard: $0.lastHeard, deadline: max($0.deadline, until), since: $0.since)
     }
   }
 

@@ -154,28 +154,37 @@ package struct ZoneDesk: Sendable {
   /// A repeated join with the same serial succeeds, since the first answer may have been lost.
   package mutating func join(
     _ name: NodeName, serial: Serial, by invitation: Invitation, from address: IPAddress, _ facts: ServerFacts,
-    now: Instant, unixNow: Int64
+    isDrained: Bool = false, now: Instant, unixNow: Int64
   ) throws(Dismissal) {
     guard invitation.round >= register.round else { throw .invitationRevoked }
     guard unixNow / 1_000_000_000 < invitation.end else { throw .invitationOver }
     try check(name, serial, address, facts)
-    if let known = register[name] {
-      guard known.serial == serial else { throw .nameTaken(name) }
-      return
+    let replaced = register[name]
+    if let replaced {
+      if replaced.serial == serial { return }
+      guard invitation.replaces(replaced.serial) else { throw .nameTaken(name) }
+      guard roster[replaced.serial]?.isSilent ?? true else { throw .stillReachable(name) }
     }
     // Host names ignore case, so these are most likely one machine.
     func isAlike(_ other: NodeName) -> Bool {
       other.text.utf8.elementsEqual(name.text.utf8) { $0 == $1 || $0 > 64 && $0 ^ 32 == $1 }
     }
     if let core = reserved.names.first(where: isAlike) { throw .nameOfCore(core) }
-    if let twin = register.records.values.first(where: { isAlike($0.name) }) { throw .nameTaken(twin.name) }
-    guard register.count < ZoneRegister.maximumServerCount else { throw .full }
+    if let twin = register.records.values.first(where: { $0.name != name && isAlike($0.name) }) { throw .nameTaken(twin.name) }
+    guard replaced != nil || register.count < ZoneRegister.maximumServerCount else { throw .full }
     let stamp = WriteStamp(time: unixNow, author: node)
-    let record = ServerRecord(
+    var record = ServerRecord(
       serial: serial, name: name, labels: invitation.labels, address: address, facts: facts, stamp)
     let displaced = try vacating(address, stamp)
     guard mayJoin(from: address, now: now) else { throw .tooManyJoins }
-    write(displaced + [record], now: now)
+    if isDrained {
+      let drain = DrainIntent(reason: "it joined with --drained", sinceUnixNanoseconds: unixNow, by: "join@\(name)")
+      record.drain.set(drain, stamp)
+    }
+    var part = register.ending(replaced == nil ? [] : [name], at: unixNow)
+    part.records = displaced.filter { $0.name != name } + [record]
+    merge(part, now: now)
+    effects.append(.spread(part))
   }
 
   /// A server introduces itself on a new line, or has new facts on its present one.
@@ -205,7 +214,7 @@ package struct ZoneDesk: Sendable {
       displaced = try vacating(address, stamp)
       record.move(to: address, stamp)
     }
-    if record.drain.value?.untilReboot == true, record.facts.value.boot != facts.boot { record.drain.set(nil, stamp) }
+    if let drain = record.drain.value, drain.untilReboot, record.facts.value.boot != facts.boot { record.drain.set(drain.afterReboot, stamp) }
     if record.facts.value != facts { record.facts.set(facts, stamp) }
     let hasChanged = record != register.records[serial]
     guard !hasChanged || mayWrite(serial, now: now) else { throw .tooFast }

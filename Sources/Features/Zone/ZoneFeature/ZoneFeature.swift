@@ -19,7 +19,7 @@ package enum ZoneFeature: JoiningFeature {
       let (orders, rolling) = (
         ZoneOrders(core), RollingKeeper(RollingCluster(core: core), directory: context.stateDirectory)
       )
-      return [core, orders, rolling, ZoneRoutes.core(orders, rolling)]
+      return [core, orders, rolling, ServerExpiry(orders, board: context.board), HealthyDrains(core: core), ZoneRoutes.core(orders, rolling)]
     }
   }
 
@@ -36,5 +36,7 @@ package enum ZoneFeature: JoiningFeature {
   }
 
   package static func storedName(in stateDirectory: String) -> NodeName? { ServerCredentials.name(in: stateDirectory) }
-  package static func join(_ order: JoinOrder) throws -> String { try ZoneJoin.join(order) }
+  package static func join(_ order: JoinOrder) throws -> String? {
+    order.invitation.hasPrefix(JoinOrder.memberPrefix) ? nil : try ZoneJoin.join(order)
+  }
 }

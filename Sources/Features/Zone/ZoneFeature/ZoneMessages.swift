@@ -21,6 +21,7 @@ struct JoinMessage: Codable, Sendable {
   /// A random secret from which the serial is made, so that only this machine can repeat its join.
   var claim: String
   var facts: ServerFacts
+  var isDrained: Bool?
 }
 
 enum ServerMessage: Codable, Sendable {
@@ -56,7 +57,7 @@ enum CoreMessage: Codable, Sendable {
   case warning(words: String)
   case reboot
   /// The last message. `isFinal`: the key will never work again.
-  case dismissed(words: String, isFinal: Bool)
+  case dismissed(words: String, isFinal: Bool, isTemporary: Bool? = nil)
 }
 
 enum CoreAnswer: Codable, Sendable {
@@ -64,7 +65,7 @@ enum CoreAnswer: Codable, Sendable {
   case undrained(answer: APIUndrainAnswer)
   case left(warnings: [String]?)
   case shown(server: APIZoneServer, drain: APIDrain?)
-  case refused(status: Int, words: String)
+  case refused(status: Int, words: String, override: String? = nil)
   /// The member hears no majority, and has changed nothing.
   case isolated
 }

@@ -29,7 +29,7 @@ package struct RollingSight: Sendable {
   package init() {}
 
   /// Nil if it is healthy. Only signs of life from after `moment` count.
-  func lack(after moment: Instant) -> String? {
+  package func lack(after moment: Instant) -> String? {
     guard let heardAt, heardAt > moment else { return "its agent is unreachable" }
     return ailment
       ?? checks.first { $0.passedAt ?? moment <= moment }.map { "waiting for the health check of \($0.name)" }

@@ -132,7 +132,11 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
   func follow(_ plan: SupervisorPlan) { zone.take(ZonePlan(self.plan)) }
   func step(_ step: inout ClusterStep) { step.report.zoneDigest = zone.register.digest }
 
-  func prepare(_ reload: inout Reload) -> PreparedReload? {
+  func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    // Servers store the port that they are told, and would not find back from one where nobody listens.
+    if let port = reload.configuration.cluster?.zonePort, port != plan.zonePort, let own = zone.plan.endpoint?.address {
+      try ListeningSocket.checkIsFree(Endpoint(address: own, port: port))
+    }
     if let elector = reload.plan.elector, let warning = zone.lockOut(by: elector) { reload.warnings.append(warning) }
     return nil
   }

@@ -43,7 +43,7 @@ extension ZoneLoop {
     let serial = ZoneKeys.serial(of: join)
     let known = try keeper.withDesk {
       try $0.join(
-        join.name, serial: serial, by: invitation, from: line.connection.address, join.facts, now: now,
+        join.name, serial: serial, by: invitation, from: line.connection.address, join.facts, isDrained: join.isDrained == true, now: now,
         unixNow: Clock.unixNanoseconds)
       return $0.register[join.name]
     }
@@ -91,7 +91,7 @@ extension ZoneLoop {
   }
 
   func dismiss(_ line: ServerLine, _ why: Dismissal) {
-    send(.dismissed(words: why.description, isFinal: why == .forgotten), on: line)
+    send(.dismissed(words: why.description, isFinal: why == .forgotten, isTemporary: why.isTemporary), on: line)
   }
 
   func send(_ message: CoreMessage, on line: ServerLine) {

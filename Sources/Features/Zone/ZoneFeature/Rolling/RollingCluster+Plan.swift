@@ -80,7 +80,7 @@ extension RollingCluster {
     }
     for target in free where target.serial == nil {
       guard members.contains(where: { $0.name != target.name && $0.mayHold }) else {
-        throw Refusal(.conflict, "\(target.name) cannot be drained: no other member may hold its VIPs")
+        throw Refusal(.conflict, "\(target.name) cannot be drained: no other member is eligible for its VIPs")
       }
       try keepMajority(without: target.name)
     }

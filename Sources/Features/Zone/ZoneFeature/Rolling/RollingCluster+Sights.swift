@@ -39,7 +39,7 @@ extension RollingCluster {
     return (heardAt, boot == "" ? nil : boot)
   }
 
-  private func sight(of target: RollingTarget) -> RollingSight {
+  func sight(of target: RollingTarget) -> RollingSight {
     let name = target.name
     let isCore = plan.cluster.members.contains { $0.name == name }
     var sight = RollingSight()
@@ -116,7 +116,7 @@ extension RollingCluster {
     if plan.balancer != nil, controls.view.balancer == nil { return "the balancer of \(plan.node) does not report" }
     let down = serversDown(of: node)
     if let words = down.words.first { return words }
-    if down.isPassing || reports[node]?.report.draining.contains(node) == true { return "its drain is still in force" }
+    if down.isPassing || reports[node]?.report.draining.contains(node) == true { return "its drain is still in effect" }
     return parts(of: node).first { $0.view?.isFit != true && $0.view?.phase != .leading }.map {
       "it is not eligible to lead \($0.service.name)"
     }

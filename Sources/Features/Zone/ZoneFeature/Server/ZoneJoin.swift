@@ -9,6 +9,8 @@ internal import Primitives
 internal import Zone
 
 enum ZoneJoin {
+  private struct Rejected: Error, CustomStringConvertible { let description: String }
+
   private static let connectTime = TimeSpan.milliseconds(1_500)
   private static let answerTime = TimeSpan.seconds(10)
 
@@ -28,15 +30,18 @@ enum ZoneJoin {
     Host.ignoreBrokenPipes()
     let message = JoinMessage(
       name: order.name, claim: try claim(in: order.stateDirectory),
-      facts: ServerCredentials.facts(keyIDs: [identity.keyID]))
+      facts: ServerCredentials.facts(keyIDs: [identity.keyID]), isDrained: order.isDrained ? true : nil)
+    var mayChange = false
     var faults: [(words: String, at: Endpoint)] = []
     for endpoint in order.core {
       let answer: CoreMessage
       do { answer = try ask(endpoint, message, as: identity, key: key) } catch {
         faults.append(("\(error)", endpoint))
+        mayChange = mayChange || !(error is Rejected)
         continue
       }
-      if case .dismissed(let words, let isFinal) = answer {
+      if case .dismissed(let words, let isFinal, let isTemporary) = answer {
+        mayChange = mayChange || isTemporary == true
         faults.append((words, endpoint))
         // An earlier, unfinished join with this claim was forgotten since.
         guard isFinal else { continue }
@@ -50,12 +55,14 @@ enum ZoneJoin {
         labels: standing.labels, coreNames: order.coreNames.isEmpty ? nil : order.coreNames
       ).save(in: order.stateDirectory)
       try Files.remove(claimPath(order.stateDirectory))
+      guard standing.hasDrain || !order.isDrained else {
+        throw StartFailure("the server has joined without a drain, since \(endpoint) runs an older release (run afloat drain)")
+      }
       return standing.cluster
     }
-    if faults.count > 1, faults.allSatisfy({ $0.words == faults[0].words }) {
-      throw StartFailure("cannot join: \(faults[0].words)")
-    }
-    throw StartFailure("cannot join:" + faults.map { "\n  \($0.at): \($0.words)" }.joined())
+    let isAlike = faults.count > 1 && faults.allSatisfy { $0.words == faults[0].words }
+    let words = "cannot join:" + (isAlike ? " \(faults[0].words)" : faults.map { "\n  \($0.at): \($0.words)" }.joined())
+    throw mayChange ? JoinPostponed(words) : StartFailure(words)
   }
 
   private static func claimPath(_ directory: String) -> String { directory + "/join.claim" }
@@ -108,8 +115,8 @@ enum ZoneJoin {
           }
         }
       } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
-        throw StartFailure(
-          "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
+        throw Rejected(
+          description: "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
       } catch  where connection.phase == .handshaking {
         throw StartFailure(
           "the member closed the connection: it is busy, or this is not its port for servers "

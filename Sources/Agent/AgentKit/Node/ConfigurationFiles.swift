@@ -1,0 +1,28 @@
+// How the configuration and its keys are read.
+
+internal import Kernel
+package import Settings
+
+package enum ConfigurationFiles {
+  /// Reads and validates the file and the keys that it names. `text` stands for what is in the file, and `others` for further files, by path.
+  package static func load(_ path: String, text: FileContents? = nil, others: [String: FileContents] = [:], mayLackPages: Bool = false) throws(SettingsError)
+    -> LoadedConfiguration
+  {
+    try LoadedConfiguration.load(path: path, mayLackPages: mayLackPages) { (other, limit) throws(FileFault) in
+      if let text, other == path { return text }
+      if let given = others[other] { return given }
+      return try read(other, limit)
+    }
+  }
+
+  package static func read(_ path: String, _ limit: Int = Configuration.maximumByteCount) throws(FileFault)
+    -> FileContents
+  {
+    do throws(SystemError) {
+      let file = try Files.readWithMode(path, limit: limit)
+      return FileContents(bytes: file.bytes, mode: file.mode)
+    } catch {
+      throw FileFault(cause: error.cause, isAbsent: error.isNoSuchFile)
+    }
+  }
+}

@@ -1,0 +1,64 @@
+// `afloat apply` – one file, and the files that it names, for all members.
+
+internal import APIModel
+internal import ArgumentParser
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct ApplyCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "apply", abstract: "Send a configuration to all members, try it there, and keep it or undo it.",
+    discussion: """
+      Run it as root on any member. It sends the file, and the files that it names below /etc/afloat. Every member checks \
+      them first. Then the members try them, the holders of VIPs last. A new critical condition, a jump in the balancer's \
+      errors or a lost member undoes the change everywhere. A change of members, keys, quorum or services must come alone, and \
+      gets no trial. An unreachable member gets the version when it returns.
+      \(ChangeStatus.help)
+      """)
+
+  @Argument(help: ArgumentHelp("The file (default: this member's own, /etc/afloat/afloat.yaml).", valueName: "file"))
+  var file: String?
+
+  @OptionGroup var options: ApplyOptions
+  @OptionGroup var connection: ConnectionOptions
+
+  func run() throws {
+    var request = try options.request()
+    do throws(SystemError) { if let file { request.file = try Files.resolved(file) } } catch {
+      throw ChangeStatus.invalid.failure("\(error)")
+    }
+    try connection.apply(Endpoints.apply, request)
+  }
+}
+
+struct ApplyOptions: ParsableArguments {
+  @Flag(help: "Only check on every member, and show what would change.")
+  var check = false
+
+  @Option(
+    help: ArgumentHelp(
+      "How long the trial lasts on all members, up to 10m (default: 10s). With 0 there is no trial and no automatic undo.",
+      valueName: "duration"))
+  var watch: String?
+
+  @Flag(help: "Accept a file that removes all listeners or empties a pool in use, or settle a conflict between members.")
+  var force = false
+
+  @Flag(help: "With two voters: apply although the other one is unreachable.")
+  var allowMissing = false
+
+  var areGiven: Bool { check || force || allowMissing || watch != nil }
+
+  func validate() throws { _ = try request() }
+
+  func request() throws -> APIApplyRequest {
+    var request = APIApplyRequest()
+    (request.check, request.force, request.allowMissing, request.by) = (check, force, allowMissing, Operator.name)
+    guard let watch else { return request }
+    guard let span = watch == "0" ? .zero : Quantities.duration(watch), span.milliseconds <= APIApplyRequest.longestWatchMilliseconds
+    else { throw ValidationError("--watch \(watch) is not 0 or a duration of up to 10m, such as 30s") }
+    request.watchMilliseconds = span.milliseconds
+    return request
+  }
+}

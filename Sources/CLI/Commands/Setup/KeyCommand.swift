@@ -1,0 +1,23 @@
+// `afloat key rotate` – a new key for the whole cluster.
+
+internal import APIModel
+internal import ArgumentParser
+
+struct KeyCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "key", abstract: "Manage the cluster's key.", subcommands: [Rotate.self])
+
+  struct Rotate: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Give all members and servers a new cluster key.",
+      discussion: """
+        Run it as root on any member. No VIP moves. The old key stays valid until every member and server has the new one. \
+        The old key protects the transfer, so replace a stolen key by hand instead.
+        \(ChangeStatus.help)
+        """)
+
+    @OptionGroup var connection: ConnectionOptions
+
+    func run() throws { try connection.conclude(try connection.change(Endpoints.rotateKey, APIKeyRotation(by: Operator.name))) }
+  }
+}

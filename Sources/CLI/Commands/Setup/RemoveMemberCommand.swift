@@ -1,0 +1,79 @@
+// `afloat members remove` – drains a member, and takes it out of every member's file.
+
+internal import APIModel
+internal import ArgumentParser
+internal import Kernel
+internal import Primitives
+
+struct RemoveMemberCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "remove", abstract: "Take a member out of the cluster.",
+    discussion: """
+      Run it as root on another member. A reachable member is drained first; then it discards its keys and stops its agent. \
+      Removing an unreachable one of two voters has no majority, so you confirm that it never starts again.
+      \(ChangeStatus.help)
+      """)
+
+  @Argument(help: "The member.")
+  var member: String
+
+  @Flag(help: "Confirm that the unreachable one of two voters never starts again. Without it, you type the confirmation.")
+  var yesItNeverStartsAgain = false
+
+  @OptionGroup var connection: ConnectionOptions
+
+  func run(_ openVoters: (_ stateDirectory: String) throws -> OfflineVoters) throws {
+    var request = APIMemberRemoval(name: member)
+    (request.check, request.by) = (true, Operator.name)
+    var checked = try connection.change(Endpoints.removeMember, request)
+    let members = try connection.client().get(Endpoints.members)
+    let isDead = members.contains { $0.name == member && $0.state == .dead }
+    if checked.outcome == .refused, isDead, members.count(where: { $0.role != "observer" }) == 2 {
+      try confirmLoss()
+      request.isLost = true
+      checked = try connection.change(Endpoints.removeMember, request)
+    }
+    guard checked.outcome == .checked else { return try connection.conclude(checked) }
+    if !isDead { try drain() }
+    request.check = nil
+    let answer = try connection.change(Endpoints.removeMember, request)
+    if answer.needsRecovery == true { try recoverVotes(openVoters) }
+    try connection.conclude(answer)
+  }
+
+  private func confirmLoss() throws {
+    guard !yesItNeverStartsAgain else { return }
+    let promise = "\(member) never starts again"
+    Terminal.write(
+      Words.printable("\(member) is unreachable, and one voter of two is no majority. If it starts again, VIPs can have two holders.")
+        + "\nType \"\(Words.printable(promise))\" to go on: ", toError: true)
+    guard readLine() == promise else {
+      throw ChangeStatus.refused.failure("not confirmed, so nothing was changed (scripts pass --yes-it-never-starts-again)")
+    }
+  }
+
+  private func drain() throws {
+    let request = APIDrainRequest(node: member, reason: "it leaves the cluster", by: Operator.name)
+    do {
+      let answer = try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request).value()
+      try DrainCommand.watch(answer, connection, printsResult: false)
+    } catch let fault as ClientFault {
+      throw ChangeStatus.refused.failure("\(fault); the override belongs to afloat drain \(member), which you can run first")
+    } catch is ExitCode {
+      throw ChangeStatus.unfinished.failure("\(member) is still a member, since its drain has not finished")
+    }
+  }
+
+  /// Voters that have once agreed on a list cannot shorten it without a majority.
+  private func recoverVotes(_ open: (_ stateDirectory: String) throws -> OfflineVoters) throws {
+    let local = try LocalNode(connection.client(), stateDirectory: nil)
+    guard try local.controlUnit("stop") else {
+      throw ChangeStatus.unfinished.failure("\(member) is removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
+    }
+    let recovered = Result { try Recovery.run(try open(local.stateDirectory), lost: [member], isPromised: true) { _ in nil } }
+    _ = try local.controlUnit("start")
+    if case .failure(let error) = recovered {
+      throw ChangeStatus.unfinished.failure("\(member) is removed, but its vote still counts: \(error)")
+    }
+  }
+}

@@ -1,0 +1,123 @@
+// Changes the files of the configuration's directory under an undo journal. The journal reaches the disk before each change, and
+// the agent undoes an open one before it starts. So a power cut leaves the old version or the new one, and loses no hand edit.
+
+internal import Primitives
+
+/// The directory, and the journal's file. Each write is atomic and durable.
+package protocol InstallerDisk {
+  /// The name of the configuration file.
+  var mainName: String { get }
+  func read(_ name: String) throws -> Bundle.File?
+  /// Nil removes the file. A missing directory gets its mode from `directoryModes`.
+  func write(_ file: Bundle.File?, to name: String, directoryModes: [String: UInt32]) throws
+  func readJournal() throws -> InstallJournal?
+  func writeJournal(_ journal: InstallJournal?) throws
+}
+
+package struct InstallJournal: Codable, Equatable, Sendable {
+  struct Change: Codable, Equatable, Sendable {
+    var name: String
+    var before: Bundle.File?
+    var after: Bundle.File?
+  }
+
+  /// The operator has edited the file in place. If its trial fails, a restart must not load it.
+  struct Edit: Codable, Equatable, Sendable {
+    /// The hash of the edited file.
+    var tried: UInt64
+    var running: Bundle.File
+    var keptAs: String
+  }
+
+  var format = 1
+  var changes: [Change] = []
+  var edit: Edit?
+}
+
+package struct Installer<Disk: InstallerDisk> {
+  private let disk: Disk
+
+  package init(_ disk: Disk) { self.disk = disk }
+
+  /// Writes the named files that are missing here, so that a check finds them. `undo` removes them again.
+  package func prepareCheck(_ bundle: Bundle) throws {
+    try write(try bundle.files.filter { try disk.read($0.key) == nil }, of: bundle)
+  }
+
+  /// Writes the named files. The configuration file itself is tried in memory.
+  package func prepareTrial(_ bundle: Bundle, _ version: Version, running: Bundle.File) throws {
+    if bundle.main.bytes != running.bytes, try disk.read(disk.mainName)?.bytes == bundle.main.bytes {
+      var journal = try disk.readJournal() ?? InstallJournal()
+      journal.edit = .init(
+        tried: StableHash.hash(bundle.main.bytes), running: running, keptAs: Self.undoneName(disk.mainName, version))
+      try disk.writeJournal(journal)
+    }
+    try write(bundle.files, of: bundle)
+  }
+
+  /// The name under which an undone edit of the configuration file is kept.
+  package static func undoneName(_ main: String, _ version: Version) -> String { "\(main).undone-\(version.id.prefix(8))" }
+
+  /// Writes all files. `finish` or `undo` follows.
+  package func install(_ bundle: Bundle, over installed: Bundle?) throws {
+    var files: [String: Bundle.File?] = bundle.files
+    for (name, file) in installed?.files ?? [:]
+    where bundle.files[name] == nil && bundle.owned.contains(where: { name == $0 || name.hasPrefix($0 + "/") }) {
+      if try disk.read(name)?.bytes == file.bytes { files.updateValue(nil, forKey: name) }
+    }
+    files[disk.mainName] = bundle.main
+    try write(files, of: bundle)
+  }
+
+  /// Keeps every replaced content that no version had, and closes the journal. Returns the names of the copies.
+  @discardableResult
+  package func finish(_ bundle: Bundle, _ version: Version, over installed: Bundle?) throws -> [String] {
+    var kept: [String] = []
+    for change in try disk.readJournal()?.changes ?? [] {
+      guard let before = change.before, before.bytes != change.after?.bytes else { continue }
+      let isMain = change.name == disk.mainName
+      if before.bytes == (isMain ? installed?.main : installed?.files[change.name])?.bytes { continue }
+      if isMain, StableHash.hash(before.bytes) == bundle.replaces { continue }
+      kept.append(try keep(before, as: "\(Bundle.editedDirectory)/\(version.serial)/\(change.name)"))
+    }
+    try disk.writeJournal(nil)
+    return kept
+  }
+
+  /// Restores the files of before. A file that somebody has edited meanwhile stays.
+  package func undo() throws {
+    guard let journal = try disk.readJournal() else { return }
+    for change in journal.changes.reversed() {
+      let present = try disk.read(change.name)
+      if present?.bytes == change.after?.bytes {
+        try disk.write(change.before, to: change.name, directoryModes: [:])
+      } else if let before = change.before, present?.bytes != before.bytes {
+        _ = try keep(before, as: "\(Bundle.editedDirectory)/undone/\(change.name)")
+      }
+    }
+    if let edit = journal.edit, let present = try disk.read(disk.mainName), StableHash.hash(present.bytes) == edit.tried {
+      try disk.write(present, to: edit.keptAs, directoryModes: [:])
+      try disk.write(edit.running, to: disk.mainName, directoryModes: [:])
+    }
+    try disk.writeJournal(nil)
+  }
+
+  private func keep(_ file: Bundle.File, as name: String) throws -> String {
+    let other = try disk.read(name)
+    let free = other == nil || other?.bytes == file.bytes ? name : "\(name).\(String(StableHash.hash(file.bytes), radix: 16))"
+    try disk.write(file, to: free, directoryModes: [Bundle.editedDirectory: 0o700])
+    return free
+  }
+
+  private func write(_ files: [String: Bundle.File?], of bundle: Bundle) throws {
+    let all = try files.sorted { $0.key < $1.key }.map { name, file in
+      InstallJournal.Change(name: name, before: try disk.read(name), after: file)
+    }
+    let changes = all.filter { $0.before != $0.after }
+    guard !changes.isEmpty else { return }
+    var journal = try disk.readJournal() ?? InstallJournal()
+    journal.changes += changes
+    try disk.writeJournal(journal)
+    for change in changes { try disk.write(change.after, to: change.name, directoryModes: bundle.directoryModes) }
+  }
+}

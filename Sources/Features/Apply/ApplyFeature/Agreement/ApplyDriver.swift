@@ -1,0 +1,203 @@
+// Drives this member's `ApplyNode`: it feeds it ticks and verified messages, and carries its effects out.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import ServiceLifecycle
+internal import Settings
+
+actor ApplyDriver: AgentPart, ClusterReading {
+  enum Message: Codable {
+    case apply(ApplyMessage)
+  }
+
+  enum Command: Codable, Sendable {
+    case bundlePiece(content: String, index: Int)
+  }
+
+  /// Further versions replace the oldest, which is then verified again.
+  private static let maximumVerifiedCount = 8
+
+  private(set) var node: ApplyNode
+  /// Nil while `cluster.apply` is off.
+  private var keys: Result<ApplyKeys, Refusal>?
+  private let place: ApplyPlace
+  private let worker: ApplyWorker
+  private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
+  private var proposer: CheckedContinuation<ApplyOutcome, Never>?
+  private var verified: [Version] = []
+  /// Members whose last message had a signature of another key.
+  private var strangers: Set<NodeName> = []
+  /// A job's result that waits for the disk.
+  private var unstored: ApplyJob.Result?
+  private var diskProblem: String?
+  /// The member does not vote without its record.
+  private let recordProblem: Refusal?
+
+  nonisolated var cluster: Cluster { place.cluster }
+
+  init(_ place: ApplyPlace) {
+    let (file, name) = (place.store.recordFile, place.plan.node)
+    let stored = Result { try file.read() }
+    self.place = place
+    worker = ApplyWorker(place)
+    node = ApplyNode(name: name, record: (try? stored.get())?.value ?? ApplyRecord())
+    recordProblem = if case .failure(let error) = stored { Refusal(.conflict, "cannot read \(file.path): \(error)") } else { nil }
+    if let damage = (try? stored.get())?.damage {
+      place.controls.record("warning", subject: name.text, cause: "\(file.path) was set aside, since \(damage)")
+    }
+  }
+
+  func usableKeys() throws -> ApplyKeys {
+    loadKeys()
+    guard let keys else {
+      throw Refusal(
+        .conflict, "cluster.apply is off on this member",
+        advice: "set cluster.apply: yes and add apply.key on each member, or copy the file and run afloat reload --all")
+    }
+    return try keys.get()
+  }
+
+  private func loadKeys() {
+    guard place.board.configuration.cluster?.apply == true else { return keys = nil }
+    keys = recordProblem.map { .failure($0) } ?? Result { () throws(Refusal) in try ApplyKeys(in: place.directory.root) }
+    guard let usable = try? keys?.get() else { return }
+    verified.removeAll { !usable.verifies($0) }
+    if !Files.exists("\(place.directory.root)/\(ApplyKeys.publicName)") {
+      try? place.directory.write(usable.publicFile, to: ApplyKeys.publicName, directoryModes: [:])
+    }
+  }
+
+  // MARK: Events
+
+  func propose(_ version: Version, _ terms: ApplyTerms) async -> ApplyOutcome {
+    guard proposer == nil else { return ApplyOutcome(refusal: "another apply is under way, from \(plan.node)") }
+    tick()
+    return await withCheckedContinuation { continuation in
+      proposer = continuation
+      if !handle(.propose(version, terms)) { proposer.take()?.resume(returning: ApplyOutcome(refusal: diskProblem ?? "")) }
+    }
+  }
+
+  func step(_ step: inout ClusterStep) {
+    if (try? keys?.get()) == nil { loadKeys() }
+    if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
+  }
+
+  func follow(_ plan: SupervisorPlan) { loadKeys() }
+
+  private func tick() {
+    if let result = unstored, handle(.done(result)) { unstored = nil }
+    let configuration = place.board.configuration
+    let isEdited = place.store.entries.last.map { $0.configuration != configuration.digest } ?? false
+    handle(
+      .tick(
+        .init(
+          voters: configuration.cluster?.voterNames ?? [], reachable: place.reachable,
+          isHolder: controls.view.elector?.vips.contains { $0.role == .holder } ?? false,
+          isEdited: isEdited && worker.restartReason == nil)))
+  }
+
+  func receive(_ event: PeerEvent) {
+    guard let keys = try? keys?.get() else { return }
+    if case (.bundlePiece(let content, let index), let reply)? = event.command(Command.self) {
+      return reply.send(after: { [place] in
+        guard let piece = place.store.piece(index, of: content) else { throw Refusal(.notFound, "there is no such bundle") }
+        return try ChannelAnswer(encoding: piece)
+      })
+    }
+    guard case .apply(let message)? = event.message(Message.self) else { return }
+    for version in message.versions where !verified.contains(version) {
+      guard keys.verifies(version) else {
+        strangers.insert(event.peer)
+        return
+      }
+      verified = (verified + [version]).suffix(Self.maximumVerifiedCount)
+    }
+    if !message.versions.isEmpty { strangers.remove(event.peer) }
+    handle(.message(message, from: event.peer))
+  }
+
+  /// False if the disk has refused the record, and the event has had no effect.
+  @discardableResult
+  private func handle(_ event: ApplyNode.Event) -> Bool {
+    var next = node
+    let effects = next.handle(event, now: Clock.monotonic)
+    if case .store(let record)? = effects.first, !worker.hasRetired {
+      do { try place.store.recordFile.write(record, makesDirectory: true) } catch {
+        diskProblem = "this member cannot take part in apply: \(error)"
+        return false
+      }
+      diskProblem = nil
+    }
+    node = next
+    for effect in effects {
+      switch effect {
+      case .store: break
+      case .send(let message, let peer): peers.send(Message.apply(message), to: peer)
+      case .start(let job): jobs.continuation.yield(job)
+      case .finish(let outcome): proposer.take()?.resume(returning: outcome)
+      }
+    }
+    return true
+  }
+
+  func run(_ agent: any RunningAgent) async {
+    for await job in jobs.stream.cancelOnGracefulShutdown() {
+      let result = await worker.perform(job, node.record, agent)
+      if !handle(.done(result)) { unstored = result }
+    }
+    keys = nil
+    var outcome = ApplyOutcome(refusal: "the agent is stopping; afloat config list shows the outcome after its start")
+    outcome.kind = .unknown
+    proposer.take()?.resume(returning: outcome)
+  }
+
+  // MARK: Reloads and the status
+
+  func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    guard node.isInTrial, !reload.isCheck, !worker.isLoading else { return nil }
+    throw Refusal(.unavailable, "afloat apply is trying a configuration on this member", advice: "try again when it has finished")
+  }
+
+  func contribute(to sources: inout APISources) {
+    let own = Condition.Subject.node(plan.node.text)
+    sources.warn(.restartNeeded, own, worker.restartReason)
+    guard let keys else { return }
+    if case .failure(let refusal) = keys { sources.warn(.applyUnavailable, own, refusal.description) }
+    sources.warn(.stateNotStored, .agent, diskProblem)
+    for peer in strangers.intersection(place.reachable).sorted() {
+      sources.warn(.applyUnavailable, .node(peer.text), "\(peer) has another apply key (copy apply.key from one member to all)")
+    }
+    if case let kept = place.directory.keptEdits, !kept.isEmpty {
+      sources.warn(
+        .editReplaced, own, "apply has replaced hand-edited files, and keeps them in \(kept.shortList) (merge or delete them)")
+    }
+    sources.conditions += node.conditions
+  }
+}
+
+extension ApplyNode {
+  fileprivate var conditions: [Condition] {
+    var problems = states.mapValues { (serial: $0.committed?.serial, reason: $0.failure) }
+    problems[name] = (record.committed?.serial, record.failure ?? lastingObstacle(now: Clock.monotonic))
+    var conditions = problems.sorted { $0.key < $1.key }.compactMap { member, problem in
+      problem.reason.map {
+        Condition(
+          .degraded, .versionNotInstalled, .node(member.text),
+          "\(member) does not run version \(problem.serial ?? 0) of the configuration: \($0)",
+          remedy: "fix the cause, and run afloat apply on another member")
+      }
+    }
+    if case let others = conflicting.map(\.text), !others.isEmpty {
+      conditions.append(
+        Condition(
+          .degraded, .versionConflict, .cluster, "\(name) and \(others.shortList) have committed different configurations",
+          remedy: "run afloat apply --force on the member whose file should win", nodes: others))
+    }
+    return conditions
+  }
+}

@@ -1,0 +1,208 @@
+// Carries out the agreement's jobs, one at a time: it fetches bundles, and checks, tries, reverts and installs them.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+internal import Synchronization
+
+actor ApplyWorker: ClusterReading {
+  private struct Flags {
+    var isLoading = false
+    var restartReason: String?
+    var hasRetired = false
+  }
+
+  /// The job may succeed later.
+  private struct Postponed: Error { let reason: String }
+
+  /// A member that has just started waits this long at most for its first checks, which a trial is compared with.
+  private static let startTime = TimeSpan.seconds(20)
+
+  private let place: ApplyPlace
+  private let flags = Mutex(Flags())
+  private let startedAt = Clock.monotonic
+  private var watch: TrialWatch?
+
+  init(_ place: ApplyPlace) { self.place = place }
+
+  nonisolated var cluster: Cluster { place.cluster }
+  /// The reload that is under way is this worker's own.
+  nonisolated var isLoading: Bool { flags.withLock { $0.isLoading } }
+  nonisolated var restartReason: String? { flags.withLock { $0.restartReason } }
+  nonisolated var hasRetired: Bool { flags.withLock { $0.hasRetired } }
+  private var installer: Installer<ConfigurationDirectory> { Installer(place.directory) }
+
+  func perform(_ job: ApplyJob, _ record: ApplyRecord, _ agent: any RunningAgent) async -> ApplyJob.Result {
+    do {
+      if watch == nil { try installer.undo() }
+      switch job {
+      case .fetch(let version):
+        _ = try await fetch(version)
+        return .done
+      case .check(let version, let terms):
+        defer { place.store.tidy(keeping: record) }
+        return .checked(try await check(try await fetch(version), version, terms, agent))
+      case .startTrial(let version, let isCommitted):
+        return try await startTrial(try await fetch(version), version, isCommitted: isCommitted, agent)
+      case .judge:
+        var judged = watch
+        defer { watch = judged }
+        return await judged?.judge(agent) ?? .done
+      case .revert: return try await revert(agent)
+      case .install(let version): return try await install(try await fetch(version), version, agent)
+      }
+    } catch {
+      // A running trial keeps its files until its revert.
+      if watch == nil { try? installer.undo() }
+      if let postponed = error as? Postponed { return .later(postponed.reason) }
+      let refusal = error as? Refusal
+      if job == .revert || refusal?.kind == .unavailable { return .later("\(error)") }
+      return .failed((refusal?.body.lines ?? [Sandbox.explained("\(error)")]).fittingFrame)
+    }
+  }
+
+  private func fetch(_ version: Version) async throws -> Bundle {
+    for peer in place.reachable.shuffled() where place.store.bundle(version.content) == nil {
+      var bytes: [UInt8] = []
+      for index in 0..<BundleStore.Piece.maximumCount {
+        let command = ApplyDriver.Command.bundlePiece(content: version.content, index: index)
+        guard let piece = await peers.request(command, of: peer, timeout: .seconds(3))?.decoded(as: BundleStore.Piece.self)
+        else { break }
+        bytes += piece.bytes
+        guard piece.isLast else { continue }
+        try place.store.put(bytes)
+        break
+      }
+    }
+    guard let bundle = place.store.bundle(version.content) else { throw Postponed(reason: "no reachable member has its files") }
+    guard bundle.format == 1 else { throw Refusal(.conflict, "its release is too old for these files (upgrade it)") }
+    if let problem = bundle.problem { throw Refusal(.conflict, problem) }
+    return bundle
+  }
+
+  private func load(_ file: FileContents, _ terms: ReloadTerms, _ agent: any RunningAgent) async throws -> ReloadOutcome {
+    flags.withLock { $0.isLoading = true }
+    defer { flags.withLock { $0.isLoading = false } }
+    return try await agent.configurations.load(file, terms)
+  }
+
+  private func accepted(_ agent: any RunningAgent) async throws -> FileContents {
+    guard let file = await agent.configurations.acceptedFile() else { throw Postponed(reason: "its agent is starting") }
+    return file
+  }
+
+  // MARK: Jobs
+
+  private func check(_ bundle: Bundle, _ version: Version, _ terms: ApplyTerms, _ agent: any RunningAgent) async throws
+    -> ApplyFindings
+  {
+    guard version.members.contains(plan.node) else { return ApplyFindings() }
+    var reload = ReloadTerms(.check, isForced: terms.isForced)
+    for (name, file) in bundle.files {
+      for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"] {
+        reload.files[path] = file.contents
+      }
+    }
+    _ = try place.directory.read(place.directory.mainName)
+    try installer.prepareCheck(bundle)
+    let outcome = try await load(bundle.main.contents, reload, agent)
+    try installer.undo()
+    guard case .needsRestart(let refusal) = outcome else {
+      let answer = try outcome.answer()
+      return ApplyFindings(changes: answer.changes.fittingFrame, warnings: answer.warnings.fittingFrame)
+    }
+    guard terms.allowsRestart else {
+      throw Refusal(.conflict, refusal.cause, advice: "a trial cannot test that; --watch 0 writes the file without one")
+    }
+    return ApplyFindings(warnings: [refusal.cause].fittingFrame)
+  }
+
+  private func startTrial(_ bundle: Bundle, _ version: Version, isCommitted: Bool, _ agent: any RunningAgent) async throws
+    -> ApplyJob.Result
+  {
+    let running = try await accepted(agent)
+    if isCommitted {
+      guard isUndoable(bundle, after: running) else { return try await install(bundle, version, agent) }
+      if Clock.monotonic < startedAt + Self.startTime, await TrialWatch.isStarting(agent) {
+        return .later("its health checks have not finished")
+      }
+    }
+    var next = await TrialWatch(place, changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
+    next.isCatchingUp = isCommitted
+    try installer.prepareTrial(bundle, version, running: Bundle.File(running))
+    let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)
+    if case .needsRestart(let refusal) = outcome {
+      guard isCommitted else { throw refusal }
+      return try await install(bundle, version, agent)
+    }
+    if case .late(let refusal) = outcome { next.problem = refusal.description }
+    watch = next
+    return .done
+  }
+
+  /// False if the member has missed a change of members, keys, quorum or services.
+  private func isUndoable(_ bundle: Bundle, after running: FileContents) -> Bool {
+    let path = place.directory.file
+    guard let before = try? Configuration.parse(running.bytes, file: path),
+      let after = try? Configuration.parse(bundle.main.bytes, file: path)
+    else { return true }
+    let keys = place.keys(of: after, in: bundle)
+    return ChangeScope(from: before, to: after, keysDiffer: keys != plan.cluster.keys).permanent.isEmpty
+  }
+
+  private func revert(_ agent: any RunningAgent) async throws -> ApplyJob.Result {
+    // The configuration goes back even if a file cannot.
+    let undone = Result { try installer.undo() }
+    let outcome = try await load(try await accepted(agent), ReloadTerms(.keep, by: "apply, which undoes its trial"), agent)
+    if case .needsRestart(let refusal) = outcome { throw refusal }
+    try undone.get()
+    if watch.take() != nil { controls.record("apply_undone", subject: plan.node.text, cause: "the previous configuration runs again") }
+    return .done
+  }
+
+  private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result {
+    guard version.members.contains(plan.node) else { return try await retire(version) }
+    // A member that leaves has to learn of the commit before this one hangs up on it.
+    if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
+    let installed = place.store.installed
+    try installer.install(bundle, over: installed)
+    let outcome = try await load(bundle.main.contents, ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)"), agent)
+    let entry = BundleStore.Entry(version: version, configuration: StableHash.hash(bundle.main.bytes))
+    var restart: String?
+    if case .needsRestart(let refusal) = outcome {
+      restart = "version \(version.serial) is written and not in effect: \(refusal)"
+    }
+    flags.withLock { $0.restartReason = restart }
+    // The version runs now, so an error of the disk only postpones the rest.
+    do {
+      let kept = try installer.finish(bundle, version, over: installed)
+      try place.store.note(entry)
+      let edits = kept.isEmpty ? "" : "; hand edits are kept as \(kept.shortList)"
+      controls.record("applied", subject: plan.node.text, cause: "version \(version.serial) of \(version.author)\(edits)")
+    } catch { throw Postponed(reason: "\(error)") }
+    watch = nil
+    return .installed
+  }
+
+  /// The cluster has removed this member. It discards the keys, and stops. Without a file, its unit does not start again.
+  private func retire(_ version: Version) async throws -> ApplyJob.Result {
+    let directory = place.directory
+    controls.record("member_removed", subject: plan.node.text, cause: "by \(version.author); this agent stops")
+    try await Task.sleep(for: .milliseconds(500))
+    if let main = try directory.read(directory.mainName) {
+      try directory.write(main, to: "\(directory.mainName).removed-\(version.serial)", directoryModes: [:])
+    }
+    let keys = place.keyNames(of: place.board.configuration).compactMap(\.self)
+    for name in [directory.mainName, Bundle.privateKeyName, ApplyKeys.publicName] + keys {
+      try directory.write(nil, to: name, directoryModes: [:])
+    }
+    flags.withLock { $0.hasRetired = true }
+    try? place.store.clear()
+    Host.stopSelf()
+    return .installed
+  }
+}

@@ -1,0 +1,66 @@
+// Judges a trial on one member, against the member's own state before it. Problems that were there before do not count.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+
+struct TrialWatch: Sendable {
+  private struct Key: Hashable {
+    let code: Condition.Code
+    let subject: Condition.Subject
+
+    init(_ condition: Condition) { (code, subject) = (condition.code, condition.subject) }
+  }
+
+  /// A new VIP has no holder for a moment, and a host may stall.
+  private static let gracePeriod = TimeSpan.seconds(2)
+  /// These degraded conditions mean that clients, or the members, have lost something.
+  private static let ofClients: Set<Condition.Code> = [.poolOnFallback, .processDown, .vipNoStandby]
+  private static let ofMembers: Set<Condition.Code> = [.memberDead, .memberRefused, .linkBroken]
+
+  /// The member tries a committed version alone, so another member's failure says nothing about that version.
+  var isCatchingUp = false
+  /// Fails the trial.
+  var problem: String?
+  private let place: ApplyPlace
+  private let changed: Set<String>
+  private let known: Set<Key>
+  private let hadPeers: Bool
+  private let errors: ErrorRate
+  private var firstSeen: [Key: Instant] = [:]
+
+  /// Takes a second on a node with clients. `changed` names the files that the trial replaces.
+  init(_ place: ApplyPlace, changed: [String], _ agent: any RunningAgent) async {
+    let first = ErrorRate.Count(try? await place.controls.figures())
+    if first.total > 0 { try? await Task.sleep(for: .seconds(1)) }
+    errors = ErrorRate(from: first, to: ErrorRate.Count(try? await place.controls.figures()))
+    known = Set(agent.status(of: await agent.sources()).conditions.map(Key.init))
+    (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
+  }
+
+  static func isStarting(_ agent: any RunningAgent) async -> Bool {
+    agent.status(of: await agent.sources()).conditions.contains { [.poolStarting, .processStarting].contains($0.code) }
+  }
+
+  mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
+    let sources = await agent.sources()
+    let (new, now) = (agent.status(of: sources).conditions.filter { !known.contains(Key($0)) }, Clock.monotonic)
+    var bad = new.filter {
+      $0.severity == .critical || Self.ofClients.contains($0.code) || !isCatchingUp && Self.ofMembers.contains($0.code)
+    }
+    let others = sources.view.elector?.members.filter { $0.name != sources.node } ?? []
+    if hadPeers, place.reachable.isEmpty || !others.isEmpty && others.allSatisfy({ $0.state == .dead }) {
+      bad.append(Condition(.critical, .agentUnreachable, .cluster, "it is cut off from the other members"))
+    }
+    firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
+    var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map(\.message)
+    // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
+    problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }.compactMap(\.fault)
+    problems += [problem, errors.jump(to: ErrorRate.Count(try? await place.controls.figures()))].compactMap(\.self)
+    guard problems.isEmpty else { return .failed(problems.fittingFrame) }
+    return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? .done
+  }
+}

@@ -1,0 +1,32 @@
+// One configuration for all members: `apply`, `reload --all`, and the joins, removals and key rotations that build on `apply`.
+
+package import APIModel
+package import AgentKit
+internal import Apply
+internal import Kernel
+
+package enum ApplyFeature: JoiningFeature {
+  /// A failure here must not keep the agent down. The worker undoes an open journal before its next job.
+  package static func repair(file: String, stateDirectory: String) {
+    let directory = ConfigurationDirectory(file: file, stateDirectory: stateDirectory)
+    guard directory.hasJournal, let lock = try? Files.lock(stateDirectory + "/afloat.lock") else { return }
+    try? Installer(directory).undo()
+    _ = consume lock
+  }
+
+  package static func prepare(_ start: inout PlannedStart) -> Builder {
+    { [path = start.path] context in
+      let joint = JointReload(path: path, context)
+      guard let cluster = context.cluster else { return [joint, ApplyRoutes(orders: nil, admission: nil)] }
+      let place = ApplyPlace(path: path, cluster: cluster, context)
+      let driver = ApplyDriver(place)
+      let orders = ApplyOrders(place, driver)
+      let admission = MemberAdmission(orders)
+      return [joint, driver, admission, ApplyRoutes(orders: orders, admission: admission)]
+    }
+  }
+
+  package static func join(_ order: JoinOrder) throws -> String? {
+    order.invitation.hasPrefix(JoinOrder.memberPrefix) ? try MemberJoin(order).run() : nil
+  }
+}

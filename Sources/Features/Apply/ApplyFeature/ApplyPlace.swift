@@ -1,0 +1,37 @@
+// Everything on this member that the parts of `apply` work with.
+
+internal import AgentKit
+internal import Apply
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct ApplyPlace: ClusterReading, Sendable {
+  let cluster: Cluster
+  let board: ConfigurationBoard
+  let directory: ConfigurationDirectory
+  let store: BundleStore
+
+  init(path: String, cluster: Cluster, _ context: FeatureContext) {
+    (self.cluster, board) = (cluster, context.board)
+    directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
+    store = BundleStore(stateDirectory: context.stateDirectory)
+  }
+
+  /// A dead member stays connected for some seconds, and its reports stop sooner.
+  var reachable: Set<NodeName> { peers.connected.intersection(freshReports.keys) }
+
+  /// In the order of `cluster.key`; nil for a key outside the directory.
+  func keyNames(of configuration: Configuration) -> [String?] {
+    (configuration.cluster?.keyFiles ?? []).map { directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file)) }
+  }
+
+  /// The cluster's keys once the bundle is installed.
+  func keys(of configuration: Configuration, in bundle: Bundle) -> [[UInt8]] {
+    (configuration.cluster?.keyFiles ?? []).compactMap { key in
+      let path = LoadedConfiguration.resolve(key.path, besides: directory.file)
+      let bytes = directory.name(of: path).flatMap { bundle.files[$0]?.bytes } ?? (try? Files.read(path, limit: 4_096))
+      return bytes.flatMap(ClusterKey.parse)
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// The key that signs versions. A configuration can name programs that run as root, so the cluster's key, which electors and
+// witnesses hold, is not enough to change it. A witness has only the public half.
+
+internal import AgentKit
+internal import Apply
+internal import Cryptography
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct ApplyKeys: Sendable {
+  static let publicName = "apply.pub"
+
+  let signing: SigningKey?
+  private let publicKey: [UInt8]
+
+  init(in directory: String) throws(Refusal) {
+    func read(_ name: String, forbidding mask: UInt32) throws(Refusal) -> [UInt8]? {
+      let path = "\(directory)/\(name)"
+      guard Files.exists(path) else { return nil }
+      guard let (bytes, mode) = try? Files.readWithMode(path, limit: 4_096), let key = ClusterKey.parse(bytes), mode & mask == 0
+      else { throw Refusal(.conflict, "\(path) is not a key with mode 0600", advice: "copy it from another member") }
+      return key
+    }
+    signing = try read(Bundle.privateKeyName, forbidding: 0o077).map(SigningKey.init)
+    guard let publicKey = try signing?.publicKey ?? read(Self.publicName, forbidding: 0o022) else {
+      throw Refusal(
+        .conflict, "cluster.apply needs \(directory)/\(Bundle.privateKeyName)",
+        advice: "make one with afloat keygen and copy it to each member with mode 0600; a witness needs only \(Self.publicName)")
+    }
+    self.publicKey = publicKey
+  }
+
+  var publicFile: Bundle.File { Bundle.File(bytes: Array((ClusterKey.line(publicKey) + "\n").utf8), mode: 0o644) }
+
+  func verifies(_ version: Version) -> Bool {
+    Hexadecimal.bytes(version.signature).map { SigningKey.verify($0, of: Array(version.signedText.utf8), publicKey: publicKey) }
+      ?? false
+  }
+}
+
+extension Bundle.File {
+  static func newKey() -> Self { Self(bytes: Array((ClusterKey.line(SecureRandom.bytes(32)) + "\n").utf8), mode: 0o600) }
+}

@@ -1,0 +1,72 @@
+// Gathers the files that a configuration names below its directory.
+
+internal import AgentKit
+internal import Apply
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct BundleCollector {
+  private(set) var bundle: Bundle
+  /// Named files that stay on this node.
+  private(set) var warnings: [String] = []
+  private let directory: ConfigurationDirectory
+  private var (entryCount, byteCount) = (0, 0)
+
+  init(main: Bundle.File, _ named: Configuration.NamedFiles, in directory: ConfigurationDirectory) throws {
+    bundle = Bundle(main: main)
+    self.directory = directory
+    for path in named.paths.sorted() {
+      guard let name = directory.name(of: path) else { continue }
+      guard Bundle.isValid(name: name) else {
+        throw Refusal(.invalid, "the configuration names \(path), which apply cannot send (rename or move it)")
+      }
+      try add(name)
+      if named.certificates.contains(path) { for key in keys(beside: name) { try add(key) } }
+    }
+  }
+
+  private mutating func add(_ name: String) throws {
+    guard name != directory.mainName, bundle.files[name] == nil else { return }
+    guard let path = directory.path(of: name) else {
+      return warnings.append("\(name) is a link out of \(directory.root), so each member needs its own")
+    }
+    entryCount += 1
+    guard entryCount <= 2 * Bundle.maximumFileCount, byteCount <= Bundle.maximumByteCount else {
+      throw Refusal(.invalid, Bundle.tooLarge)
+    }
+    guard let facts = try FolderFacts.look(path) else { return }
+    guard facts.isFolder else {
+      bundle.files[name] = try directory.read(name)
+      byteCount += bundle.files[name]?.bytes.count ?? 0
+      return try noteDirectories(above: name)
+    }
+    guard Bundle.isValid(name: name + "/x") else { throw Refusal(.invalid, "\(path) is nested too deeply for apply") }
+    if !bundle.owned.contains(where: { name.hasPrefix($0 + "/") }) { bundle.owned.append(name) }
+    // Editors and version control keep hidden entries of their own. A served directory needs .well-known.
+    for entry in try Files.names(in: path).sorted() where !entry.hasPrefix(".") || entry == ".well-known" {
+      try add("\(name)/\(entry)")
+    }
+  }
+
+  private mutating func noteDirectories(above name: String) throws {
+    let parts = name.split(separator: "/")
+    for above in (1..<parts.count).map({ parts.prefix($0).joined(separator: "/") }) where bundle.directoryModes[above] == nil {
+      bundle.directoryModes[above] = try FolderFacts.look("\(directory.root)/\(above)").map { $0.mode & 0o777 }
+    }
+  }
+
+  /// The files in which the balancer looks for the key of a certificate. Afloat's own keys have no PEM text.
+  private func keys(beside name: String) -> [String] {
+    let leaf = String(name.split(separator: "/").last ?? "")
+    let (above, stem) = (String(name.dropLast(leaf.count)), leaf.prefix { !".-_".contains($0) })
+    let places = above.hasSuffix("certs/") ? [above, above.dropLast("certs/".count) + "private/"] : [above]
+    return places.flatMap { place in
+      ((try? Files.names(in: "\(directory.root)/\(place)")) ?? []).sorted().filter { entry in
+        (entry.lowercased().hasSuffix(".key") || entry.hasSuffix("key.pem"))
+          && (entry.hasPrefix(stem) || ["privkey.pem", "key.pem", "private.key"].contains(entry))
+          && (try? directory.read(place + entry)).flatMap { ClusterKey.parse($0.bytes) } == nil
+      }.map { place + $0 }
+    }
+  }
+}

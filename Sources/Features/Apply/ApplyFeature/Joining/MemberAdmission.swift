@@ -1,0 +1,132 @@
+// Issues invitations for members, and admits the machines that show them, one at a time. Invitations live in this agent's memory.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import ServiceLifecycle
+internal import Settings
+internal import Synchronization
+
+final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
+  private struct Open {
+    let invitation: MemberInvitation
+    let until: Instant
+    let role: MemberConfiguration.Role
+    let by: String?
+    /// Only this machine may use the invitation again.
+    var usedBy: MemberConfiguration?
+  }
+
+  private static let lifetime = TimeSpan.seconds(600)
+  /// A further invitation ends the oldest, and a further waiting guest is closed.
+  private static let maximumCount = 64
+  private static let responseTime = TimeSpan.seconds(15)
+
+  private let orders: ApplyOrders
+  private let open = Mutex<[Open]>([])
+  private let guests = AsyncStream.makeStream(of: ChannelGuest.self, bufferingPolicy: .bufferingOldest(maximumCount))
+
+  init(_ orders: ApplyOrders) { self.orders = orders }
+
+  var cluster: Cluster { orders.cluster }
+
+  func invite(_ request: APIMemberInviteRequest) async throws -> APIInviteAnswer {
+    _ = try await orders.signingKeys()
+    let role: MemberConfiguration.Role = request.witness == true ? .witness : .voter
+    let one = Open(invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by)
+    open.withLock { $0 = ($0.filter { Clock.monotonic < $0.until } + [one]).suffix(Self.maximumCount) }
+    let ends = APITime(unixNanoseconds: Clock.unixNanoseconds + Self.lifetime.nanoseconds)
+    controls.record("member_invited", subject: role.rawValue, cause: "until \(ends), by \(request.by ?? "an operator")")
+    guard let link = plan.link else { preconditionFailure("a member has a channel") }
+    let isUsual = link.port == Endpoint.heartbeats(of: .v4).port
+    return APIInviteAnswer(
+      core: [isUsual ? "\(link.address)" : "\(Endpoint(address: link.address, port: link.port))"],
+      invitation: one.invitation.token, ends: ends, warnings: [])
+  }
+
+  // MARK: The channel's guests
+
+  func start(_ agent: any RunningAgent) { peers.link.admit(self) }
+  var areExpected: Bool { open.withLock { $0.contains { Clock.monotonic < $0.until } } }
+  func key(for identity: [UInt8]) -> [UInt8]? { find(identity)?.invitation.key }
+  func welcome(_ guest: ChannelGuest) { guests.continuation.yield(guest) }
+
+  private func find(_ identity: [UInt8]) -> Open? {
+    open.withLock { $0.first { Clock.monotonic < $0.until && $0.invitation.identity.utf8.elementsEqual(identity) } }
+  }
+
+  func run(_ agent: any RunningAgent) async {
+    try? await cancelWhenGracefulShutdown {
+      for await guest in self.guests.stream {
+        let line = JoinLine(guest.connection)
+        do { try await self.admit(line, guest.identity, agent) } catch {
+          let refusal = error as? Refusal
+          let lines = ["\(error)"] + (refusal?.body.lines ?? []).fittingFrame
+          try? line.send(.refused(message: lines.joined(separator: "\n  "), isFinal: refusal?.kind ?? .unavailable != .unavailable))
+        }
+        // The machine closes once it has everything.
+        _ = try? await self.next(line)
+      }
+    }
+  }
+
+  private func next(_ line: JoinLine) async throws -> JoinFrame {
+    let deadline = Clock.monotonic + Self.responseTime
+    while Clock.monotonic < deadline {
+      if let frame = try line.poll() { return frame }
+      try await Task.sleep(for: .milliseconds(JoinLine.pollInterval.milliseconds))
+    }
+    throw Refusal(.unavailable, "the joining machine does not respond")
+  }
+
+  // MARK: A join
+
+  private func admit(_ line: JoinLine, _ identity: [UInt8], _ agent: any RunningAgent) async throws {
+    guard case .hello(let name, let networks) = try await next(line), let one = find(identity) else {
+      throw Refusal(.conflict, "the invitation has expired", advice: "afloat invite --member makes a new one")
+    }
+    let paths = try paths(to: line.connection.address, networks)
+    let member = MemberConfiguration(name: name, addresses: paths.map(\.address), role: one.role)
+    if let first = one.usedBy, first != member {
+      throw Refusal(.conflict, "\(first.name) has used this invitation", advice: "afloat invite --member makes one for each machine")
+    }
+    let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
+    try line.send(.offer(binds: try orders.parse(draft.main.bytes).listeners.flatMap(\.bind)))
+    guard case .ready = try await next(line) else { throw Refusal(.conflict, "the joining machine has given up") }
+    open.withLock { all in
+      if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) { all[index].usedBy = member }
+    }
+    // The newcomer's elector must not start before the running members list it.
+    let answer = try await orders.submit(draft, agent)
+    guard [.applied, .unchanged].contains(answer.outcome), let version = orders.place.store.entries.last?.version else {
+      throw Refusal(.unavailable, answer.message, lines: answer.problems)
+    }
+    for index in 0..<BundleStore.Piece.maximumCount {
+      guard let piece = orders.place.store.piece(index, of: version.content) else { break }
+      try line.send(.piece(piece))
+      if piece.isLast { break }
+    }
+    let key = one.role == .witness ? nil : try Files.read("\(orders.place.directory.root)/\(Bundle.privateKeyName)", limit: 4_096)
+    try line.send(.welcome(version: version, applyKey: key.map { Bundle.File(bytes: $0, mode: 0o600) }))
+    controls.record("member_joined", subject: name.text, cause: "at \(member.address), invited by \(one.by ?? "an operator")")
+  }
+
+  /// The machine's interface and address on each network of the heartbeats.
+  private func paths(to source: IPAddress, _ networks: [String: [AddressPrefix]]) throws -> [(interface: String, address: IPAddress)] {
+    let all = networks.filter { NodeName.isValid($0.key) }.sorted { $0.key < $1.key }.flatMap { name, prefixes in prefixes.map { (name, $0) } }
+    let own = plan.cluster.members.first { $0.name == plan.node }?.addresses ?? []
+    return try own.enumerated().map { index, address in
+      guard let (name, prefix) = all.first(where: { index == 0 ? $0.1.address == source : $0.1.contains(address) }) else {
+        throw Refusal(
+          .conflict,
+          index == 0
+            ? "the join comes from \(source), which is not an address of the machine (members cannot be behind NAT)"
+            : "the machine has no address in the network of \(address), which carries heartbeats too")
+      }
+      return (name, prefix.address)
+    }
+  }
+}

@@ -1,0 +1,121 @@
+// The invited machine's side of `afloat join` for a member: it gets the keys and the files, and writes them.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct MemberJoin {
+  private static let connectTime = TimeSpan.seconds(5)
+  /// Covers the joins that come first, and the commit.
+  private static let responseTime = TimeSpan.seconds(120)
+
+  private let order: JoinOrder
+  private let directory: ConfigurationDirectory
+
+  init(_ order: JoinOrder) throws {
+    self.order = order
+    do throws(SystemError) {
+      try Files.makeDirectories(LoadedConfiguration.resolve(".", besides: order.configurationFile), mode: 0o755)
+      try Files.makeDirectories(order.stateDirectory, mode: 0o700)
+    } catch { throw StartFailure("\(error) (run as root)") }
+    directory = ConfigurationDirectory(file: order.configurationFile, stateDirectory: order.stateDirectory)
+    if let problem = Files.faultOfFolder(directory.root) { throw StartFailure("cannot write to \(directory.root): \(problem) (run as root)") }
+  }
+
+  /// Returns the name of the cluster. Errors describe themselves for the operator.
+  func run() throws -> String {
+    guard let invitation = MemberInvitation(token: order.invitation), let endpoint = order.core.first else {
+      throw StartFailure("the invitation is incomplete (copy the whole line that afloat invite --member prints)")
+    }
+    ApplyFeature.repair(file: order.configurationFile, stateDirectory: order.stateDirectory)
+    if let cluster = try joinedCluster() { return cluster }
+    Host.ignoreBrokenPipes()
+    let line = JoinLine(try connect(to: endpoint, invitation))
+    try line.send(.hello(name: order.name, networks: NetlinkConnection.ownNetworks()))
+    var bytes: [UInt8] = []
+    for _ in 0..<BundleStore.Piece.maximumCount + 2 {
+      switch try next(line) {
+      case .offer(let binds):
+        for bind in binds where bind.address.isUnspecified {
+          do { try ListeningSocket.checkIsFree(bind) } catch { throw StartFailure("cannot join: \(error.explained)") }
+        }
+        try line.send(.ready)
+      case .piece(let piece): bytes += piece.bytes
+      case .welcome(let version, let key): return try install(bytes, version, key)
+      case .refused(let message, let isFinal):
+        throw isFinal ? StartFailure("cannot join: \(message)") : JoinPostponed("cannot join: \(message)")
+      case .hello, .ready: break
+      }
+    }
+    throw StartFailure("cannot join: the member sends too much")
+  }
+
+  /// Nil for a machine without a file. The same join again changes nothing.
+  private func joinedCluster() throws -> String? {
+    guard !Files.exists("\(order.stateDirectory)/\(ZoneTerms.keyFile)") else {
+      throw StartFailure("this machine is a server of a zone (run afloat leave and systemctl stop afloat first)")
+    }
+    guard Files.exists(order.configurationFile) else { return nil }
+    guard let cluster = (try? ConfigurationFiles.load(order.configurationFile))?.configuration.cluster,
+      cluster.members.contains(where: { $0.name == order.name }),
+      cluster.members.contains(where: { $0.name != order.name && order.core.map(\.address).contains($0.address) })
+    else {
+      throw StartFailure("\(order.configurationFile) exists, and join never overwrites it (stop the agent, and move the file away)")
+    }
+    return cluster.name
+  }
+
+  private func connect(to endpoint: Endpoint, _ invitation: MemberInvitation) throws -> ChannelConnection {
+    let unreachable = "is the member up, and does the firewall let TCP to port \(endpoint.port) through?"
+    let connection: ChannelConnection
+    do {
+      let socket = try PeerSocket.connect(from: endpoint.address.family == .v4 ? .anyV4 : .anyV6, to: endpoint)
+      connection = ChannelConnection(token: 0, descriptor: socket, address: endpoint.address, peer: nil, isDialer: true, now: Clock.monotonic)
+    } catch { throw JoinPostponed("cannot join: \(error)") }
+    connection.session = try ChannelSession(try ChannelTLS(), descriptor: connection.raw, identity: invitation.identity, key: invitation.key)
+    while Clock.monotonic < connection.startedAt + Self.connectTime {
+      do {
+        if connection.phase != .connecting || PeerSocket.isDecided(connection.raw), try connection.advanceHandshake() { return connection }
+      } catch  where connection.phase == .connecting {
+        throw JoinPostponed("cannot join: \(error) (\(unreachable))")
+      } catch {
+        throw StartFailure(
+          "cannot join: \(endpoint.address) does not know this invitation (it lasts ten minutes, and only on the member that made it)")
+      }
+      Terminal.pause(JoinLine.pollInterval)
+    }
+    throw JoinPostponed("cannot join: \(endpoint) does not respond (\(unreachable))")
+  }
+
+  private func next(_ line: JoinLine) throws -> JoinFrame {
+    let deadline = Clock.monotonic + Self.responseTime
+    while Clock.monotonic < deadline {
+      do { if let frame = try line.poll() { return frame } } catch {
+        throw JoinPostponed("the join was interrupted: \(error) (run it again)")
+      }
+      Terminal.pause(JoinLine.pollInterval)
+    }
+    throw JoinPostponed("the member does not respond any more (run the join again)")
+  }
+
+  /// The configuration file counts only once the installer has finished, so an interrupted join can be repeated.
+  private func install(_ bytes: [UInt8], _ version: Version, _ key: Bundle.File?) throws -> String {
+    let store = BundleStore(stateDirectory: order.stateDirectory)
+    try store.clear()
+    try store.put(bytes)
+    guard var bundle = store.bundle(version.content), bundle.problem == nil else {
+      throw JoinPostponed("the files have arrived damaged (run the join again)")
+    }
+    let name = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster?.name ?? ""
+    try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))
+    try store.recordFile.write(ApplyRecord(installed: version))
+    bundle.files[Bundle.privateKeyName] = key
+    try Installer(directory).install(bundle, over: nil)
+    try Installer(directory).finish(bundle, version, over: nil)
+    return name
+  }
+}

@@ -1,0 +1,61 @@
+// `afloat config rollback --all`: earlier content becomes a new version, with today's members, keys and tokens.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Primitives
+internal import Settings
+
+extension ApplyOrders {
+  func rollBack(_ request: APIApplyRequest, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    let running = try await running(agent)
+    let own = try place.directory.read(place.directory.mainName) ?? Bundle.File(running)
+    let installed = place.store.installed
+    func draft(_ text: [UInt8], _ files: [String: Bundle.File]) throws -> Draft {
+      var main = own
+      main.bytes = try withPresentMembers(text, of: running.bytes)
+      var draft = try Draft(main: main, path: "the earlier configuration", request)
+      let named = try parse(main.bytes, shownAs: draft.path).namedFiles(in: main.bytes, file: place.directory.file)
+      let secrets = named.secrets.compactMap(place.directory.name)
+      let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(place.directory.name)
+      draft.files = files.filter { !(secrets + former).contains($0.key) }
+      return draft
+    }
+    let entries = place.store.entries.reversed()
+    if let number = request.number {
+      let text = try agent.configurations.acceptedFile(number: number).bytes
+      let entry = entries.first { $0.configuration == StableHash.hash(text) }
+      return try await submit(try draft(text, entry.flatMap { place.store.bundle($0.version.content)?.files } ?? [:]), agent)
+    }
+    let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map { ($0.main.bytes, $0.files) }
+    // The files from before the first version are only in this member's own history.
+    let texts = agent.configurations.acceptedNumbers().reversed().compactMap { try? agent.configurations.acceptedFile(number: $0) }
+    for (text, files) in Array(bundles) + texts.map({ ($0.bytes, [:]) }) {
+      let candidate = try draft(text, files)
+      if candidate.main.bytes != running.bytes || candidate.files.contains(where: { installed?.files[$0.key] != $0.value }) {
+        return try await submit(candidate, agent)
+      }
+    }
+    throw Refusal(.conflict, "there is no earlier configuration that differs in more than members and keys")
+  }
+
+  private func withPresentMembers(_ text: [UInt8], of running: [UInt8]) throws -> [UInt8] {
+    var editor = ConfigurationEditor(text)
+    let (present, wanted, old) = (ConfigurationEditor(running), try parse(running), try parse(text, shownAs: "the earlier configuration"))
+    func isAlike(_ one: Configuration?) -> (members: Bool, keys: Bool) {
+      (one?.cluster?.members == wanted.cluster?.members, one?.cluster?.keyFiles.map(\.path) == wanted.cluster?.keyFiles.map(\.path))
+    }
+    for (key, isSame) in [("members", isAlike(old).members), ("key", isAlike(old).keys)] where !isSame {
+      editor.replace(key, in: ["cluster"], by: present.value(of: key, in: ["cluster"]) ?? "")
+    }
+    // The join of the third voter has added the database, which is no content to go back from.
+    if !wanted.services.isEmpty { editor.activateWaitingLines() }
+    let parsed = try? Configuration.parse(editor.bytes, file: place.directory.file)
+    guard isAlike(parsed) == (true, true) else {
+      throw Refusal(
+        .conflict, "the earlier configuration does not fit today's members and keys",
+        advice: "print it with afloat config show, edit it, and run afloat apply FILE")
+    }
+    return editor.bytes
+  }
+}

@@ -1,0 +1,61 @@
+// The outcome of a run in words for the operator: what has changed, what it costs, and which members lack it.
+
+internal import APIModel
+internal import Apply
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct ApplyReport {
+  var answer: APIApplyAnswer
+  private let version: Version
+
+  init(_ outcome: ApplyOutcome, _ version: Version, committed: Version?) {
+    let names = version.members.filter { outcome.findings[$0] != nil }.map(\.text).sorted()
+    let (result, message): (APIApplyAnswer.Outcome, String) =
+      switch outcome.kind {
+      case .checked: (.checked, "the configuration is good on \(names.shortList)")
+      case .applied where outcome.problems.isEmpty: (.applied, "version \(version.serial) is applied on \(names.shortList)")
+      case .applied: (.unfinished, "version \(version.serial) is committed, but not every member has confirmed it")
+      case .refused: (.refused, "nothing was applied: \(outcome.summary)")
+      case .undone: (.undone, "the change was undone: \(outcome.summary)")
+      case .unknown: (.unfinished, outcome.summary)
+      }
+    self.version = version
+    answer = APIApplyAnswer(result, message, serial: committed?.serial ?? 0)
+    (answer.problems, answer.override) = (outcome.problems, outcome.override)
+    answer.changes = Self.merged(outcome.findings.mapValues(\.changes))
+    answer.warnings = Self.merged(outcome.findings.mapValues(\.warnings))
+    guard outcome.kind == .applied else { return }
+    answer.warnings += version.members.filter { outcome.findings[$0] == nil }.map {
+      "\($0) is unreachable, and gets this version when it connects"
+    }
+  }
+
+  /// A line that only some members have gets their names.
+  private static func merged(_ lines: [NodeName: [String]]) -> [String] {
+    var seen: Set<String> = []
+    return lines.sorted { $0.key < $1.key }.flatMap(\.value).filter { seen.insert($0).inserted }.map { line in
+      let members = lines.filter { $0.value.contains(line) }.keys.map(\.text).sorted()
+      return members.count == lines.count { !$0.value.isEmpty } && members.count > 1 || lines.count == 1 ? line : "\(members.shortList): \(line)"
+    }
+  }
+
+  mutating func addCosts(from before: Configuration, to after: Configuration, _ scope: ChangeScope) {
+    func ports(_ one: Configuration) -> Set<UInt16> { Set(one.listeners.flatMap(\.bind).map(\.port)) }
+    answer.warnings += ports(before).subtracting(ports(after)).sorted().map { "port \($0) closes" }
+    guard answer.outcome == .checked, !scope.permanent.isEmpty else { return }
+    answer.warnings.append("a change of \(scope.permanent.shortList) gets no trial, and is not undone automatically")
+  }
+
+  mutating func addFiles(from installed: Bundle?, to bundle: Bundle) {
+    let names = bundle.files.filter { $0.key != ApplyKeys.publicName && installed?.files[$0.key] != $0.value }.keys.sorted()
+    answer.changes += names.map { "file \($0) is sent" }.fittingFrame
+  }
+
+  mutating func addUndoneEdit(_ directory: ConfigurationDirectory) {
+    let path = "\(directory.root)/\(Installer<ConfigurationDirectory>.undoneName(directory.mainName, version))"
+    if Files.exists(path) { answer.warnings.append("\(directory.file) has its previous content again; your edit is kept as \(path)") }
+  }
+}

@@ -1,0 +1,44 @@
+// Ends a `drain --until-healthy` once its node has restarted and is healthy, by the rules of a rolling run.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Intents
+internal import Kernel
+internal import Primitives
+internal import ServiceLifecycle
+internal import Zone
+
+final class HealthyDrains: AgentPart, ClusterReading {
+  /// Every member watches. Each waits this much longer than the one before it in the order of names, so usually one acts.
+  private static let turn = TimeSpan.seconds(2)
+
+  private let core: ZoneCore
+  private let wakeUps = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+
+  init(core: ZoneCore) { self.core = core }
+
+  var cluster: Cluster { core.cluster }
+
+  private var waiting: [NodeName: DrainIntent] { core.drainView.all.filter { $0.value.untilHealthy == true && !$0.value.untilReboot } }
+
+  func step(_ step: inout ClusterStep) { if !waiting.isEmpty { wakeUps.continuation.yield() } }
+
+  func run(_ agent: any RunningAgent) async {
+    var seen: [NodeName: (drain: DrainIntent, rebootedAt: Instant, healthyAt: Instant?)] = [:]
+    for await _ in wakeUps.stream.cancelOnGracefulShutdown() {
+      let (waiting, now) = (waiting, Clock.monotonic)
+      seen = seen.filter { waiting[$0.key] == $0.value.drain }
+      for (name, drain) in waiting {
+        var one = seen[name] ?? (drain, now, nil)
+        let target = RollingTarget(name: name, serial: core.isServer(name) ? core.zone.register[name]?.serial : nil)
+        let sight = RollingCluster(core: core).sight(of: target)
+        one.healthyAt = sight.lack(after: one.rebootedAt) == nil ? one.healthyAt ?? now : nil
+        seen[name] = one
+        let wait = sight.settling + Self.turn * Int64(freshReports.keys.count { $0 < plan.node })
+        guard let healthyAt = one.healthyAt, now >= healthyAt + wait else { continue }
+        _ = try? await agent.drains.undrain(APIUndrainRequest(node: name.text, by: "drain --until-healthy"), from: plan.node)
+      }
+    }
+  }
+}
