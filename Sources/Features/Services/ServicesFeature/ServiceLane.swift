@@ -89,19 +89,21 @@ final class ServiceLane: @unchecked Sendable {
   private let shown: Mutex<ServiceView>
   private let handsOver: Atomic<Bool>
 
+  /// - Parameter previous: a stopped lane of this service. Its queues are reused, so its last hook ends before the first one here.
   init(
     _ name: String, me: NodeName, setup: ServiceSetup, hooks: any ServiceHooks, isPaused: Bool, isDraining: Bool,
-    directory: String, _ around: ServiceSurroundings, send: @escaping @Sendable (ServiceMessage, NodeName) -> Void
+    directory: String, after previous: ServiceLane?, _ around: ServiceSurroundings,
+    send: @escaping @Sendable (ServiceMessage, NodeName) -> Void
   ) throws {
     self.send = send
     self.name = name
     self.hooks = hooks
     self.around = around
-    queue = DispatchQueue(label: "service \(name)")
-    hookQueue = DispatchQueue(label: "hooks of \(name)")
+    queue = previous?.queue ?? DispatchQueue(label: "service \(name)")
+    hookQueue = previous?.hookQueue ?? DispatchQueue(label: "hooks of \(name)")
     store = try ServiceStore(directory: directory, service: name)
     watermarks = ServiceWatermarkStore(directory: directory, service: name)
-    resetQueue = DispatchQueue(label: "clients of \(name)")
+    resetQueue = previous?.resetQueue ?? DispatchQueue(label: "clients of \(name)")
     // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
     handsOver = Atomic(false)
     node = ServiceNode(me, setup, voter: store.stored, watermark: watermarks.read(), isPaused: isPaused)
@@ -122,6 +124,13 @@ final class ServiceLane: @unchecked Sendable {
       isStopped = true
       leader = nil
       ask(ServiceWish(service: name))
+    }
+  }
+
+  /// For a stopped lane whose service is configured again. Its lease is over, and other nodes wait only `endsWithin` for this one.
+  func interruptLastHook() {
+    queue.async { [self] in
+      if node.setup.stopsWithLease, node.copy.running != Hook.demote { running?.interrupt() }
     }
   }
 
@@ -284,7 +293,7 @@ final class ServiceLane: @unchecked Sendable {
         noteStart(hook, result)
         noteFindings(hook, context, result)
         let report = hook == .check ? believed(result.report, after: Clock.monotonic - began) : result.report
-        if let report { watchLeader(report) }
+        if let report, !isStopped { watchLeader(report) }
         tell(.hookEnded(hook, result.outcome, report))
       }
     }

@@ -29,6 +29,11 @@ package final class ServicesKeeper: Sendable {
     }
   }
 
+  /// A running hook keeps its lane alive.
+  private struct RemovedLane: Sendable {
+    weak var lane: ServiceLane?
+  }
+
   private struct State {
     var settings: Settings
     /// Of this node as a voter; nil until the voters have agreed.
@@ -37,6 +42,8 @@ package final class ServicesKeeper: Sendable {
     var folders: [NodeName: UInt64] = [:]
     var transfers: [String: RecordTransfer] = [:]
     var lanes: [String: ServiceLane] = [:]
+    /// The lanes of services that a reload has removed. An entry is dropped once its lane is freed.
+    var removed: [String: RemovedLane] = [:]
     /// By which the lanes' hooks were made.
     var made: [String: ServiceConfiguration] = [:]
     var madeFor: [MemberConfiguration] = []
@@ -200,7 +207,9 @@ package final class ServicesKeeper: Sendable {
     for (name, lane) in state.lanes where !settings.services.contains(where: { $0.name == name }) {
       lane.stop()
       state.lanes[name] = nil
+      state.removed[name] = RemovedLane(lane: lane)
     }
+    state.removed = state.removed.filter { $0.value.lane != nil }
     state.faults = [:]
     for service in settings.services {
       var setup = Self.setup(of: service, settings.members, Self.lists(state))
@@ -213,9 +222,12 @@ package final class ServicesKeeper: Sendable {
         }
         setup.secret = Self.drawSecret()
         state.made[service.name] = service
+        let previous = state.removed[service.name]?.lane
+        previous?.interruptLastHook()
         let lane = try ServiceLane(
           service.name, me: settings.node, setup: setup, hooks: makeHooks(service, settings.members),
-          isPaused: state.paused.contains(service.name), isDraining: state.isDraining, directory: directory, around,
+          isPaused: state.paused.contains(service.name), isDraining: state.isDraining, directory: directory,
+          after: previous, around,
           send: { [weak self, name = service.name] in self?.send($0, of: name, to: $1) })
         state.lanes[service.name] = lane
         lane.start()

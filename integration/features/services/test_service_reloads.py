@@ -1,0 +1,77 @@
+"""Reloads and stops that arrive while a hook runs never leave a service running on two nodes."""
+
+import os
+import time
+
+import pytest
+
+from lab import wait_until
+
+# The file NODE.HOOK.slow makes the next such hook wait for the file `go`, for 20 s at most.
+PROGRAM = """#!/bin/sh
+mark={folder}/$AFLOAT_NODE
+if test -e $mark.$1.slow; then
+  mv $mark.$1.slow {folder}/began
+  for _ in $(seq 200); do test -e {folder}/go || sleep 0.1; done
+  touch {folder}/ended
+fi
+case $1 in
+  promote) touch $mark ;;
+  demote) rm -f $mark ;;
+  check) ! test -e $mark.broken && ( [ "$AFLOAT_ROLE" = follower ] || test -e $mark ) ;;
+esac
+"""
+
+
+@pytest.fixture
+def cluster(stage, tmp_path):
+    program = tmp_path / "job"
+    program.write_text(PROGRAM.format(folder=tmp_path))
+    program.chmod(0o755)
+    run = ", ".join(f"{hook}: {program}" for hook in ("check", "promote", "demote"))
+    service = f"  job: {{run: {{{run}, every: 200ms, timeout: 30s, demote_timeout: 10s}}, ports: [5672]}}"
+    made = stage.cluster(heartbeat="100ms", extra=["services:", service])
+    wait_until(lambda: leader(made) and len(successors(leader(made))) == 2, 20, "a leader with two standbys")
+    yield made
+    (tmp_path / "go").touch()
+    # The lab removes the gate of ports only if the file has services.
+    for agent in made.agents:
+        agent.write(made.configuration())
+
+
+def service(agent):
+    return next(iter(agent.query("services") or []), {})
+
+
+def leader(cluster):
+    names = {service(agent).get("leader") for agent in cluster.agents}
+    return cluster[names.pop()] if len(names) == 1 and None not in names else None
+
+
+def successors(agent):
+    return [one["name"] for one in service(agent).get("members", []) if one["role"] == "standby" and one.get("fit")]
+
+
+def running(cluster, folder):
+    return [agent for agent in cluster.agents if (folder / agent.name).exists()]
+
+
+def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(cluster, tmp_path):
+    first = leader(cluster)
+    second = cluster[successors(first)[0]]
+    (tmp_path / f"{second.name}.promote.slow").touch()
+    first.host.start(
+        os.path.join(first.programs, "afloat"), "move", "job", second.name, log="move.log",
+        env=dict(os.environ, AFLOAT_SOCKET=first.socket))
+    wait_until((tmp_path / "began").exists, 10, "the promotion")
+    for text in (cluster.configuration(extra=[]), cluster.configuration()):
+        for agent in cluster.agents:
+            agent.write(text)
+        done = second.afloat("reload", "--all")
+        assert done.returncode == 0, done.stdout + done.stderr
+    wait_until(lambda: leader(cluster), 20, "a leader")
+    (tmp_path / "go").touch()
+    # A hook that still ran would end within 0.1 s.
+    time.sleep(1)
+    assert not (tmp_path / "ended").exists()
+    assert running(cluster, tmp_path) == [leader(cluster)]
