@@ -1,6 +1,7 @@
 """Reloads and stops that arrive while a hook runs never leave a service running on two nodes."""
 
 import os
+import signal
 import time
 
 import pytest
@@ -75,3 +76,24 @@ def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(clus
     time.sleep(1)
     assert not (tmp_path / "ended").exists()
     assert running(cluster, tmp_path) == [leader(cluster)]
+
+
+@pytest.mark.parametrize("has_successor", [True, False])
+def test_a_stop_refuses_reloads_and_waits_for_the_demotion(cluster, tmp_path, has_successor):
+    first = leader(cluster)
+    if not has_successor:
+        for name in successors(first):
+            (tmp_path / f"{name}.broken").touch()
+        wait_until(lambda: not successors(first), 10, "unhealthy standbys")
+    (tmp_path / f"{first.name}.demote.slow").touch()
+    first.process.send_signal(signal.SIGTERM)
+    wait_until((tmp_path / "began").exists, 10, "the demotion")
+    first.write(cluster.configuration(extra=[]))
+    done = first.afloat("reload")
+    assert done.returncode != 0 and "the agent is stopping" in done.stderr, done
+    # An agent that does not wait ends well within this time.
+    time.sleep(2)
+    assert first.running()
+    (tmp_path / "go").touch()
+    assert first.process.wait(20) == 0
+    assert first not in running(cluster, tmp_path)

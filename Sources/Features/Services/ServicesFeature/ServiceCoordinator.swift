@@ -64,6 +64,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   }
 
   func prepare(_ reload: inout Reload) throws -> PreparedReload? {
+    guard !services.isStopping else { throw Refusal(.unavailable, "the agent is stopping") }
     let unreachable = controls.view.elector?.members.filter { $0.state == .dead }.map(\.name) ?? []
     if !reload.isForced,
       let outage = RenamedServices.refusal(from: reload.before, to: reload.configuration, unreachable: unreachable)

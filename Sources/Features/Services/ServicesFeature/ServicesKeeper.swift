@@ -52,6 +52,7 @@ package final class ServicesKeeper: Sendable {
     var paused: Set<String> = []
     var isDraining = false
     var isRunning = false
+    var isStopping = false
   }
 
   /// How long a stopping agent waits for other nodes to take its services.
@@ -95,8 +96,13 @@ package final class ServicesKeeper: Sendable {
     for lane in lanes { lane.stop() }
   }
 
+  /// True from the start of `handOver`.
+  var isStopping: Bool { state.withLock { $0.isStopping } }
+
   package func take(_ settings: Settings) {
     state.withLock { state in
+      // A reload that was accepted just before the stop must not remove a lane that the stop waits for.
+      guard !state.isStopping else { return }
       state.settings = settings
       settle(&state)
     }
@@ -291,7 +297,10 @@ package final class ServicesKeeper: Sendable {
     }
     for lane in lanes { lane.leaseIs(0) }
     let deadline = Clock.monotonic + Self.patienceAtStop
-    while Clock.monotonic < deadline, lanes.contains(where: { $0.view.role == .leader }) {
+    // The role is unknown while `demote` runs, and the service manager would kill that hook with the agent.
+    while Clock.monotonic < deadline,
+      lanes.map(\.view).contains(where: { $0.role == .leader || $0.hook == Hook.demote.words })
+    {
       try? await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
     }
   }
@@ -325,6 +334,7 @@ package final class ServicesKeeper: Sendable {
   /// Gives every service to another node, where one can have it. For a stop of the agent.
   /// Returns whether nothing runs on here that clients must not reach: a leader, or a copy.
   package func handOver() async -> Bool {
+    state.withLock { $0.isStopping = true }
     setDraining(true)
     let began = Clock.monotonic
     while Clock.monotonic < began + Self.patienceAtStop {
