@@ -39,7 +39,7 @@ struct Assembly {
 
     member = context.cluster.map { [context] in
       ClusterParts(
-        $0, features: parts, directory: context.stateDirectory, events: context.events,
+        $0, features: parts + [BalancerWatch($0)], directory: context.stateDirectory, events: context.events,
         isFallback: { context.board.isFallback })
     }
     parts = try member?.parts ?? [StandaloneOverrides(controls: supervisor, directory: directories.state)] + parts
