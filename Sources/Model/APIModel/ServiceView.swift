@@ -20,6 +20,17 @@ package struct ServiceView: Codable, Equatable, Sendable {
     case witness
   }
 
+  /// The result of this node's probes of the leader's ports.
+  package struct LeaderPorts: Codable, Equatable, Sendable {
+    package var leader: NodeName
+    /// They accept or refuse connections.
+    package var responding: [UInt16] = []
+    /// They have accepted connections before, and no longer respond.
+    package var closed: [UInt16] = []
+
+    package init(leader: NodeName) { self.leader = leader }
+  }
+
   package var name: String
   package var phase: Phase
   package var role: Role
@@ -65,6 +76,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   /// Counts the `restart` and `reinit` commands that have ended here, and has the error of the last one.
   package var commandsDone: Int?
   package var commandError: String?
+  package var leaderPorts: LeaderPorts?
 
   package init(
     name: String, phase: Phase = .following, role: Role = .none, term: String? = nil, leader: NodeName? = nil,

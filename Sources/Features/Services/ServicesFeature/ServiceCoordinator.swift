@@ -26,6 +26,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   let cluster: Cluster
   let services: ServicesKeeper
   private let seen = Mutex(Seen())
+  private let probes = LeaderProbes()
 
   init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
     let (controls, peers) = (cluster.controls, cluster.peers)
@@ -42,7 +43,12 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let plan = plan
     if plan.services.isEmpty { return ServiceViews() }
     var byNode = freshReports.compactMapValues(\.services)
-    byNode[plan.node] = services.views
+    let probed = probes.results
+    byNode[plan.node] = services.views.map { view -> ServiceView in
+      var view = view
+      view.leaderPorts = probed[view.name]
+      return view
+    }
     let now = Clock.monotonic
     return ServiceViews(byNode, leaderless: seen.withLock { $0.leaderlessSince }.mapValues { now - $0 })
   }
@@ -96,6 +102,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let views = views
     leaveIfClosed(views, step.now)
     noteLeaders(views, step.now)
+    probeLeaders(views, step.now)
     let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
     let unheard = members.filter { $0.alive && voting.contains($0.name) && views.byNode[$0.name] == nil }.map(\.name)
     step.report.services = (views.byNode[plan.node] ?? []).map { view in
@@ -127,6 +134,26 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       else { continue }
       controls.resetClients(of: name, outgoing: true)
     }
+  }
+
+  /// PostgreSQL is left out: the checks of its replicas probe the leader.
+  private func probeLeaders(_ views: ServiceViews, _ now: Instant) {
+    let plan = plan
+    let kept = controls.view.keptVIPs
+    var targets: [LeaderProbes.Target] = []
+    for service in plan.services where service.kind != .postgresql && !service.ports.isEmpty {
+      guard let leader = views.leader(of: service.name), leader != plan.node,
+        let member = plan.cluster.members.first(where: { $0.name == leader })
+      else { continue }
+      // A VIP whose connections this node keeps would lead back here.
+      if let name = service.vip, kept.contains(name) { continue }
+      let vip = plan.cluster.vips.first { $0.name == service.vip }
+      targets.append(
+        LeaderProbes.Target(
+          service: service.name, ports: service.ports, leader: leader, address: member.address,
+          vip: vip?.addresses.first?.address))
+    }
+    probes.probeIfDue(targets, now: now)
   }
 
   /// A leader whose firewall has closed its port passes its own checks, and serves no new client. It hands over.

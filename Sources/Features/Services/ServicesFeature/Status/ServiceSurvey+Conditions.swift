@@ -38,6 +38,13 @@ extension ServiceSurvey {
         .critical, .servicePortClosed, "service \(name): no replica reaches the port of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
+    let closed: [String] = serviceViews.closedPorts(of: name).map { String($0) }
+    if !closed.isEmpty {
+      add(
+        .critical, .servicePortClosed,
+        "service \(name): no member reaches TCP port \(closed.shortList) of the leader \(leader)",
+        remedy: "check its firewall", nodes: [leader.text])
+    }
     if service.paused {
       add(
         .degraded, .servicePaused, "service \(name) is paused: no node takes over if the leader fails",

@@ -108,6 +108,13 @@ package struct ServiceViews: Equatable, Sendable {
       ? reached : []
   }
 
+  /// The leader's ports that a member finds closed, and that respond to no member.
+  func closedPorts(of service: String) -> [UInt16] {
+    guard let leader = leader(of: service) else { return [] }
+    let results = byNode.keys.compactMap { self[$0, service]?.leaderPorts }.filter { $0.leader == leader }
+    return Set(results.flatMap(\.closed)).subtracting(results.flatMap(\.responding)).sorted()
+  }
+
   /// The newest term that any node knows.
   func term(of service: String) -> Term? {
     byNode.values.compactMap { views in

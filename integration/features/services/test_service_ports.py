@@ -1,0 +1,44 @@
+"""Members notice a firewall that closes a port of a service on its leader."""
+
+import re
+import sys
+
+import pytest
+
+from lab import wait_until
+
+LISTEN = "import signal, socket; server = socket.create_server(('', 5672)); signal.pause()"
+# Port 5672 accepts. 5673 never responds, like a UDP port behind a firewall. 5674 refuses, like that of a service that is starting.
+FIREWALL = """table inet wall {
+  chain in { type filter hook input priority 0; tcp dport 5673 drop; }
+  chain out { type filter hook output priority 0; tcp sport 5672 tcp flags & syn == syn counter; }
+}
+"""
+
+
+def leader(cluster):
+    names = {next(iter(agent.query("services") or []), {}).get("leader") for agent in cluster.agents}
+    return cluster[names.pop()] if len(names) == 1 and None not in names else None
+
+
+def closed(agent):
+    conditions = agent.query("status")["conditions"]
+    return [(one["severity"], one["message"]) for one in conditions if one["code"] == "service_port_closed"]
+
+
+@pytest.mark.parametrize("vip", [", vip: web", ""], ids=["at the VIP", "at the member"])
+def test_a_port_that_the_leaders_firewall_closes_is_critical_on_every_node(stage, vip):
+    run = "check: /bin/true, promote: /bin/true, demote: /bin/true, every: 200ms, demote_timeout: 1s"
+    cluster = stage.cluster(heartbeat="100ms", extra=["services:", f"  job: {{run: {{{run}}}, ports: [5672, 5673, 5674]{vip}}}"])
+    first = wait_until(lambda: leader(cluster), 20, "a leader")
+    first.host.run("nft", "-f", "-", input=FIREWALL)
+    first.host.start(sys.executable, "-c", LISTEN)
+    wait_until(
+        lambda: re.search(r"packets [1-9]", first.host.run("nft", "list chain inet wall out").stdout), 15, "an accepted probe")
+    assert not any(closed(one) for one in cluster.agents)
+
+    first.host.run("nft", "add rule inet wall in tcp dport 5672 drop")
+    expected = [("critical", f"service job: no member reaches TCP port 5672 of the leader {first.name}")]
+    wait_until(lambda: all(closed(one) == expected for one in cluster.agents), 25, "the condition on every node", every=0.2)
+    first.host.run("nft", "delete table inet wall")
+    wait_until(lambda: not any(closed(one) for one in cluster.agents), 15, "the end of the condition", every=0.2)
