@@ -49,7 +49,11 @@ final class SiteKeeper: AgentPart {
 
   var current: Setup? { setup.withLock { $0 } }
 
-  func start(_ agent: any RunningAgent) { take(first.withLock { $0.take() }) }
+  func start(_ agent: any RunningAgent) {
+    if let damage = tenures.damage { events.record("warning", subject: "sites", cause: damage, level: .warning) }
+    take(first.withLock { $0.take() })
+  }
+
   func stop() { take(nil) }
   func hear(_ notice: ChildNotice) { if case .proofWanted = notice { hurry.signal() } }
 

@@ -4,6 +4,7 @@ internal import AgentKit
 internal import Dispatch
 internal import FoundationEssentials
 internal import Kernel
+internal import Primitives
 internal import Sites
 internal import Synchronization
 
@@ -14,7 +15,13 @@ final class TenureStore: Sendable {
     var names: [String: Tenure]
   }
 
+  /// The first write replaces a damaged file within moments, too soon for an operator to see a warning.
+  private static let damageLifetime = TimeSpan.seconds(600)
+
   let stored: [String: Tenure]
+  /// The warning about a file that was damaged at the start.
+  let damage: String?
+  private let readAt = Clock.monotonic
   private let file: StateFile<File>
   private let disk = DispatchQueue(label: "sites-file")
   private let state: Mutex<(wanted: [String: Tenure], error: String?)>
@@ -25,10 +32,14 @@ final class TenureStore: Sendable {
     stored = read?.value?.names ?? [:]
     let fault =
       read?.damage == nil ? nil : "\(file.path) is damaged, so this site has forgotten where its names were active"
+    damage = fault
     state = Mutex((stored, fault))
   }
 
-  var warning: String? { state.withLock { $0.error } }
+  var warning: String? {
+    if let error = state.withLock({ $0.error }) { return error }
+    return Clock.monotonic - readAt < Self.damageLifetime ? damage : nil
+  }
 
   func keep(_ names: [String: Tenure]) {
     guard state.withLock({ exchange(&$0.wanted, with: names) }) != names else { return }
