@@ -1,6 +1,6 @@
 // The parts of a configuration that concern the servers of a zone, and the order to join one.
 
-internal import Primitives
+package import Primitives
 
 package enum ZoneTerms {
   /// The core listens for servers here, unless `cluster.zone_port` names another port.

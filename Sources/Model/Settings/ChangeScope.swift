@@ -2,7 +2,7 @@
 // keys, quorum and services, so those are permanent.
 
 internal import Control
-internal import Primitives
+package import Primitives
 
 package struct ChangeScope: Equatable, Sendable {
   /// The topics of the permanent changes.

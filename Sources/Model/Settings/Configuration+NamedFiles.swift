@@ -1,5 +1,6 @@
 // The files that a configuration names, for `afloat apply`.
 
+internal import Alerts
 internal import Control
 
 extension Configuration {

@@ -160,7 +160,7 @@ extension YAMLValue {
   fileprivate var items: [YAMLValue] { if case .sequence(let items) = content { items } else { [] } }
 
   /// A value that is no map has no pairs and takes none; its reader reports it.
-  fileprivate var pairs: [YAMLPair] {
+  var pairs: [YAMLPair] {
     get { if case .mapping(let pairs) = content { pairs } else { [] } }
     set { if isMap { content = .mapping(newValue) } }
   }

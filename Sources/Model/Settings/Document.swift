@@ -16,9 +16,6 @@ struct YAMLValue {
   var position: Position
   var content: Content
 
-  /// Empty unless it is a map.
-  var pairs: [YAMLPair] { if case .mapping(let pairs) = content { pairs } else { [] } }
-
   /// For messages: "a list".
   var kind: String {
     switch content {

@@ -5,7 +5,7 @@ internal import AgentKit
 internal import Cryptography
 internal import Glibc
 internal import Kernel
-package import Settings
+internal import Settings
 
 /// Holds the run folder for this process.
 package final class Directories: Sendable {

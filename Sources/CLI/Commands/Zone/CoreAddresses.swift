@@ -1,6 +1,6 @@
 // The first argument of `afloat join`: addresses or names of core members, separated by commas, each with or without a port.
 
-package import Control
+internal import Control
 internal import Kernel
 package import Primitives
 

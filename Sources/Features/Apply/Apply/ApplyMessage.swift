@@ -1,6 +1,6 @@
 // The messages of the agreement. Each states a whole situation and is repeated, so a lost or doubled one does no harm.
 
-package import Primitives
+internal import Primitives
 
 package enum ApplyMessage: Codable, Equatable, Sendable {
   case state(ApplyState)

@@ -24,7 +24,7 @@ package struct ErrorRate: Sendable {
     fileprivate func since(_ earlier: Self) -> (errors: UInt64, share: Double) {
       var (total, errors): (UInt64, UInt64) = (0, 0)
       for (name, now) in listeners {
-        let before = earlier.listeners[name].flatMap { $0.total <= now.total && $0.errors <= now.errors ? $0 : nil } ?? (0, 0)
+        let before = earlier.listeners[name].flatMap { $0.total <= now.total && $0.errors <= now.errors ? $0 : nil } ?? (total: 0, errors: 0)
         (total, errors) = (total + now.total - before.total, errors + now.errors - before.errors)
       }
       return (errors, Double(errors) / Double(max(1, total, errors)))

@@ -23,7 +23,8 @@ struct ApplyKeys: Sendable {
       return key
     }
     signing = try read(Bundle.privateKeyName, forbidding: 0o077).map(SigningKey.init)
-    guard let publicKey = try signing?.publicKey ?? read(Self.publicName, forbidding: 0o022) else {
+    let found = if let signing { Optional(signing.publicKey) } else { try read(Self.publicName, forbidding: 0o022) }
+    guard let publicKey = found else {
       throw Refusal(
         .conflict, "cluster.apply needs \(directory)/\(Bundle.privateKeyName)",
         advice: "make one with afloat keygen and copy it to each member with mode 0600; a witness needs only \(Self.publicName)")

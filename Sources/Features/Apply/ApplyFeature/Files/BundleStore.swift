@@ -7,6 +7,7 @@ internal import Cryptography
 internal import FoundationEssentials
 internal import Kernel
 internal import Primitives
+internal import Settings
 internal import Synchronization
 
 final class BundleStore: Sendable {

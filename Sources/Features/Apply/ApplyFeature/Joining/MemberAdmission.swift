@@ -59,7 +59,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   }
 
   func run(_ agent: any RunningAgent) async {
-    try? await cancelWhenGracefulShutdown {
+    await cancelWhenGracefulShutdown {
       for await guest in self.guests.stream {
         let line = JoinLine(guest.connection)
         do { try await self.admit(line, guest.identity, agent) } catch {

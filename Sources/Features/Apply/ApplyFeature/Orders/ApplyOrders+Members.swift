@@ -4,6 +4,8 @@ internal import APIModel
 internal import AgentKit
 internal import Apply
 internal import Control
+internal import Cryptography
+internal import Intents
 internal import Kernel
 internal import Primitives
 internal import Settings

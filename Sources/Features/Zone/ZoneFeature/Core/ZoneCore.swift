@@ -5,6 +5,7 @@ internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Settings
 internal import Synchronization
 internal import Zone
 

@@ -28,7 +28,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
     guard (1_000...Self.longestInvitation.milliseconds).contains(valid) else {
       throw Refusal(.invalid, "an invitation must be valid for between 1 second and 1 year")
     }
-    let replaced = try request.replace.map { try core.servers([$0])[0] }
+    let replaced = try request.replace.map { try self.core.servers([$0])[0] }
     let labels = try Self.checked(request.labels.isEmpty ? replaced?.labels.value ?? [] : request.labels)
     var part = RegisterPart()
     // A round is a time, so a member that has missed a revocation still revokes above it.
