@@ -120,7 +120,8 @@ install: build  ## install under PREFIX (= /usr/local), below DESTDIR if that is
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/libexec/afloat $(DESTDIR)$(PREFIX)/share/doc/afloat
 	install -m 755 $(RELEASE)/afloat $(DESTDIR)$(PREFIX)/bin/afloat
 	install -m 755 $(RELEASE)/afloat-elector $(RELEASE)/afloat-balancer $(DESTDIR)$(PREFIX)/libexec/afloat/
-	install -m 644 README.md LICENSE CHANGELOG.md docs/*.md $(DESTDIR)$(PREFIX)/share/doc/afloat/
+	install -m 644 README.md LICENSE CHANGELOG.md $(DESTDIR)$(PREFIX)/share/doc/afloat/
+	for file in $$(find docs -type f); do install -D -m 644 $$file $(DESTDIR)$(PREFIX)/share/doc/afloat/$$file || exit; done
 
 uninstall:  ## remove what `make install` with the same PREFIX and DESTDIR has installed
 	rm -f $(DESTDIR)$(PREFIX)/bin/afloat

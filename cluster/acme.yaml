@@ -1,4 +1,4 @@
-# HTTPS with certificates that renew themselves. One node orders, and every node gets the result. See docs/ACME.md.
+# HTTPS with certificates that renew themselves. One node orders, and every node gets the result. See docs/guides/https.md.
 
 cluster:
   name: zone-a

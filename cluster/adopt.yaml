@@ -1,4 +1,5 @@
-# Two nodes on which keepalived and HAProxy still run. The agents only watch until `afloat adopt keepalived`; see docs/ADOPT.md.
+# Two nodes on which keepalived and HAProxy still run. The agents only watch until `afloat adopt keepalived`.
+# See docs/guides/adopt.md.
 
 cluster:
   name: zone-a

@@ -1,4 +1,4 @@
-# The API, the dashboard and /metrics on every node's own address. See docs/API.md.
+# The API, the dashboard and /metrics on every node's own address. See docs/reference/api.md.
 
 cluster:
   name: zone-a

@@ -1,4 +1,5 @@
-# Applications with habits of their own: a session cookie, a mail dialogue, a range of ports. docs/POOLS.md explains each key.
+# Applications with habits of their own: a session cookie, a mail dialogue, a range of ports.
+# docs/reference/pools.md explains each key.
 log:
   access: {to: "syslog://192.0.2.9:514"}
 listeners:

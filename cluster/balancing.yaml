@@ -1,5 +1,5 @@
-# Who gets a request: every algorithm, every affinity, what is kept from servers and what from clients. docs/BALANCING.md says
-# how each works. Values that are defaults say so.
+# Who gets a request: every algorithm, every affinity, what is kept from servers and what from clients.
+# docs/reference/balancing.md and the pages beside it say how each works. Values that are defaults say so.
 
 listeners:
   shop:

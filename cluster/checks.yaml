@@ -30,7 +30,7 @@ pools:
   database:
     servers: {d1: 192.0.2.41:5432, d2: 192.0.2.42:5432}
     check:
-      script: /usr/local/bin/is-primary    # exit status 0: it works; its first line of output is shown. See docs/POOLS.md
+      script: /usr/local/bin/is-primary    # exit status 0: it works; its first line of output is shown. See docs/reference/pools.md
       every: 5s
       timeout: 2s
       fall: 2

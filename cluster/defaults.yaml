@@ -1,4 +1,4 @@
-# Settings that all listeners and pools share, written once. docs/CONFIGURATION.md has the rules.
+# Settings that all listeners and pools share, written once. docs/reference/configuration.md has the rules.
 
 defaults:
   listeners:

@@ -1,4 +1,4 @@
-# gRPC and a web application behind one port. See docs/HTTP2.md.
+# gRPC and a web application behind one port. See docs/reference/http2.md.
 
 listeners:
   web:

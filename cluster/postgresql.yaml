@@ -1,4 +1,4 @@
-# PostgreSQL with one leader: two databases and a witness, which votes and has no data. See docs/POSTGRESQL.md.
+# PostgreSQL with one leader: two databases and a witness, which votes and has no data. See docs/guides/postgresql.md.
 
 cluster:
   name: zone-a

@@ -1,5 +1,5 @@
 # A VIP that never has two holders, also in a partition: two servers and a witness, which votes and holds nothing. See
-# docs/QUORUM.md.
+# docs/reference/quorum.md.
 
 cluster:
   name: zone-a

@@ -1,5 +1,5 @@
 # A VIP that follows what its node can do: the balancer serves, enough servers are up, the uplink works, a program runs. A
-# node on which something is missing gives the VIP to one that has everything; docs/VIPS.md says how each is judged.
+# node on which something is missing gives the VIP to one that has everything; docs/reference/vips.md says how each is judged.
 
 cluster:
   name: zone-a

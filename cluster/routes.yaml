@@ -47,4 +47,4 @@ pools:
   pictures: {servers: {i1: "192.0.2.51:8080"}}
 
 log:
-  access: {to: stdout, format: combined}    # a line for each request when it is over; docs/LOGS.md
+  access: {to: stdout, format: combined}    # a line for each request when it is over; docs/reference/logs.md

@@ -1,4 +1,4 @@
-# Two lone servers at two places. Both run this file, and only `dns.site` differs. docs/SITES.md has the steps.
+# Two lone servers at two places. Both run this file, and only `dns.site` differs. docs/guides/sites.md has the steps.
 
 sites:
   berlin: 203.0.113.10

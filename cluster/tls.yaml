@@ -1,5 +1,6 @@
 # TLS with certificates from files: towards clients, towards servers, and passed through by name.
-# Every node needs the files. The agent watches them, so a renewal needs no reload. See docs/CERTIFICATES.md and docs/TLS.md.
+# Every node needs the files. The agent watches them, so a renewal needs no reload.
+# See docs/reference/certificates.md and docs/reference/tls.md.
 
 cluster:
   name: zone-a

@@ -1,4 +1,5 @@
-# Units of systemd that run on one node at a time: an NFS server with its VIP, and a scheduler without one. See docs/SERVICES.md.
+# Units of systemd that run on one node at a time: an NFS server with its VIP, and a scheduler without one.
+# See docs/guides/services.md.
 # Storage that several nodes can write to needs a reservation of its own. Afloat starts the units, so nothing else may at boot:
 # systemctl disable nfs-server scheduler, and noauto for the file system in /etc/fstab.
 

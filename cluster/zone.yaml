@@ -1,4 +1,4 @@
-# A whole zone: three core members have this file, and up to 1,000 servers join without one (docs/ZONE.md).
+# A whole zone: three core members have this file, and up to 1,000 servers join without one (docs/guides/servers.md).
 # `afloat invite --label app` on a core member prints the line to paste on each server.
 
 cluster:

@@ -86,11 +86,13 @@ def test_make_targets_exist():
 
 
 def test_the_readme_lists_every_page():
-    assert [path.name for path in ROOT.glob("docs/*.md") if f"(docs/{path.name})" not in PAGES["README.md"]] == []
+    pages = [page for page in PAGES if page.startswith("docs/") and not page.startswith("docs/internals/decisions/")]
+    assert len(pages) > 40
+    assert [page for page in pages if f"({page})" not in PAGES["README.md"]] == []
 
 
 def test_the_program_has_the_messages_that_troubleshooting_quotes():
     source = "".join(path.read_text() for path in ROOT.glob("Sources/**/*.swift"))
-    messages = re.findall(r"(?m)^\| `(.+?)`", PAGES["docs/TROUBLESHOOTING.md"])
+    messages = re.findall(r"(?m)^\| `(.+?)`", PAGES["docs/guides/troubleshooting.md"])
     assert messages
     assert [message for message in messages if message not in source] == []

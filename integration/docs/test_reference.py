@@ -1,4 +1,4 @@
-"""docs/CONFIGURATION.md against the parser: its keys, ranges, choices and defaults.
+"""docs/reference/configuration.md against the parser: its keys, ranges, choices and defaults.
 
 The parser shows its own tables in its errors ("known here: …", "from 1 to 100"), so the tests plant a wrong value under each key.
 A default is right if a running agent sees no change when the file spells it out.
@@ -26,7 +26,7 @@ MISPLACED = {"listeners.NAME.bind": {"tls"}}
 def read_rows():
     """Maps each whole key to its default and its values."""
     rows = {}
-    text = (ROOT / "docs/CONFIGURATION.md").read_text()
+    text = (ROOT / "docs/reference/configuration.md").read_text()
     for prefix, table in re.findall(r"^\| key(?: under `(.+?)`)? \|.*\n.*\n((?:\|.*\n)+)", text, re.MULTILINE):
         for line in table.splitlines():
             key, meaning, default, values, page = (cell.strip() for cell in line.strip("|").split("|"))
