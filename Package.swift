@@ -1,5 +1,5 @@
 // swift-tools-version: 6.3
-// The modules of Afloat, layer by layer. docs/ARCHITECTURE.md says what each owns; TidyTests checks the arrows.
+// The modules of Afloat, layer by layer. docs/internals/architecture.md says what each owns; TidyTests checks the arrows.
 import PackageDescription
 
 let swift: [SwiftSetting] = [

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Draws what bench_failover.py or bench_http.py wrote with --json as an SVG of bars: medians, with the spread as a line.
 
-    plot.py failover FIGURES.json docs/failover.svg
-    plot.py http FIGURES.json docs/http.svg
+    plot.py failover FIGURES.json docs/figures/failover.svg
+    plot.py http FIGURES.json http.svg
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""The major upgrade of docs/POSTGRESQL_UPGRADES.md, from 15 to 17, with the commands as the page has them."""
+"""The major upgrade of docs/guides/postgresql-upgrade.md, from 15 to 17, with the commands as the page has them."""
 
 import re
 import time
@@ -15,7 +15,7 @@ from support.postgresql.database_versions import NO_MICROMAMBA, has_micromamba
 
 pytestmark = pytest.mark.skipif(not has_micromamba(), reason=NO_MICROMAMBA)
 
-PAGE = ROOT / "docs/POSTGRESQL_UPGRADES.md"
+PAGE = ROOT / "docs/guides/postgresql-upgrade.md"
 # The machines have the programs already. Debian's package would also create and start this cluster.
 APT = 'apt() { [ "$*" = "install postgresql-17" ] && pg_createcluster --start 17 main -- --no-sync; }\n'
 DATA = """

@@ -1,4 +1,4 @@
-"""The commands of docs/POSTGRESQL_BACKUPS.md, run as the page has them. The comment that opens a block says where it runs."""
+"""The commands of docs/guides/postgresql-backup.md, run as the page has them. The comment that opens a block says where it runs."""
 
 import re
 from pathlib import Path
@@ -9,7 +9,7 @@ from support import ROOT
 from support.postgresql.database_afloat import Afloat
 from support.postgresql.database_archive import REPOSITORY, Archive, pgbackrest
 
-PAGE = ROOT / "docs/POSTGRESQL_BACKUPS.md"
+PAGE = ROOT / "docs/guides/postgresql-backup.md"
 
 
 class WithPgBackRest(Afloat):

@@ -50,7 +50,7 @@ def test_the_table_names_nothing_that_is_gone():
     ("integration/election/heartbeats/test_datagrams.py", ["heartbeats"]),
     ("integration/proxy/balancer/test_balancer_tcp.py", ["balancer"]),
     ("integration/support/proxy/balancer_harness.py", ["balancer", "pools"]),
-    ("docs/TLS.md", ["docs"]),
+    ("docs/reference/tls.md", ["docs"]),
     ("notes.txt", []),
 ])
 def test_a_file_leads_to_its_areas(path, expected):

@@ -33,7 +33,8 @@ struct Advice {
     "Servers see the node's address. X-Forwarded-For or proxy_protocol tells them the client's."
   /// An unknown word may carry a service, so it needs a decision.
   private static let unknown = Advice(
-    .incomplete, "", "The import knows no equivalent. Remove it if nothing needs it; CONFIGURATION.md lists every key.")
+    .incomplete, "",
+    "The import knows no equivalent. Remove it if nothing needs it; docs/reference/configuration.md lists every key.")
 
   private static let haproxy = [
     Advice(

@@ -1,5 +1,5 @@
 // The heartbeat datagram: a fixed header, parts of type-length-value, a tag over everything before it. Numbers are in
-// network byte order. docs/PROTOCOL.md explains the fields; WireTests holds golden bytes.
+// network byte order. docs/internals/election-protocol.md explains the fields; WireTests holds golden bytes.
 //
 //      0                   1                   2                   3
 //      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1

@@ -1,4 +1,4 @@
-// Requests and answers of `afloat rolling`. docs/ROLLING.md describes them for users.
+// Requests and answers of `afloat rolling`. docs/guides/rolling.md describes them for users.
 
 /// POST /v1/rolling, answered by `APIRolling`. It has either a label or nodes, and either `reboot` or a command.
 package struct APIRollingRequest: Codable, Equatable, Sendable, OperatorOrder {

@@ -1,4 +1,5 @@
-// The codes of conditions. They are a contract: a code may be added, and never renamed. docs/CONDITIONS.md has a row for each.
+// The codes of conditions. They are a contract: a code may be added, and never renamed.
+// docs/reference/conditions.md has a row for each.
 
 extension Condition {
   /// The cases stand in topics, in the order in which `status` lists them.

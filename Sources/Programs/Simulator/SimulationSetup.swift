@@ -124,7 +124,7 @@ package struct SimulationTotals: Hashable, Sendable {
 
 /// An invariant that did not hold.
 package struct Violation: Hashable, Sendable, CustomStringConvertible {
-  /// "V3" to "V6" as in docs/PROTOCOL.md, and the simulator's own.
+  /// "V3" to "V6" as in docs/internals/election-protocol.md, and the simulator's own.
   package var invariant: String
   package var seed: UInt64
   package var atNanoseconds: Int64

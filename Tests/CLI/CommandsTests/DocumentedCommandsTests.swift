@@ -9,7 +9,7 @@ import Testing
   private static let root = "/" + #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
 
   @Test("the parser accepts the command lines of all pages") func commandsParse() throws {
-    let pages = try FileManager.default.contentsOfDirectory(atPath: Self.root + "/docs").filter { $0.hasSuffix(".md") }
+    let pages = try FileManager.default.subpathsOfDirectory(atPath: Self.root + "/docs").filter { $0.hasSuffix(".md") }
     var count = 0
     for page in ["README.md", "CONTRIBUTING.md"] + pages.map({ "docs/" + $0 }) {
       for (code, isInline) in snippets(try String(contentsOfFile: "\(Self.root)/\(page)", encoding: .utf8)) {

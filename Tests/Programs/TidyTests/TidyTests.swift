@@ -1,5 +1,5 @@
 // The house rules that a compiler does not check: which room may import which, what must not be in lean and pure rooms,
-// how long a file may be, and that each one says at its top what it is for. The rules are those of docs/ARCHITECTURE.md.
+// how long a file may be, and that each one says at its top what it is for. The rules are those of docs/internals/architecture.md.
 
 import Foundation
 import Testing
@@ -114,7 +114,7 @@ import Testing
   @Test("every room is in the plan") func everyRoomIsPlanned() {
     let rooms = Set(Repository.sources.map(\.room))
     #expect(rooms.count > 15, "the sources were not found")
-    #expect(rooms.subtracting(Self.plan.keys) == [], "rooms that docs/ARCHITECTURE.md and this plan do not know")
+    #expect(rooms.subtracting(Self.plan.keys) == [], "rooms that docs/internals/architecture.md and this plan do not know")
   }
 
   @Test("imports follow the arrows of the plan", arguments: Repository.sources)

@@ -1,4 +1,4 @@
-"""Debian's Prometheus scrapes a cluster by the configuration in docs/API.md, and evaluates the shipped rules and panels."""
+"""Debian's Prometheus scrapes a cluster by the configuration in docs/guides/monitoring.md, and evaluates the shipped rules and panels."""
 
 import json
 import re
@@ -27,7 +27,7 @@ def test_every_rule_is_valid_and_fires_when_it_should():
 
 
 def test_prometheus_has_data_for_every_panel_and_rule(cluster, tmp_path):
-    text = re.search(r"```yaml prometheus\n(.*?)```", (ROOT / "docs/API.md").read_text(), re.DOTALL)[1]
+    text = re.search(r"```yaml prometheus\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
     text = text.replace("/usr/share/afloat/monitoring", str(MONITORING)).replace("/etc/prometheus/afloat-ca.pem", cluster.authority)
     text = text.replace("/etc/prometheus/afloat.token", f"{cluster['n1'].directory}/api.token")
     (tmp_path / "prometheus.yml").write_text(text + "global: {scrape_interval: 1s, evaluation_interval: 1s}\n")

@@ -1,4 +1,4 @@
-"""`afloat import` as an operator meets it: files, scripts, exit statuses, and the steps of docs/MIGRATING.md."""
+"""`afloat import` as an operator meets it: files, scripts, exit statuses, and the steps of docs/guides/migrate.md."""
 
 import json
 import os
@@ -17,7 +17,7 @@ MEMBERS = ["--member", "n1=192.0.2.11", "--member", "n2=192.0.2.12"]
 
 def test_the_page_shows_the_real_result(afloat):
     done = afloat("import", HAPROXY, KEEPALIVED, *MEMBERS)
-    shown = (ROOT / "docs/MIGRATING.md").read_text().split("```yaml\n")[1].split("```")[0]
+    shown = (ROOT / "docs/guides/migrate.md").read_text().split("```yaml\n")[1].split("```")[0]
     assert done.returncode == 0 and shown in done.stdout
     assert "haproxy.cfg:16: compression algo gzip" in done.stderr
 

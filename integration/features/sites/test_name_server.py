@@ -1,4 +1,4 @@
-"""The name server on the wire: the tests of RFC 8906, section 8, and the table in docs/SITES.md."""
+"""The name server on the wire: the tests of RFC 8906, section 8, and the table in docs/reference/sites.md."""
 
 import contextlib
 import random

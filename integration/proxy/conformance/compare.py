@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The table of requests through Afloat and through Debian's HAProxy, side by side, with what each forwards held against the
-panel. Prints a table in Markdown; the figures of docs/CONFORMANCE.md come from it.
+panel. Prints a table in Markdown; the figures of docs/internals/conformance.md come from it.
 
     make run ARGS="proxy/conformance/compare.py [--cases]"    # --cases: every case that the two take differently
 """

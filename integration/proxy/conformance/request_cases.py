@@ -2,7 +2,7 @@
 
 A case is *served*: every message in it reaches the server as the table says, and the connection stays in step; or it is
 *refused*: one answer with the status, the connection is closed, and nothing of it reaches the server as a whole message.
-The rules are those of RFC 9110 and RFC 9112 in the strict reading; where they leave a choice, docs/CONFORMANCE.md says
+The rules are those of RFC 9110 and RFC 9112 in the strict reading; where they leave a choice, docs/internals/conformance.md says
 what was chosen. The families are named after what the attack, or the oddity, lives on.
 """
 

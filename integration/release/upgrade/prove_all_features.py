@@ -133,7 +133,7 @@ def packages_of(options: argparse.Namespace, directory: Path) -> dict[str, Path]
 
 
 def prove(cluster: AllFeatures, packages: dict[str, Path]) -> list[str]:
-    """Returns the broken promises. The members are never older than their servers, as docs/ZONE.md asks."""
+    """Returns the broken promises. The members are never older than their servers, as docs/guides/upgrade.md asks."""
     cluster.start()
     cluster.store_overrides()
     rollout = Rollout(cluster, packages)

@@ -112,7 +112,7 @@ class Operator:
         return ""
 
     def join(self, _: Machine, __: Random) -> str:
-        """As OPERATIONS.md describes it. The machine has no data and no state, also if it was a member before."""
+        """As docs/guides/members.md describes it. The machine has no data and no state, also if it was a member before."""
         system = self.system
         new = system.spares.pop().boot()
         new.run("find", "/var/lib/afloat", DATA, "-mindepth", "1", "-delete")

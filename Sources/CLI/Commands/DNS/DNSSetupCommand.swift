@@ -59,7 +59,7 @@ struct DNSSetupCommand: ParsableCommand {
       throw refusal("\(config): \(Words.count(error.problems.count + error.omitted, "error"))", lines: error.lines)
     }
     guard let dns = configuration.dns else {
-      throw refusal("\(config) has no dns section (add sites: and dns:, as SITES.md shows)", lines: nil)
+      throw refusal("\(config) has no dns section (add sites: and dns:, as docs/guides/sites.md shows)", lines: nil)
     }
     return (dns, configuration.listeners)
   }

@@ -1,5 +1,5 @@
 // Drives this node through the phases of an adoption, and exchanges reports with the other members.
-// It exists only where the file says `cluster.adopt`. The reasons for its steps are in docs/decisions/0021.
+// It exists only where the file says `cluster.adopt`. The reasons for its steps are in docs/internals/decisions/0021.
 
 internal import APIModel
 internal import AgentKit

@@ -1,4 +1,4 @@
-// The times of alerts. docs/ALERTS.md states them for operators.
+// The times of alerts. docs/reference/alerts.md states them for operators.
 
 package import Primitives
 

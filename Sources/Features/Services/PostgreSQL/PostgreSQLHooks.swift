@@ -1,5 +1,5 @@
 // The program `afloat-postgresql`: one hook per run, or with `serve` one for each line of its input.
-// docs/POSTGRESQL.md says what each does and how it ends.
+// docs/reference/postgresql.md says what each does and how it ends.
 
 internal import Control
 internal import FoundationEssentials

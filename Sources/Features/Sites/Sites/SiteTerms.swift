@@ -1,4 +1,4 @@
-// The part of the configuration that the link between sites goes by. docs/SITE_PROTOCOL.md specifies the protocol.
+// The part of the configuration that the link between sites goes by. docs/internals/site-protocol.md specifies the protocol.
 
 package import Primitives
 

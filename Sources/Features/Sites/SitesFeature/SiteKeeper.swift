@@ -75,7 +75,7 @@ final class SiteKeeper: AgentPart {
     table.get(Endpoints.dns) { _ in
       if let shown = self.shown { return shown }
       guard self.board.configuration.dns != nil else {
-        throw Refusal(.notFound, "the configuration has no sites and dns (see SITES.md)")
+        throw Refusal(.notFound, "the configuration has no sites and dns (see docs/guides/sites.md)")
       }
       throw Refusal(.unavailable, "the link to the other sites does not run (see afloat status)")
     }

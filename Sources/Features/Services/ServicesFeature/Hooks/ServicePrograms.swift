@@ -1,4 +1,5 @@
-// Hooks that are programs: Afloat's own for PostgreSQL, and those of operators (`run:`). docs/SERVICE_HOOKS.md is their contract.
+// Hooks that are programs: Afloat's own for PostgreSQL, and those of operators (`run:`).
+// docs/reference/service-hooks.md is their contract.
 
 package import Control
 internal import FoundationEssentials
