@@ -283,9 +283,14 @@ let targets: [[Target]] = [
     "Features/Apply",
     [
       module("Apply", ["Primitives"]),
-      module("ApplyFeature", ["Apply"]),
-      tests("ApplyTests", ["Apply"]),
-      tests("ApplyFeatureTests", ["ApplyFeature"]),
+      module(
+        "ApplyFeature",
+        [
+          "APIModel", "AgentKit", "Apply", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Settings",
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
+      tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
+      tests("ApplyFeatureTests", ["APIModel", "AgentKit", "ApplyFeature", "Control", "Primitives"]),
     ]),
   layer(
     "CLI",

@@ -25,7 +25,8 @@ package struct SigningKey: Sendable {
     }
     var (signature, count) = ([UInt8](repeating: 0, count: 64), 64)
     let isSigned =
-      EVP_DigestSignInit(context, nil, nil, nil, key) == 1 && EVP_DigestSign(context, &signature, &count, bytes, bytes.count) == 1
+      EVP_DigestSignInit(context, nil, nil, nil, key) == 1
+      && EVP_DigestSign(context, &signature, &count, bytes, bytes.count) == 1
     precondition(isSigned, "a valid key signs")
     return signature
   }

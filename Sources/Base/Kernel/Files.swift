@@ -27,7 +27,9 @@ package enum Files {
   }
 
   /// Puts `bytes` in the place of `path`: temporary file, fsync, rename, fsync of the directory. On the disk on return.
-  package static func replace(_ path: String, with bytes: [UInt8], mode: UInt32 = 0o600, temporary: String? = nil) throws(SystemError) {
+  package static func replace(_ path: String, with bytes: [UInt8], mode: UInt32 = 0o600, temporary: String? = nil)
+    throws(SystemError)
+  {
     let temporary = temporary ?? path + ".new"
     do {
       let file = FileDescriptor(

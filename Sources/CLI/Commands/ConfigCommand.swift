@@ -24,7 +24,10 @@ struct ConfigCommand: ParsableCommand {
       let hasVersions = entries.contains { $0.serial != nil }
       var table =
         hasVersions
-        ? Table([("NUMBER", .right), ("ACCEPTED", .left), ("VERSION", .right), ("AUTHOR", .left), ("APPLIED", .left), ("", .left)])
+        ? Table([
+          ("NUMBER", .right), ("ACCEPTED", .left), ("VERSION", .right), ("AUTHOR", .left), ("APPLIED", .left),
+          ("", .left),
+        ])
         : Table([("NUMBER", .right), ("ACCEPTED", .left), ("", .left)])
       for entry in entries {
         let (number, accepted) = (Cell("\(entry.number)"), Cell(entry.accepted.description))
@@ -34,7 +37,8 @@ struct ConfigCommand: ParsableCommand {
           continue
         }
         table.add(
-          number, accepted, Cell(entry.serial?.description ?? "-"), Cell(entry.author ?? "-"), Cell(entry.applied?.description ?? "-"), mark)
+          number, accepted, Cell(entry.serial?.description ?? "-"), Cell(entry.author ?? "-"),
+          Cell(entry.applied?.description ?? "-"), mark)
       }
       Terminal.write(entries.isEmpty ? "no accepted configuration is kept\n" : table.text(.ofOutput))
     }
@@ -88,7 +92,8 @@ struct ConfigCommand: ParsableCommand {
     @Argument(help: "Its number (default: the one before the current one).") var number: Int?
     @Option(help: ArgumentHelp("The file to write, if no agent runs.", valueName: "file"))
     var config: String = LocalNode.usualConfiguration
-    @Flag(help: "Apply the earlier content on all members, as a new version. Members, keys and tokens stay as they are.")
+    @Flag(
+      help: "Apply the earlier content on all members, as a new version. Members, keys and tokens stay as they are.")
     var all = false
     @OptionGroup(title: "Options with --all") var applying: ApplyOptions
     @OptionGroup var options: ConfigSourceOptions

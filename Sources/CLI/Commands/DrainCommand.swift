@@ -105,11 +105,17 @@ struct DrainCommand: ParsableCommand {
     let deadline = Clock.monotonic + (try queueTime())
     var told = ""
     while true {
-      do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault as ClientFault {
-        guard case .refused(let status, let error) = fault, status == 503 || error.override != nil, Clock.monotonic < deadline else {
+      do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault
+        as ClientFault
+      {
+        guard case .refused(let status, let error) = fault, status == 503 || error.override != nil,
+          Clock.monotonic < deadline
+        else {
           throw CommandFailure(fault.description, exitStatus: Self.exitStatus(of: fault))
         }
-        if exchange(&told, with: error.error) != error.error { Terminal.write("waiting: \(Words.printable(told))\n", toError: true) }
+        if exchange(&told, with: error.error) != error.error {
+          Terminal.write("waiting: \(Words.printable(told))\n", toError: true)
+        }
         // A server may ask once in 5 s, and many may wait together.
         Terminal.pause(min(.milliseconds(.random(in: 5_000...7_000)), max(.zero, deadline - Clock.monotonic)))
       }

@@ -61,7 +61,9 @@ struct ServiceCommand: ParsableCommand {
     for _ in 0..<2 {
       try restartAll()
       pending = try settledState().members.flatMap { member in
-        (member.database?.pendingRestart ?? []).map { "\($0 == "program" ? "the updated binary" : $0) on \(member.name)" }
+        (member.database?.pendingRestart ?? []).map {
+          "\($0 == "program" ? "the updated binary" : $0) on \(member.name)"
+        }
       }
       if pending.isEmpty { return }
     }

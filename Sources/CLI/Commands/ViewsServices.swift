@@ -68,7 +68,10 @@ extension Views {
         Cell(member.name, .strong), Cell(database.timeline.map(String.init) ?? "-"),
         distance(database.replayedPosition, to: end),
         Cell(database.archiveBacklog.map(String.init) ?? "-"),
-        database.pendingRestart.isEmpty ? Cell("-") : Cell(database.pendingRestart.map { $0 == "program" ? "updated binary" : $0 }.joined(separator: ", "), .warning))
+        database.pendingRestart.isEmpty
+          ? Cell("-")
+          : Cell(
+            database.pendingRestart.map { $0 == "program" ? "updated binary" : $0 }.joined(separator: ", "), .warning))
       // The idle slots of a replica keep nothing.
       for slot in database.slots where member.name == service.leader || slot.restartPosition != nil {
         slots.add(

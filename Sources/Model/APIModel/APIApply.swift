@@ -104,7 +104,8 @@ extension Endpoints {
   package static let apply = APIEndpoint<APIApplyRequest, APIApplyAnswer>(post: "/v1/apply", .root)
   package static let rollbackAll = APIEndpoint<APIApplyRequest, APIApplyAnswer>(post: "/v1/config/rollback/all", .root)
   package static let versions = APIEndpoint<NoBody, [APIVersion]>(get: "/v1/config/versions")
-  package static let inviteMember = APIEndpoint<APIMemberInviteRequest, APIInviteAnswer>(post: "/v1/members/invite", .root)
+  package static let inviteMember = APIEndpoint<APIMemberInviteRequest, APIInviteAnswer>(
+    post: "/v1/members/invite", .root)
   package static let removeMember = APIEndpoint<APIMemberRemoval, APIApplyAnswer>(post: "/v1/members/remove", .root)
   package static let rotateKey = APIEndpoint<APIKeyRotation, APIApplyAnswer>(post: "/v1/key/rotate", .root)
 }

@@ -26,7 +26,9 @@ package struct ChangeScope: Equatable, Sendable {
     }
     let vips = needsQuorum(before).symmetricDifference(needsQuorum(after))
     if members(before) != members(after) { permanent.append("members") }
-    if keysDiffer || before.cluster?.keyFiles.map(\.path) != after.cluster?.keyFiles.map(\.path) { permanent.append("keys") }
+    if keysDiffer || before.cluster?.keyFiles.map(\.path) != after.cluster?.keyFiles.map(\.path) {
+      permanent.append("keys")
+    }
     if !vips.isEmpty { permanent.append("quorum") }
     if services(before) != services(after) { permanent.append("services") }
     if before.cluster?.apply != after.cluster?.apply { permanent.append("cluster.apply") }
@@ -54,7 +56,14 @@ extension Configuration {
     for index in rest.vips.indices { rest.vips[index].prefer = nil }
     rest.pools.removeAll { droppedPools.contains($0.name) }
     for index in rest.pools.indices {
-      rest.pools[index].servers.removeAll { $0.member?.text == $0.name }
+      // One server stands for those of `members: yes`, so that their port still counts.
+      let isOfMember = { (server: ServerConfiguration) in server.member?.text == server.name }
+      guard let first = rest.pools[index].servers.first(where: isOfMember) else { continue }
+      rest.pools[index].servers.removeAll(where: isOfMember)
+      var model = ServerConfiguration(
+        name: "members", endpoint: Endpoint(address: .anyV4, port: first.endpoint.port), member: nil)
+      model.tls = first.tls
+      rest.pools[index].servers.append(model)
     }
     rest.listeners.removeAll { droppedPools.contains($0.pool) }
     return rest

@@ -26,7 +26,10 @@ extension Changes {
       ]
     }
     guard let tls = value as? ListenerTLS else { return nil }
-    let source = if case .paths(let paths) = tls.certificates { paths.isEmpty ? "auto" : paths.joined(separator: ", ") } else { "acme" }
+    let source =
+      if case .paths(let paths) = tls.certificates { paths.isEmpty ? "auto" : paths.joined(separator: ", ") } else {
+        "acme"
+      }
     let demand = tls.clients.map { $0.isRequired ? "required" : "optional" }
     return [
       "certificates": source, "acme.contact": tls.acme?.contact, "acme.directory": tls.acme?.directory,

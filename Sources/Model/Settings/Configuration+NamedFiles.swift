@@ -25,7 +25,8 @@ extension Configuration {
       case .scalar(let text, _): if text.hasPrefix("/") { paths.insert(text) }
       case .sequence(let items): items.forEach(walk)
       // A required file is a flag of one node, and `to` names a log.
-      case .mapping(let pairs): for pair in pairs where !["file", "to"].contains(pair.key) || !pair.value.pairs.isEmpty { walk(pair.value) }
+      case .mapping(let pairs):
+        for pair in pairs where !["file", "to"].contains(pair.key) || !pair.value.pairs.isEmpty { walk(pair.value) }
       case .empty: break
       }
     }

@@ -20,7 +20,9 @@ package struct ConfigurationEditor: Sendable {
   package var bytes: [UInt8] { Array(string(text.indices).utf8) }
 
   /// The text of a value as it stands behind its colon.
-  package func value(of key: String, in parent: [String]) -> String? { entries(in: parent)[key].map { string($0.value) } }
+  package func value(of key: String, in parent: [String]) -> String? {
+    entries(in: parent)[key].map { string($0.value) }
+  }
 
   package mutating func replace(_ key: String, in parent: [String], by value: String) {
     if let entry = entries(in: parent)[key] { text.replaceSubrange(entry.value, with: value.unicodeScalars) }
@@ -86,7 +88,11 @@ package struct ConfigurationEditor: Sendable {
       }
       if scalar == "\n" { lineStart = index + 1 }
       if !scalar.properties.isWhitespace {
-        if depth == 0, let indent, let column = lineStart.map({ index - $0 }), column < (scalar == "-" ? indent : indent + 1) { break }
+        if depth == 0, let indent, let column = lineStart.map({ index - $0 }),
+          column < (scalar == "-" ? indent : indent + 1)
+        {
+          break
+        }
         if depth == 0, indent == nil, scalar == "," || scalar == "}" { break }
         if scalar == "\"" || scalar == "'", ":,[{-".unicodeScalars.contains(text[end - 1]) {
           index = text[(index + 1)...].firstIndex(of: scalar) ?? text.count - 1

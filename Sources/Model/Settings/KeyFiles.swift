@@ -110,7 +110,10 @@ package struct LoadedConfiguration: Sendable {
   package static func faultsOfSecrets(of configuration: Configuration, file: String, read: ReadFile) -> [String] {
     var loaded = LoadedConfiguration(configuration: configuration, keys: [], absentKeys: [])
     var problems = loaded.loadTokens(besides: file, mayLack: false, read: read)
-    for files in [configuration.cluster?.keyFiles ?? [], configuration.siteKeyFiles, [configuration.api.authority].compactMap(\.self)] {
+    for files in [
+      configuration.cluster?.keyFiles ?? [], configuration.siteKeyFiles,
+      [configuration.api.authority].compactMap(\.self),
+    ] {
       _ = loaded.loadKeys(files, besides: file, false, &problems, read)
     }
     return problems.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }

@@ -25,7 +25,8 @@ extension LoadedConfiguration {
         if index < configuration.api.token.count {
           apiTokens += words
         } else if words.contains(where: apiTokens.contains) {
-          problems.append(Problem(named.position, "the token \(path) equals api.token, so it is not read-only", "use another one"))
+          problems.append(
+            Problem(named.position, "the token \(path) equals api.token, so it is not read-only", "use another one"))
         } else {
           apiReadTokens += words
         }

@@ -32,7 +32,9 @@ extension Reader {
     if isNo(listen) { return }
     api.token = token ?? [Configuration.KeyFile(path: "api.token", position: listen.position)]
     (api.readToken, api.tls) = (readToken ?? [], tls)
-    if let tlsField, tlsField.text == "auto" { api.authority = .init(path: "authority.key", position: tlsField.position) }
+    if let tlsField, tlsField.text == "auto" {
+      api.authority = .init(path: "authority.key", position: tlsField.position)
+    }
     var taken = configuration.listeners.flatMap { listener in
       listener.bind.map { ($0, "listener \"\(listener.name)\"") }
     }

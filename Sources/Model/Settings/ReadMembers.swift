@@ -49,7 +49,9 @@ extension Reader {
     guard let members, case .mapping(let entries) = members.value.content else { return [:] }
     var all: [NodeName: [String]] = [:]
     for entry in entries {
-      guard let name = NodeName(entry.key), let pair = entry.value.pairs.first(where: { $0.key == "interface" }) else { continue }
+      guard let name = NodeName(entry.key), let pair = entry.value.pairs.first(where: { $0.key == "interface" }) else {
+        continue
+      }
       let field = Field(path: "\(members.path).\(name).interface", keyPosition: pair.keyPosition, value: pair.value)
       guard let own = interfaces(field) else { continue }
       if own.count == common.count {
@@ -72,7 +74,10 @@ extension Reader {
     _ field: Field, _ interfaces: [String]
   ) -> (addresses: [IPAddress], role: MemberConfiguration.Role)? {
     guard case .mapping = field.value.content else { return (memberAddresses(field, interfaces), .voter) }
-    guard let fields = self.fields(field, Keys(["address", "role", "interface"]), shape: "{address: 192.0.2.11, role: voter}") else {
+    guard
+      let fields = self.fields(
+        field, Keys(["address", "role", "interface"]), shape: "{address: 192.0.2.11, role: voter}")
+    else {
       return nil
     }
     let role = choice(

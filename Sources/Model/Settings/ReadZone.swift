@@ -64,7 +64,8 @@ extension Reader {
 
   func labelledServers(_ field: Field, _ tls: ServerTLS?, _ references: References) -> LabelledServers? {
     guard let fields = self.fields(field, Keys(["members", "port"]), shape: "{members: {label: app}, port: 8080}"),
-      let members = fields["members"], let choice = self.fields(members, Keys(["label", "core"]), shape: "{label: app}")
+      let members = fields["members"],
+      let choice = self.fields(members, Keys(["label", "core"]), shape: "{label: app}")
     else { return nil }
     let port = required(fields, "port", "the port of the application on every server") { integer($0, 1...65_535) }
     let label = required(choice, "label", "the label given to afloat invite --label") { field -> String? in

@@ -13,7 +13,9 @@ extension ConfigurationHistory: StoredConfigurations {}
     let status = await AfloatCommand.run(
       arguments: Array(CommandLine.arguments.dropFirst()), openVoters: { try VotersRecovery.open(stateDirectory: $0) },
       join: { order in
-        for case let feature as any JoiningFeature.Type in features { if let cluster = try feature.join(order) { return cluster } }
+        for case let feature as any JoiningFeature.Type in features {
+          if let cluster = try feature.join(order) { return cluster }
+        }
         throw StartFailure("this program is built without the feature for this invitation")
       }, stored: ConfigurationHistory.self
     ) { agent in

@@ -85,3 +85,19 @@ import Testing
     #expect(statuses(hasToken: true) == [200, 200, 200, 200, 403, 403])
   }
 }
+
+@Suite struct `A read-only token` {
+  @Test func `views, and changes nothing`() {
+    var check = TokenCheck()
+    _ = check.take([Array("write".utf8)], readOnly: [Array("read".utf8)])
+    #expect(check.judge("Bearer read", from: .anyV4, now: Instant(nanoseconds: 1)) == .readOnly)
+    let all: [RouteAccess] = [.metrics, .view, .operate, .local, .root]
+    let api = Configuration.ofBareServer.api
+    #expect(
+      all.map { $0.refusalOnNetwork(hasToken: true, isReadOnly: true, api)?.status ?? 200 } == [
+        200, 200, 403, 403, 403,
+      ])
+    let isRevoked = check.take([Array("write".utf8)])
+    #expect(isRevoked)
+  }
+}

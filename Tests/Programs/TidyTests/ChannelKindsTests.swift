@@ -19,12 +19,13 @@ import Testing
     "Message": [
       "activity(id: UInt64, NodeActivity)", "voters(VotersMessage)", "endDrainTurn(UInt64)",
       "service(String, ServiceMessage, VoteMark)", "acme(ACMEMessage)", "alerts(AlertMessage)", "zone(RegisterPart)",
-      "serverReports([NodeReport])", "adoption(AdoptionReport, asks: Bool)",
+      "serverReports([NodeReport])", "adoption(AdoptionReport, asks: Bool)", "apply(ApplyMessage)",
     ],
     "Command": [
       "record(Intents)", "recordZone(RegisterPart)", "tellActivity", "move(APIMoveRequest)", "beginDrainTurn(UInt64)",
       "moveService(APIMoveRequest)", "chooseCopy(service: String, from: NodeName, acceptsLoss: Bool)",
       "commandMember(service: String, MemberCommand)", "reboot(boot: String)", "reload(id: UInt64, JointReloadStep)",
+      "bundlePiece(content: String, index: Int)", "tellExpired",
     ],
   ]
 

@@ -114,7 +114,8 @@ import Testing
   @Test("every room is in the plan") func everyRoomIsPlanned() {
     let rooms = Set(Repository.sources.map(\.room))
     #expect(rooms.count > 15, "the sources were not found")
-    #expect(rooms.subtracting(Self.plan.keys) == [], "rooms that docs/internals/architecture.md and this plan do not know")
+    #expect(
+      rooms.subtracting(Self.plan.keys) == [], "rooms that docs/internals/architecture.md and this plan do not know")
   }
 
   @Test("imports follow the arrows of the plan", arguments: Repository.sources)

@@ -26,7 +26,8 @@ enum APICaller: InitializableFromSource, Sendable {
 
   func refusal(of access: RouteAccess) async -> Refusal? {
     if case .network(_, let token, let api) = self {
-      return access.refusalOnNetwork(hasToken: token == .right || token == .readOnly, isReadOnly: token == .readOnly, api)
+      return access.refusalOnNetwork(
+        hasToken: token == .right || token == .readOnly, isReadOnly: token == .readOnly, api)
     }
     guard access == .root, await !isRoot else { return nil }
     return Refusal(.forbidden, "only root may send this command, because the agent runs it as root (use sudo)")

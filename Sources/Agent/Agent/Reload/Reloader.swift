@@ -159,7 +159,8 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   }
 
   /// Throws `Refusal` with every error of the file. The result's refusal names everything that needs a restart.
-  private func read(_ file: FileContents, others: [String: FileContents]) throws -> (reload: Reload, restart: Refusal?) {
+  private func read(_ file: FileContents, others: [String: FileContents]) throws -> (reload: Reload, restart: Refusal?)
+  {
     try refusing {
       let path = options.configurationFile
       var loaded = try ConfigurationFiles.load(path, text: file, others: others)

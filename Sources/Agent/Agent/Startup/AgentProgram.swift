@@ -52,7 +52,9 @@ package enum AgentProgram {
         return 0
       }
       if !options.checkOnly {
-        for feature in features { feature.repair(file: options.configurationFile, stateDirectory: options.stateDirectory) }
+        for feature in features {
+          feature.repair(file: options.configurationFile, stateDirectory: options.stateDirectory)
+        }
       }
       var options = options
       let hasJoined = Files.exists("\(options.stateDirectory)/\(ZoneTerms.keyFile)")

@@ -172,7 +172,8 @@ final class ChannelLoop {
         // Strangers are told nothing; a member's few connections are proved one by one.
         // Guests get half of the places, so that they cannot keep members out.
         let isMember = peers.values.contains { $0.address == address }
-        guard isMember || link.guests?.areExpected == true, unproved.count < Self.maximumUnprovedCount / (isMember ? 1 : 2),
+        guard isMember || link.guests?.areExpected == true,
+          unproved.count < Self.maximumUnprovedCount / (isMember ? 1 : 2),
           unproved.count(where: { $0.address == address }) < Self.maximumUnprovedPerAddress
         else { continue }
         let connection = ChannelConnection(
@@ -264,7 +265,9 @@ final class ChannelLoop {
   private func advance(_ connection: ChannelConnection, _ now: Instant) {
     do {
       if try connection.advanceHandshake() {
-        if let identity = connection.guestIdentity { return handOver(ChannelGuest(connection: connection, identity: identity)) }
+        if let identity = connection.guestIdentity {
+          return handOver(ChannelGuest(connection: connection, identity: identity))
+        }
         enqueue(.hello(link.makeHello()), on: connection, now)
       }
       try connection.receive(now: now, into: buffer) { try receive($0, on: connection) }

@@ -47,7 +47,8 @@ package struct DrainView: ClusterReading, Sendable {
         deadline: intent.span.map {
           APITime(unixNanoseconds: since.addingReportingOverflow($0.nanoseconds).partialValue)
         },
-        untilReboot: intent.untilReboot, untilHealthy: intent.untilHealthy, blocking: blockers, ended: ended == 0 ? nil : ended)
+        untilReboot: intent.untilReboot, untilHealthy: intent.untilHealthy, blocking: blockers,
+        ended: ended == 0 ? nil : ended)
     }
   }
 

@@ -5,7 +5,9 @@ package import Settings
 
 package enum ConfigurationFiles {
   /// Reads and validates the file and the keys that it names. `text` stands for what is in the file, and `others` for further files, by path.
-  package static func load(_ path: String, text: FileContents? = nil, others: [String: FileContents] = [:], mayLackPages: Bool = false) throws(SettingsError)
+  package static func load(
+    _ path: String, text: FileContents? = nil, others: [String: FileContents] = [:], mayLackPages: Bool = false
+  ) throws(SettingsError)
     -> LoadedConfiguration
   {
     try LoadedConfiguration.load(path: path, mayLackPages: mayLackPages) { (other, limit) throws(FileFault) in

@@ -42,7 +42,8 @@ struct ApplyOptions: ParsableArguments {
       valueName: "duration"))
   var watch: String?
 
-  @Flag(help: "Accept a file that removes all listeners or empties a pool in use, or settle a conflict between members.")
+  @Flag(
+    help: "Accept a file that removes all listeners or empties a pool in use, or settle a conflict between members.")
   var force = false
 
   @Flag(help: "With two voters: apply although the other one is unreachable.")
@@ -56,7 +57,8 @@ struct ApplyOptions: ParsableArguments {
     var request = APIApplyRequest()
     (request.check, request.force, request.allowMissing, request.by) = (check, force, allowMissing, Operator.name)
     guard let watch else { return request }
-    guard let span = watch == "0" ? .zero : Quantities.duration(watch), span.milliseconds <= APIApplyRequest.longestWatchMilliseconds
+    guard let span = watch == "0" ? .zero : Quantities.duration(watch),
+      span.milliseconds <= APIApplyRequest.longestWatchMilliseconds
     else { throw ValidationError("--watch \(watch) is not 0 or a duration of up to 10m, such as 30s") }
     request.watchMilliseconds = span.milliseconds
     return request

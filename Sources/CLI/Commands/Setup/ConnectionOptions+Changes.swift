@@ -14,11 +14,13 @@ extension ConnectionOptions {
     _ = try self.client().ask(Endpoints.members)
     do { return try client.ask(endpoint, request).value() } catch let fault as ClientFault {
       guard case .refused(let status, let error) = fault else {
-        throw ChangeStatus.unfinished.failure("\(fault); the change may go on, and afloat config list shows its outcome")
+        throw ChangeStatus.unfinished.failure(
+          "\(fault); the change may go on, and afloat config list shows its outcome")
       }
       if json { error.show() }
       Terminal.write((error.lines ?? []).map { Words.printable($0) + "\n" }.joined(), toError: true)
-      let kind: ChangeStatus = [400, 404].contains(status) ? .invalid : [403, 409, 503].contains(status) ? .refused : .failed
+      let kind: ChangeStatus =
+        [400, 404].contains(status) ? .invalid : [403, 409, 503].contains(status) ? .refused : .failed
       throw kind.failure(fault.description)
     }
   }

@@ -11,19 +11,26 @@ extension FirstFile {
     }
     let host = String(Host.name.prefix { $0 != "." })
     guard let node = NodeName(host), host != "localhost" else {
-      throw ChangeStatus.refused.failure("the host name \"\(host)\" cannot name a member (set one with hostnamectl set-hostname)")
+      throw ChangeStatus.refused.failure(
+        "the host name \"\(host)\" cannot name a member (set one with hostnamectl set-hostname)")
     }
     let (interface, own) = try Self.network(of: vip, on: options.interface)
-    guard let prefix = given ?? AddressPrefix(address: vip, length: own.length) else { preconditionFailure("the families are equal") }
+    guard let prefix = given ?? AddressPrefix(address: vip, length: own.length) else {
+      preconditionFailure("the families are equal")
+    }
     self.init(
-      name: options.name ?? "vip-" + String(vip.description.map { $0 == "." || $0 == ":" ? "-" : $0 }), node: node, interface: interface,
-      address: own.address, vip: prefix, purpose: try options.app.map { .application(port: $0, listener: options.port) } ?? Self.database())
+      name: options.name ?? "vip-" + String(vip.description.map { $0 == "." || $0 == ":" ? "-" : $0 }), node: node,
+      interface: interface,
+      address: own.address, vip: prefix,
+      purpose: try options.app.map { .application(port: $0, listener: options.port) } ?? Self.database())
     isVirtualMachine = Self.detectsHypervisor
   }
 
   private static func network(of vip: IPAddress, on interface: String?) throws -> (String, AddressPrefix) {
-    let all = NetlinkConnection.ownNetworks().sorted { $0.key < $1.key }.flatMap { name, prefixes in prefixes.map { (name, $0) } }
-      .filter { !$0.1.address.isLoopback && !$0.1.address.isLinkLocal }
+    let all = NetlinkConnection.ownNetworks().sorted { $0.key < $1.key }.flatMap { name, prefixes in
+      prefixes.map { (name, $0) }
+    }
+    .filter { !$0.1.address.isLoopback && !$0.1.address.isLinkLocal }
     if all.contains(where: { $0.1.address == vip }) {
       throw ChangeStatus.invalid.failure("\(vip) is this machine's own address, and a VIP needs a free one")
     }
@@ -31,27 +38,35 @@ extension FirstFile {
     let fitting = (interface == nil ? all : named).filter { $0.1.contains(vip) }
     if let best = fitting.max(by: { $0.1.length < $1.1.length }) ?? named.first { return best }
     let known = all.map { "\($0.1) on \($0.0)" }.joined(separator: ", ")
-    let problem = interface.map { "\($0) has no address of the VIP's family" } ?? "\(vip) is in none of this machine's networks"
+    let problem =
+      interface.map { "\($0) has no address of the VIP's family" } ?? "\(vip) is in none of this machine's networks"
     throw ChangeStatus.invalid.failure("\(problem) (it has \(known.isEmpty ? "no address" : known))")
   }
 
   private static var detectsHypervisor: Bool {
-    if let result = try? Program.run("/usr/bin/systemd-detect-virt", arguments: ["--vm", "--quiet"], limit: 4_096, timeout: .seconds(5)),
+    if let result = try? Program.run(
+      "/usr/bin/systemd-detect-virt", arguments: ["--vm", "--quiet"], limit: 4_096, timeout: .seconds(5)),
       case .exited(let status)? = result.ending, status <= 1
     {
       return status == 0
     }
-    return ((try? Files.read("/proc/cpuinfo")) ?? []).split { $0 <= 32 }.contains { $0.elementsEqual("hypervisor".utf8) }
+    return ((try? Files.read("/proc/cpuinfo")) ?? []).split { $0 <= 32 }.contains {
+      $0.elementsEqual("hypervisor".utf8)
+    }
   }
 
   /// The only cluster of Debian's PostgreSQL here.
   private static func database() throws -> Purpose {
-    let result = try? Program.run("/usr/bin/pg_lsclusters", arguments: ["--no-header"], limit: 65_536, timeout: .seconds(20))
-    let rows = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n").map { $0.split(separator: " ") }
-      .filter { $0.count >= 6 && UInt16($0[2]) != nil }
+    let result = try? Program.run(
+      "/usr/bin/pg_lsclusters", arguments: ["--no-header"], limit: 65_536, timeout: .seconds(20))
+    let rows = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n").map {
+      $0.split(separator: " ")
+    }
+    .filter { $0.count >= 6 && UInt16($0[2]) != nil }
     guard rows.count == 1, let port = UInt16(rows[0][2]) else {
       throw ChangeStatus.refused.failure(
-        "--postgresql needs exactly one database cluster, and pg_lsclusters lists \(rows.count) (apt install postgresql makes one)")
+        "--postgresql needs exactly one database cluster, and pg_lsclusters lists \(rows.count) (apt install postgresql makes one)"
+      )
     }
     return .postgresql(cluster: "\(rows[0][0])/\(rows[0][1])", port: port)
   }

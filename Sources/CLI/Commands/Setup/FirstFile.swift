@@ -18,14 +18,21 @@ package struct FirstFile {
   package var purpose: Purpose
   package var isVirtualMachine = false
 
-  package init(name: String, node: NodeName, interface: String, address: IPAddress, vip: AddressPrefix, purpose: Purpose) {
-    (self.name, self.node, self.interface, self.address, self.vip, self.purpose) = (name, node, interface, address, vip, purpose)
+  package init(
+    name: String, node: NodeName, interface: String, address: IPAddress, vip: AddressPrefix, purpose: Purpose
+  ) {
+    (self.name, self.node, self.interface, self.address, self.vip, self.purpose) = (
+      name, node, interface, address, vip, purpose
+    )
   }
 
-  private func quoted(_ value: some CustomStringConvertible) -> String { vip.address.family == .v4 ? "\(value)" : "\"\(value)\"" }
+  private func quoted(_ value: some CustomStringConvertible) -> String {
+    vip.address.family == .v4 ? "\(value)" : "\"\(value)\""
+  }
 
   package var text: String {
-    let profile = isVirtualMachine ? "  profile: vm                # a virtual machine may stall; lan fails over faster\n" : ""
+    let profile =
+      isVirtualMachine ? "  profile: vm                # a virtual machine may stall; lan fails over faster\n" : ""
     return """
       # The same file runs on every member. Edit it on any of them, then run: afloat apply
       # /usr/share/doc/afloat/docs/reference/configuration.md describes every key.
@@ -72,7 +79,8 @@ package struct FirstFile {
               hba: ["host all all \(vip.network) scram-sha-256"]
         """
       let waiting = lines.split(separator: "\n").map { ConfigurationEditor.waitingMark + $0 }
-      return (["# A database needs three voters, so the join of the third one activates these lines."] + waiting).joined(separator: "\n")
+      return (["# A database needs three voters, so the join of the third one activates these lines."] + waiting)
+        .joined(separator: "\n")
     }
   }
 }

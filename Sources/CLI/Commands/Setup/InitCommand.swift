@@ -20,7 +20,9 @@ struct InitCommand: ParsableCommand {
 
   private static let holderTime = TimeSpan.seconds(15)
 
-  @Option(help: ArgumentHelp("The virtual IP that clients connect to: a free address of this machine's network.", valueName: "address"))
+  @Option(
+    help: ArgumentHelp(
+      "The virtual IP that clients connect to: a free address of this machine's network.", valueName: "address"))
   var vip: String
 
   @Option(help: ArgumentHelp("The port on which your HTTP application listens, on each member.", valueName: "port"))
@@ -35,10 +37,13 @@ struct InitCommand: ParsableCommand {
   @Option(help: ArgumentHelp("The cluster's name (default: made from the VIP).", valueName: "name"))
   var name: String?
 
-  @Option(help: ArgumentHelp("The network interface (default: the one whose network contains the VIP).", valueName: "name"))
+  @Option(
+    help: ArgumentHelp("The network interface (default: the one whose network contains the VIP).", valueName: "name"))
   var interface: String?
 
-  @Option(help: ArgumentHelp("The configuration file. With another one than the default, you start the agent.", valueName: "file"))
+  @Option(
+    help: ArgumentHelp(
+      "The configuration file. With another one than the default, you start the agent.", valueName: "file"))
   var config: String = LocalNode.usualConfiguration
 
   @OptionGroup var connection: ConnectionOptions
@@ -54,19 +59,27 @@ struct InitCommand: ParsableCommand {
   func validate() throws {
     guard (app != nil) != postgresql else { throw ValidationError("give either --app PORT or --postgresql") }
     guard app != 0, port != 0 else { throw ValidationError("a port is a number from 1 to 65535") }
-    guard app != port else { throw ValidationError("the application and Afloat cannot both listen on port \(port) (choose another --port)") }
+    guard app != port else {
+      throw ValidationError("the application and Afloat cannot both listen on port \(port) (choose another --port)")
+    }
     if let name, !NodeName.isValid(name) { throw ValidationError("--name takes 1 to 63 letters, digits and - _ .") }
   }
 
   func run() throws {
     let (file, local) = (try FirstFile(self), try LocalNode(connection.client(), stateDirectory: nil))
     var report = Report(cluster: file.name, node: file.node.text, file: config, changed: try write(file, local))
-    say("\(config) \(report.changed ? "is written" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)")
-    if report.changed, file.isVirtualMachine { say("this is a virtual machine, which may stall, so the file has profile: vm") }
+    say(
+      "\(config) \(report.changed ? "is written" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)"
+    )
+    if report.changed, file.isVirtualMachine {
+      say("this is a virtual machine, which may stall, so the file has profile: vm")
+    }
     if local.agent == nil { try examine() }
     report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
     if report.started { try awaitHolder(file) } else { say("start the agent with: afloat agent --config \(config)") }
-    say("add \(postgresql ? "two more members, which starts the database" : "members"): run afloat invite --member here, and its output on the new machine")
+    say(
+      "add \(postgresql ? "two more members, which starts the database" : "members"): run afloat invite --member here, and its output on the new machine"
+    )
     if connection.json { Terminal.write(try JSONLine.text(report)) }
   }
 
@@ -83,36 +96,46 @@ struct InitCommand: ParsableCommand {
     do throws(SystemError) {
       guard let present = try Files.readIfThere(config, limit: Configuration.maximumByteCount) else {
         try Files.makeDirectories(LoadedConfiguration.resolve(".", besides: config), mode: 0o755)
-        for key in ["cluster.key", "apply.key"].map({ LoadedConfiguration.resolve($0, besides: config) }) where !Files.exists(key) {
+        for key in ["cluster.key", "apply.key"].map({ LoadedConfiguration.resolve($0, besides: config) })
+        where !Files.exists(key) {
           try Files.replaceKeepingOwner(key, with: Array(KeygenCommand.newKey().utf8), mode: 0o600)
         }
         try Files.replaceKeepingOwner(config, with: Array(file.text.utf8), mode: 0o644)
         return true
       }
       var editor = ConfigurationEditor(present)
-      editor.replace("members", in: ["cluster"], by: ConfigurationEditor(Array(file.text.utf8)).value(of: "members", in: ["cluster"]) ?? "")
+      editor.replace(
+        "members", in: ["cluster"],
+        by: ConfigurationEditor(Array(file.text.utf8)).value(of: "members", in: ["cluster"]) ?? "")
       var active = ConfigurationEditor(Array(file.text.utf8))
       active.activateWaitingLines()
       if [Array(file.text.utf8), active.bytes].contains(editor.bytes) { return false }
-    } catch { throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")") }
-    throw ChangeStatus.refused.failure("\(config) exists with other settings, and init never overwrites it (edit it, or move it away)")
+    } catch {
+      throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
+    }
+    throw ChangeStatus.refused.failure(
+      "\(config) exists with other settings, and init never overwrites it (edit it, or move it away)")
   }
 
   private func examine() throws {
-    let doctor = Doctor(configurationFile: config, node: nil, duration: Doctor.shortest, stateDirectory: nil, agent: nil, agentFault: nil)
+    let doctor = Doctor(
+      configurationFile: config, node: nil, duration: Doctor.shortest, stateDirectory: nil, agent: nil, agentFault: nil)
     let findings = doctor.examine().findings.filter { $0.level >= .warning }
     for finding in findings {
-      let line = "\(finding.level == .failure ? "error" : "warning"): \(finding.message)\(finding.remedy.map { " (\($0))" } ?? "")"
+      let line =
+        "\(finding.level == .failure ? "error" : "warning"): \(finding.message)\(finding.remedy.map { " (\($0))" } ?? "")"
       Terminal.write(Words.printable(line) + "\n", toError: true)
     }
     guard findings.contains(where: { $0.level == .failure }) else { return }
-    throw ChangeStatus.unfinished.failure("the agent is not started (fix the errors above and run init again, or delete \(config) to start over)")
+    throw ChangeStatus.unfinished.failure(
+      "the agent is not started (fix the errors above and run init again, or delete \(config) to start over)")
   }
 
   private func awaitHolder(_ file: FirstFile) throws {
     let deadline = Clock.monotonic + Self.holderTime
     var status = try connection.client().get(Endpoints.status)
-    while status.vips.contains(where: { $0.holder == nil }) || status.conditions.contains(where: { [.poolStarting, .processStarting].contains($0.code) }),
+    while status.vips.contains(where: { $0.holder == nil })
+      || status.conditions.contains(where: { [.poolStarting, .processStarting].contains($0.code) }),
       Clock.monotonic < deadline
     {
       Terminal.pause(.milliseconds(100))

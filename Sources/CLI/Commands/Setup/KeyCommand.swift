@@ -18,6 +18,8 @@ struct KeyCommand: ParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
 
-    func run() throws { try connection.conclude(try connection.change(Endpoints.rotateKey, APIKeyRotation(by: Operator.name))) }
+    func run() throws {
+      try connection.conclude(try connection.change(Endpoints.rotateKey, APIKeyRotation(by: Operator.name)))
+    }
   }
 }

@@ -30,24 +30,31 @@ struct MemberStart {
       order.name.text != host, order.name.text != host.prefix(while: { $0 != "." })
     else { return }
     throw CommandFailure(
-      "a member goes by its host name, since all members share one file (run hostnamectl set-hostname \(order.name))", exitStatus: 2)
+      "a member goes by its host name, since all members share one file (run hostnamectl set-hostname \(order.name))",
+      exitStatus: 2)
   }
 
   func finish(cluster: String) throws {
     var report = Report(cluster: cluster, name: order.name.text)
     let isUsual = order.configurationFile == LocalNode.usualConfiguration
     // An agent without a cluster runs here if the machine was a server before.
-    let runs = try local.agent?.cluster == cluster && local.agent?.members.isEmpty == false
+    let runs =
+      try local.agent?.cluster == cluster && local.agent?.members.isEmpty == false
       || isUsual && local.controlUnit(local.agent == nil ? "start" : "restart")
-    if runs { try watch(&report) } else {
+    if runs {
+      try watch(&report)
+    } else {
       report.missing = ["no agent runs here yet (start it with: afloat agent --config \(order.configurationFile))"]
     }
     let others = report.members.filter { $0 != report.name }
-    let line = "joined \(cluster) as member \(report.name)" + (others.isEmpty ? "" : "; connected to \(others.joined(separator: ", "))")
+    let line =
+      "joined \(cluster) as member \(report.name)"
+      + (others.isEmpty ? "" : "; connected to \(others.joined(separator: ", "))")
     let text = ([line] + report.missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()
     Terminal.write(connection.json ? try JSONLine.text(report) : text)
     if runs, others.isEmpty {
-      throw CommandFailure("this member gets no heartbeats from the others (afloat doctor checks the network and the firewall)")
+      throw CommandFailure(
+        "this member gets no heartbeats from the others (afloat doctor checks the network and the firewall)")
     }
   }
 

@@ -17,7 +17,8 @@ struct RemoveMemberCommand: ParsableCommand {
   @Argument(help: "The member.")
   var member: String
 
-  @Flag(help: "Confirm that the unreachable one of two voters never starts again. Without it, you type the confirmation.")
+  @Flag(
+    help: "Confirm that the unreachable one of two voters never starts again. Without it, you type the confirmation.")
   var yesItNeverStartsAgain = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -45,10 +46,12 @@ struct RemoveMemberCommand: ParsableCommand {
     guard !yesItNeverStartsAgain else { return }
     let promise = "\(member) never starts again"
     Terminal.write(
-      Words.printable("\(member) is unreachable, and one voter of two is no majority. If it starts again, VIPs can have two holders.")
+      Words.printable(
+        "\(member) is unreachable, and one voter of two is no majority. If it starts again, VIPs can have two holders.")
         + "\nType \"\(Words.printable(promise))\" to go on: ", toError: true)
     guard readLine() == promise else {
-      throw ChangeStatus.refused.failure("not confirmed, so nothing was changed (scripts pass --yes-it-never-starts-again)")
+      throw ChangeStatus.refused.failure(
+        "not confirmed, so nothing was changed (scripts pass --yes-it-never-starts-again)")
     }
   }
 
@@ -58,7 +61,8 @@ struct RemoveMemberCommand: ParsableCommand {
       let answer = try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request).value()
       try DrainCommand.watch(answer, connection, printsResult: false)
     } catch let fault as ClientFault {
-      throw ChangeStatus.refused.failure("\(fault); the override belongs to afloat drain \(member), which you can run first")
+      throw ChangeStatus.refused.failure(
+        "\(fault); the override belongs to afloat drain \(member), which you can run first")
     } catch is ExitCode {
       throw ChangeStatus.unfinished.failure("\(member) is still a member, since its drain has not finished")
     }
@@ -68,9 +72,12 @@ struct RemoveMemberCommand: ParsableCommand {
   private func recoverVotes(_ open: (_ stateDirectory: String) throws -> OfflineVoters) throws {
     let local = try LocalNode(connection.client(), stateDirectory: nil)
     guard try local.controlUnit("stop") else {
-      throw ChangeStatus.unfinished.failure("\(member) is removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
+      throw ChangeStatus.unfinished.failure(
+        "\(member) is removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
     }
-    let recovered = Result { try Recovery.run(try open(local.stateDirectory), lost: [member], isPromised: true) { _ in nil } }
+    let recovered = Result {
+      try Recovery.run(try open(local.stateDirectory), lost: [member], isPromised: true) { _ in nil }
+    }
     _ = try local.controlUnit("start")
     if case .failure(let error) = recovered {
       throw ChangeStatus.unfinished.failure("\(member) is removed, but its vote still counts: \(error)")

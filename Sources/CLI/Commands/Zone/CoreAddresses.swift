@@ -24,7 +24,9 @@ package enum CoreAddresses {
   }
 
   /// A name without an address is skipped as long as another entry has one.
-  package static func endpoints(_ word: String, usualPort usual: UInt16 = ZoneTerms.usualPort) throws(CommandFailure) -> [Endpoint] {
+  package static func endpoints(_ word: String, usualPort usual: UInt16 = ZoneTerms.usualPort) throws(CommandFailure)
+    -> [Endpoint]
+  {
     // The quotes of `word` arrive here if no shell has read the line.
     let entries = word.split { $0 == "," || $0 == "'" }.map(String.init)
     guard (1...maximumCount).contains(entries.count) else {

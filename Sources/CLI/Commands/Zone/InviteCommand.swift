@@ -18,7 +18,9 @@ struct InviteCommand: ParsableCommand {
   @Option(help: ArgumentHelp("A label for the servers that join; may be repeated.", valueName: "label"))
   var label: [String] = []
 
-  @Option(name: .customLong("for"), help: ArgumentHelp("How long it is valid, from 1s to 366d (default: 1h).", valueName: "duration"))
+  @Option(
+    name: .customLong("for"),
+    help: ArgumentHelp("How long it is valid, from 1s to 366d (default: 1h).", valueName: "duration"))
   var duration: String?
 
   @Flag(help: "Revoke all earlier invitations. Servers that have joined stay.")
@@ -26,7 +28,8 @@ struct InviteCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "Let a join take the name of this server once it is unreachable, and revoke its key. Its labels are the default.", valueName: "name"))
+      "Let a join take the name of this server once it is unreachable, and revoke its key. Its labels are the default.",
+      valueName: "name"))
   var replace: String?
 
   @Flag(help: "Invite a member, which holds VIPs and votes, instead of servers.")
@@ -71,7 +74,9 @@ struct InviteCommand: ParsableCommand {
     guard let answer = try ask() else { return }
     Terminal.write(Words.printable("afloat join \(CoreAddresses.word(answer.core)) \(answer.invitation)") + "\n")
     if Terminal.outputIsTerminal {
-      Terminal.write("Run this as root on \(member ? "the new member" : "each new server") before \(answer.ends). Keep it secret.\n", toError: true)
+      Terminal.write(
+        "Run this as root on \(member ? "the new member" : "each new server") before \(answer.ends). Keep it secret.\n",
+        toError: true)
     }
     if revoke { Terminal.write("earlier invitations are revoked\n", toError: true) }
     connection.warn(answer.warnings)

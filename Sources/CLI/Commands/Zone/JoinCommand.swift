@@ -43,7 +43,9 @@ struct JoinCommand: ParsableCommand {
   @Option(help: ArgumentHelp("For a member: the file to write (default: /etc/afloat/afloat.yaml).", valueName: "file"))
   var config: String?
 
-  @Option(help: ArgumentHelp("Keep trying for this long while the cluster is unreachable or busy, up to 24h.", valueName: "duration"))
+  @Option(
+    help: ArgumentHelp(
+      "Keep trying for this long while the cluster is unreachable or busy, up to 24h.", valueName: "duration"))
   var wait: String?
 
   @Flag(help: "For a server: it gets no clients until afloat undrain.")

@@ -60,7 +60,8 @@ package struct JoinReport: Encodable {
     if let servingMilliseconds {
       parts.append("serving after \(Words.decimal(servingMilliseconds / 1_000, 1)) s")
     } else if let pools {
-      parts.append(pools.isEmpty ? "no pool selects it" : isDrained ? "drained until afloat undrain" : "not serving yet")
+      parts.append(
+        pools.isEmpty ? "no pool selects it" : isDrained ? "drained until afloat undrain" : "not serving yet")
     }
     return ([parts.joined(separator: "; ")] + missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()
   }

@@ -12,7 +12,8 @@ package struct ApplyNode: Sendable {
     /// The running file is not that of the installed version.
     package var isEdited: Bool
 
-    package init(voters: [NodeName] = [], reachable: Set<NodeName> = [], isHolder: Bool = false, isEdited: Bool = false) {
+    package init(voters: [NodeName] = [], reachable: Set<NodeName> = [], isHolder: Bool = false, isEdited: Bool = false)
+    {
       (self.voters, self.reachable, self.isHolder, self.isEdited) = (voters, reachable, isHolder, isEdited)
     }
   }
@@ -58,7 +59,9 @@ package struct ApplyNode: Sendable {
   package var isInTrial: Bool { participant.isInTrial }
 
   /// The reason why a job has been failing for a while.
-  package func lastingObstacle(now: Instant) -> String? { now - participant.obstacleSince >= .seconds(30) ? participant.obstacle : nil }
+  package func lastingObstacle(now: Instant) -> String? {
+    now - participant.obstacleSince >= .seconds(30) ? participant.obstacle : nil
+  }
 
   /// Of the reachable members.
   package var states: [NodeName: ApplyState] { lastStates.filter { surroundings.reachable.contains($0.key) } }
@@ -68,7 +71,9 @@ package struct ApplyNode: Sendable {
   }
 
   /// The versions that a new one has to replace.
-  package var heads: [Version] { ([record.committed] + conflicting.map { lastStates[$0]?.committed }).compactMap(\.self) }
+  package var heads: [Version] {
+    ([record.committed] + conflicting.map { lastStates[$0]?.committed }).compactMap(\.self)
+  }
 
   package mutating func handle(_ event: Event, now: Instant) -> [Effect] {
     let before = record
@@ -159,7 +164,9 @@ package struct ApplyNode: Sendable {
     begin(vote.version, ApplyTerms(), voters: voters, isAsked: false, now)
   }
 
-  private mutating func begin(_ version: Version, _ terms: ApplyTerms, voters: [NodeName], isAsked: Bool, _ now: Instant) {
+  private mutating func begin(
+    _ version: Version, _ terms: ApplyTerms, voters: [NodeName], isAsked: Bool, _ now: Instant
+  ) {
     let all = states.merging([name: state]) { $1 }
     let ballot = ApplyRecord.Ballot(number: (all.values.map(\.ballotNumber).max() ?? 0) &+ 1, node: name)
     participant.record.promised = ballot

@@ -39,7 +39,9 @@ package struct Bundle: Codable, Equatable, Sendable {
     let parts = name.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).map(Array.init)
     let dot = UInt8(ascii: ".")
     return parts.count <= maximumDepth && name != privateKeyName && parts.first != Array(editedDirectory.utf8)
-      && parts.allSatisfy { (1...200).contains($0.count) && $0 != [dot] && $0 != [dot, dot] && $0.allSatisfy { $0 >= 32 } }
+      && parts.allSatisfy {
+        (1...200).contains($0.count) && $0 != [dot] && $0 != [dot, dot] && $0.allSatisfy { $0 >= 32 }
+      }
   }
 
   /// Nil if names and sizes are within the limits.

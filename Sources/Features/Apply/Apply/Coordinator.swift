@@ -52,7 +52,9 @@ struct Coordinator: Sendable {
 
   var requests: [(ApplyRequest, to: NodeName)] {
     members.compactMap { member in
-      phase(of: member).map { (ApplyRequest(ballot: ballot, phase: $0, base: base, version: version, terms: terms), member) }
+      phase(of: member).map {
+        (ApplyRequest(ballot: ballot, phase: $0, base: base, version: version, terms: terms), member)
+      }
     }
   }
 
@@ -156,7 +158,9 @@ struct Coordinator: Sendable {
     guard open.isEmpty || now >= stageStart + (hasTried ? Self.installTime : .seconds(1)) else { return nil }
     var outcome = outcome
     if hasTried {
-      outcome.problems += open.map { "\($0): \(doubt(of: $0) ?? "it has not confirmed the undo, and undoes the trial by itself")" }
+      outcome.problems += open.map {
+        "\($0): \(doubt(of: $0) ?? "it has not confirmed the undo, and undoes the trial by itself")"
+      }
     }
     return outcome
   }
@@ -175,7 +179,8 @@ struct Coordinator: Sendable {
     guard !isOpen || now >= stageStart + Self.installTime else { return nil }
     guard !isRecovery else {
       return ApplyOutcome(
-        kind: .refused, summary: "the interrupted apply of \(version.author) was finished first, as version \(version.serial)")
+        kind: .refused,
+        summary: "the interrupted apply of \(version.author) was finished first, as version \(version.serial)")
     }
     return ApplyOutcome(kind: .applied, problems: problems, findings: findings)
   }
@@ -211,9 +216,12 @@ struct Coordinator: Sendable {
   private var failedCount: Int { responses.values.count { if case .failed = $0.result { true } else { false } } }
 
   private mutating func abort(_ summary: String, _ problems: [String] = [], now: Instant) {
-    let outcome = ApplyOutcome(kind: hasTried ? .undone : .refused, summary: summary, problems: problems, findings: findings)
+    let outcome = ApplyOutcome(
+      kind: hasTried ? .undone : .refused, summary: summary, problems: problems, findings: findings)
     enter(.aborting(outcome), now)
   }
 
-  private mutating func enter(_ next: Stage, _ now: Instant) { (stage, stageStart, watchStart, responses) = (next, now, nil, [:]) }
+  private mutating func enter(_ next: Stage, _ now: Instant) {
+    (stage, stageStart, watchStart, responses) = (next, now, nil, [:])
+  }
 }

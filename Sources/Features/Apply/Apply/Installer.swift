@@ -56,7 +56,9 @@ package struct Installer<Disk: InstallerDisk> {
   }
 
   /// The name under which an undone edit of the configuration file is kept.
-  package static func undoneName(_ main: String, _ version: Version) -> String { "\(main).undone-\(version.id.prefix(8))" }
+  package static func undoneName(_ main: String, _ version: Version) -> String {
+    "\(main).undone-\(version.id.prefix(8))"
+  }
 
   /// Writes all files. `finish` or `undo` follows.
   package func install(_ bundle: Bundle, over installed: Bundle?) throws {
@@ -95,7 +97,8 @@ package struct Installer<Disk: InstallerDisk> {
         _ = try keep(before, as: "\(Bundle.editedDirectory)/undone/\(change.name)")
       }
     }
-    if let edit = journal.edit, let present = try disk.read(disk.mainName), StableHash.hash(present.bytes) == edit.tried {
+    if let edit = journal.edit, let present = try disk.read(disk.mainName), StableHash.hash(present.bytes) == edit.tried
+    {
       try disk.write(present, to: edit.keptAs, directoryModes: [:])
       try disk.write(edit.running, to: disk.mainName, directoryModes: [:])
     }
@@ -104,7 +107,8 @@ package struct Installer<Disk: InstallerDisk> {
 
   private func keep(_ file: Bundle.File, as name: String) throws -> String {
     let other = try disk.read(name)
-    let free = other == nil || other?.bytes == file.bytes ? name : "\(name).\(String(StableHash.hash(file.bytes), radix: 16))"
+    let free =
+      other == nil || other?.bytes == file.bytes ? name : "\(name).\(String(StableHash.hash(file.bytes), radix: 16))"
     try disk.write(file, to: free, directoryModes: [Bundle.editedDirectory: 0o700])
     return free
   }

@@ -97,7 +97,8 @@ struct Participant: Sendable {
     case .promise: response.accepted = record.accepted
     case .check:
       response.findings = engagement.findings
-      response.result = engagement.failure.map { .failed($0) } ?? (engagement.findings == nil ? .pending(obstacle) : .done)
+      response.result =
+        engagement.failure.map { .failed($0) } ?? (engagement.findings == nil ? .pending(obstacle) : .done)
     case .trial:
       let doubt = trial?.version.id == request.version.id ? trial?.doubt : "its trial has not begun"
       response.result = engagement.failure.map { .failed($0) } ?? doubt.map { .pending($0) } ?? .done
@@ -124,7 +125,9 @@ struct Participant: Sendable {
 
   mutating func nextJob(now: Instant) -> ApplyJob? {
     expire(now)
-    guard job == nil, let work = jobOfVote(now) ?? (trial.map { jobOf($0, now) } ?? jobWithoutTrial(now)) else { return nil }
+    guard job == nil, let work = jobOfVote(now) ?? (trial.map { jobOf($0, now) } ?? jobWithoutTrial(now)) else {
+      return nil
+    }
     job = (work, engagement?.request.ballot)
     return work
   }

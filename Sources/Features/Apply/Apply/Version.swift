@@ -38,7 +38,8 @@ package struct Version: Codable, Equatable, Sendable {
   /// The form is fixed, so that every release verifies every other's signatures. The author is free text, and comes last.
   package var signedText: String {
     let lists = [ancestors, members.map(\.text), voters.map(\.text)].map { $0.joined(separator: ",") }
-    return "afloat-version-1 \(serial) \(content) \(lists.joined(separator: " ")) \(watch.nanoseconds) \(time) \(author)"
+    return
+      "afloat-version-1 \(serial) \(content) \(lists.joined(separator: " ")) \(watch.nanoseconds) \(time) \(author)"
   }
 
   package func follows(_ other: Version?) -> Bool {

@@ -23,7 +23,9 @@ struct ApplyPlace: ClusterReading, Sendable {
 
   /// In the order of `cluster.key`; nil for a key outside the directory.
   func keyNames(of configuration: Configuration) -> [String?] {
-    (configuration.cluster?.keyFiles ?? []).map { directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file)) }
+    (configuration.cluster?.keyFiles ?? []).map {
+      directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file))
+    }
   }
 
   /// The cluster's keys once the bundle is installed.

@@ -21,7 +21,8 @@ struct ApplyRoutes: AgentPart {
 
   private func ofMember<Part>(_ part: Part?) throws -> Part {
     guard let part else {
-      throw Refusal(.conflict, "this node is not a member of a cluster (run this on a member; afloat reload applies a local file)")
+      throw Refusal(
+        .conflict, "this node is not a member of a cluster (run this on a member; afloat reload applies a local file)")
     }
     return part
   }

@@ -7,7 +7,9 @@ extension [String] {
   /// Further lines are dropped, and longer ones cut.
   var fittingFrame: [String] {
     let rest = count - Self.maximumLineCount
-    return prefix(Self.maximumLineCount).map { String(decoding: $0.utf8.prefix(Self.maximumLineByteCount), as: UTF8.self) }
+    return prefix(Self.maximumLineCount).map {
+      String(decoding: $0.utf8.prefix(Self.maximumLineByteCount), as: UTF8.self)
+    }
       + (rest > 0 ? ["and \(rest) more"] : [])
   }
 }

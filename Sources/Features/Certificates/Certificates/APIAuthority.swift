@@ -28,16 +28,19 @@ package struct APIAuthority: Sendable {
     let end = now + Self.lifetimeSeconds - 86_400
     guard
       Self.fill(
-        authority, "Afloat API authority \(String(StableHash.hash(seed) >> 32, radix: 16))", authorityKey, Self.validity,
+        authority, "Afloat API authority \(String(StableHash.hash(seed) >> 32, radix: 16))", authorityKey,
+        Self.validity,
         [NID_basic_constraints: "critical,CA:TRUE,pathlen:0", NID_key_usage: "critical,keyCertSign,cRLSign"],
         issuer: authority, authorityKey),
       Self.fill(
         own, names.first ?? "afloat", ownKey, now - 86_400...end,
         [
-          NID_basic_constraints: "critical,CA:FALSE", NID_key_usage: "critical,digitalSignature", NID_ext_key_usage: "serverAuth",
+          NID_basic_constraints: "critical,CA:FALSE", NID_key_usage: "critical,digitalSignature",
+          NID_ext_key_usage: "serverAuth",
           NID_subject_alt_name: subjects.joined(separator: ","), NID_authority_key_identifier: "keyid",
         ], issuer: authority, authorityKey),
-      let certificate = Self.text({ PEM_write_bio_X509($0, authority) }), let leaf = Self.text({ PEM_write_bio_X509($0, own) }),
+      let certificate = Self.text({ PEM_write_bio_X509($0, authority) }),
+      let leaf = Self.text({ PEM_write_bio_X509($0, own) }),
       let key = Self.text({ PEM_write_bio_PrivateKey($0, ownKey, nil, nil, 0, nil, nil) })
     else { return nil }
     self.certificate = certificate
@@ -48,7 +51,9 @@ package struct APIAuthority: Sendable {
   private static func key(seed: [UInt8]?) -> OpaquePointer? {
     let (pair, key) = (EC_KEY_new_by_curve_name(NID_X9_62_prime256v1), EVP_PKEY_new())
     let group = EC_KEY_get0_group(pair)
-    let (context, point, range, scalar) = (BN_CTX_new(), EC_POINT_new(group), BN_dup(EC_GROUP_get0_order(group)), BN_new())
+    let (context, point, range, scalar) = (
+      BN_CTX_new(), EC_POINT_new(group), BN_dup(EC_GROUP_get0_order(group)), BN_new()
+    )
     let wide = BN_bin2bn(seed ?? [], Int32(seed?.count ?? 0), nil)
     defer {
       for number in [wide, range, scalar] { BN_clear_free(number) }
@@ -78,7 +83,8 @@ package struct APIAuthority: Sendable {
       ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), .random(in: 1 ... .max)) == 1,
       ASN1_TIME_set(X509_getm_notBefore(certificate), Int(validity.lowerBound)) != nil,
       ASN1_TIME_set(X509_getm_notAfter(certificate), Int(validity.upperBound)) != nil,
-      X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_FLAG, text, Int32(text.count), -1, 0) == 1,
+      X509_NAME_add_entry_by_txt(
+        X509_get_subject_name(certificate), "CN", MBSTRING_FLAG, text, Int32(text.count), -1, 0) == 1,
       X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1, X509_set_pubkey(certificate, key) == 1
     else { return false }
     var context = X509V3_CTX()

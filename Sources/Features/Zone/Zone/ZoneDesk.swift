@@ -170,7 +170,9 @@ package struct ZoneDesk: Sendable {
       other.text.utf8.elementsEqual(name.text.utf8) { $0 == $1 || $0 > 64 && $0 ^ 32 == $1 }
     }
     if let core = reserved.names.first(where: isAlike) { throw .nameOfCore(core) }
-    if let twin = register.records.values.first(where: { $0.name != name && isAlike($0.name) }) { throw .nameTaken(twin.name) }
+    if let twin = register.records.values.first(where: { $0.name != name && isAlike($0.name) }) {
+      throw .nameTaken(twin.name)
+    }
     guard replaced != nil || register.count < ZoneRegister.maximumServerCount else { throw .full }
     let stamp = WriteStamp(time: unixNow, author: node)
     var record = ServerRecord(
@@ -214,7 +216,9 @@ package struct ZoneDesk: Sendable {
       displaced = try vacating(address, stamp)
       record.move(to: address, stamp)
     }
-    if let drain = record.drain.value, drain.untilReboot, record.facts.value.boot != facts.boot { record.drain.set(drain.afterReboot, stamp) }
+    if let drain = record.drain.value, drain.untilReboot, record.facts.value.boot != facts.boot {
+      record.drain.set(drain.afterReboot, stamp)
+    }
     if record.facts.value != facts { record.facts.set(facts, stamp) }
     let hasChanged = record != register.records[serial]
     guard !hasChanged || mayWrite(serial, now: now) else { throw .tooFast }

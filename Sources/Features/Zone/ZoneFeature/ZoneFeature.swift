@@ -19,7 +19,10 @@ package enum ZoneFeature: JoiningFeature {
       let (orders, rolling) = (
         ZoneOrders(core), RollingKeeper(RollingCluster(core: core), directory: context.stateDirectory)
       )
-      return [core, orders, rolling, ServerExpiry(orders, board: context.board), HealthyDrains(core: core), ZoneRoutes.core(orders, rolling)]
+      return [
+        core, orders, rolling, ServerExpiry(orders, board: context.board), HealthyDrains(core: core),
+        ZoneRoutes.core(orders, rolling),
+      ]
     }
   }
 

@@ -42,7 +42,8 @@ package struct ApplySimulation {
     for _ in 0..<1 + world.draw(2) {
       var terms = ApplyTerms()
       terms.allowsMissing = world.draw(4) == 0
-      propose(at: world.draw(count), effect: world.draw(2) == 0 ? .none : SimulatedFile.Effect.allCases[world.draw(4)], terms)
+      propose(
+        at: world.draw(count), effect: world.draw(2) == 0 ? .none : SimulatedFile.Effect.allCases[world.draw(4)], terms)
       world.run(ApplyWorld.step * Int64(world.draw(4)))
     }
     for _ in 0..<4 {
@@ -107,7 +108,8 @@ package struct ApplySimulation {
   private mutating func editByHand(_ index: Int) {
     let (member, name) = (world.members[index], world.draw(2) == 0 ? "afloat.yaml" : ApplyMember.namedFile)
     fileCount += 1
-    var bytes = SimulatedFile(number: fileCount, voters: SimulatedFile(member.disk.files["afloat.yaml"]).voters).file.bytes
+    var bytes = SimulatedFile(number: fileCount, voters: SimulatedFile(member.disk.files["afloat.yaml"]).voters).file
+      .bytes
     bytes.append(UInt8(ascii: "#"))
     handEdits.removeAll { $0.member == index && $0.bytes == member.disk.files[name]?.bytes }
     member.disk.files[name]?.bytes = bytes
@@ -148,9 +150,13 @@ package struct ApplySimulation {
       return "\(one.id) and \(next.id) are both committed, and the second does not follow the first"
     }
     for (version, kind) in world.outcomes where kind != .unknown {
-      if (kind == .applied) != (world.committed[version.id] != nil) { return "\(version.id) was wrongly reported as \(kind)" }
+      if (kind == .applied) != (world.committed[version.id] != nil) {
+        return "\(version.id) was wrongly reported as \(kind)"
+      }
     }
-    if let bad = all.first(where: { proposed[$0.id]?.victim == nil && proposed[$0.id]?.effect != SimulatedFile.Effect.none }) {
+    if let bad = all.first(where: {
+      proposed[$0.id]?.victim == nil && proposed[$0.id]?.effect != SimulatedFile.Effect.none
+    }) {
       return "\(bad.id) is committed, although it fails on every member"
     }
     return nil
@@ -168,8 +174,12 @@ package struct ApplySimulation {
       }
       guard member.record.committed == newest else { return "\(member.name) does not know the newest version" }
       // Members that all run hand-edited files no longer hand their version on.
-      let isHandedOn = world.members.contains { $0.record.isCurrent && $0.accepted == newest.flatMap { proposed[$0.id] } }
-      if !member.record.isCurrent, isHandedOn || member.record.isDue { return "\(member.name) does not run the newest version" }
+      let isHandedOn = world.members.contains {
+        $0.record.isCurrent && $0.accepted == newest.flatMap { proposed[$0.id] }
+      }
+      if !member.record.isCurrent, isHandedOn || member.record.isDue {
+        return "\(member.name) does not run the newest version"
+      }
     }
     return nil
   }

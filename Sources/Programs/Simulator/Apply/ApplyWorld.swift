@@ -66,7 +66,9 @@ struct ApplyWorld {
       (now, stepCount) = (now + Self.step, stepCount + 1)
       let due = wire.filter { $0.at <= now }
       wire.removeAll { [now] in $0.at <= now }
-      for one in due where areLinked(one.from, one.to) { handle(.message(one.message, from: members[one.from].name), one.to) }
+      for one in due where areLinked(one.from, one.to) {
+        handle(.message(one.message, from: members[one.from].name), one.to)
+      }
       for index in members.indices where members[index].node != nil {
         if (stepCount + index).isMultiple(of: 5) { tick(index) }
         work(index)
@@ -92,7 +94,9 @@ struct ApplyWorld {
       members.indices.filter { areLinked(index, $0) }.compactMap { members[$0].bundles[version.id] }.first
     }
     members[index] = member
-    if job.work != .judge { note("\(member.name): \("\(job.work)".prefix { $0 != "(" }) → \(result.map { "\($0)" } ?? "power cut")") }
+    if job.work != .judge {
+      note("\(member.name): \("\(job.work)".prefix { $0 != "(" }) → \(result.map { "\($0)" } ?? "power cut")")
+    }
     if let result { handle(.done(result), index) } else { members[index].powerOff() }
   }
 
@@ -101,7 +105,9 @@ struct ApplyWorld {
       switch effect {
       case .store(let record): store(record, index)
       case .send(var message, let peer):
-        guard let to = members.firstIndex(where: { $0.name == peer }), !random.chance(lossPercent, in: 100) else { continue }
+        guard let to = members.firstIndex(where: { $0.name == peer }), !random.chance(lossPercent, in: 100) else {
+          continue
+        }
         if fault == .hidesVotes, case .response(var response) = message {
           response.accepted = nil
           message = .response(response)
@@ -123,7 +129,9 @@ struct ApplyWorld {
     }
     let hasVoted = record.accepted != nil && members[index].record.accepted == nil
     members[index].record = record
-    if hasVoted, hidesCommit, record.accepted?.ballot.node == members[index].name { isolate((index + 1) % members.count) }
+    if hasVoted, hidesCommit, record.accepted?.ballot.node == members[index].name {
+      isolate((index + 1) % members.count)
+    }
     if hasVoted, splitsAtVote, random.chance(1, in: 2) {
       splitsAtVote = false
       split()

@@ -1,8 +1,8 @@
 // The decisions of a reload of all members.
 
 import APIModel
-import Agent
 import AgentKit
+import ApplyFeature
 import Primitives
 import Testing
 

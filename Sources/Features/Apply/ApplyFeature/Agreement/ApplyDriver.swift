@@ -45,7 +45,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
     self.place = place
     worker = ApplyWorker(place)
     node = ApplyNode(name: name, record: (try? stored.get())?.value ?? ApplyRecord())
-    recordProblem = if case .failure(let error) = stored { Refusal(.conflict, "cannot read \(file.path): \(error)") } else { nil }
+    recordProblem =
+      if case .failure(let error) = stored { Refusal(.conflict, "cannot read \(file.path): \(error)") } else { nil }
     if let damage = (try? stored.get())?.damage {
       place.controls.record("warning", subject: name.text, cause: "\(file.path) was set aside, since \(damage)")
     }
@@ -63,7 +64,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   private func loadKeys() {
     guard place.board.configuration.cluster?.apply == true else { return keys = nil }
-    keys = recordProblem.map { .failure($0) } ?? Result { () throws(Refusal) in try ApplyKeys(in: place.directory.root) }
+    keys =
+      recordProblem.map { .failure($0) } ?? Result { () throws(Refusal) in try ApplyKeys(in: place.directory.root) }
     guard let usable = try? keys?.get() else { return }
     verified.removeAll { !usable.verifies($0) }
     if !Files.exists("\(place.directory.root)/\(ApplyKeys.publicName)") {
@@ -78,7 +80,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
     tick()
     return await withCheckedContinuation { continuation in
       proposer = continuation
-      if !handle(.propose(version, terms)) { proposer.take()?.resume(returning: ApplyOutcome(refusal: diskProblem ?? "")) }
+      if !handle(.propose(version, terms)) {
+        proposer.take()?.resume(returning: ApplyOutcome(refusal: diskProblem ?? ""))
+      }
     }
   }
 
@@ -105,7 +109,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
     guard let keys = try? keys?.get() else { return }
     if case (.bundlePiece(let content, let index), let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
-        guard let piece = place.store.piece(index, of: content) else { throw Refusal(.notFound, "there is no such bundle") }
+        guard let piece = place.store.piece(index, of: content) else {
+          throw Refusal(.notFound, "there is no such bundle")
+        }
         return try ChannelAnswer(encoding: piece)
       })
     }
@@ -160,7 +166,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   func prepare(_ reload: inout Reload) throws -> PreparedReload? {
     guard node.isInTrial, !reload.isCheck, !worker.isLoading else { return nil }
-    throw Refusal(.unavailable, "afloat apply is trying a configuration on this member", advice: "try again when it has finished")
+    throw Refusal(
+      .unavailable, "afloat apply is trying a configuration on this member", advice: "try again when it has finished")
   }
 
   func contribute(to sources: inout APISources) {
@@ -170,11 +177,13 @@ actor ApplyDriver: AgentPart, ClusterReading {
     if case .failure(let refusal) = keys { sources.warn(.applyUnavailable, own, refusal.description) }
     sources.warn(.stateNotStored, .agent, diskProblem)
     for peer in strangers.intersection(place.reachable).sorted() {
-      sources.warn(.applyUnavailable, .node(peer.text), "\(peer) has another apply key (copy apply.key from one member to all)")
+      sources.warn(
+        .applyUnavailable, .node(peer.text), "\(peer) has another apply key (copy apply.key from one member to all)")
     }
     if case let kept = place.directory.keptEdits, !kept.isEmpty {
       sources.warn(
-        .editReplaced, own, "apply has replaced hand-edited files, and keeps them in \(kept.shortList) (merge or delete them)")
+        .editReplaced, own,
+        "apply has replaced hand-edited files, and keeps them in \(kept.shortList) (merge or delete them)")
     }
     sources.conditions += node.conditions
   }
@@ -195,7 +204,8 @@ extension ApplyNode {
     if case let others = conflicting.map(\.text), !others.isEmpty {
       conditions.append(
         Condition(
-          .degraded, .versionConflict, .cluster, "\(name) and \(others.shortList) have committed different configurations",
+          .degraded, .versionConflict, .cluster,
+          "\(name) and \(others.shortList) have committed different configurations",
           remedy: "run afloat apply --force on the member whose file should win", nodes: others))
     }
     return conditions

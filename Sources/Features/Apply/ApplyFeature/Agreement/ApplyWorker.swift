@@ -70,7 +70,8 @@ actor ApplyWorker: ClusterReading {
       var bytes: [UInt8] = []
       for index in 0..<BundleStore.Piece.maximumCount {
         let command = ApplyDriver.Command.bundlePiece(content: version.content, index: index)
-        guard let piece = await peers.request(command, of: peer, timeout: .seconds(3))?.decoded(as: BundleStore.Piece.self)
+        guard
+          let piece = await peers.request(command, of: peer, timeout: .seconds(3))?.decoded(as: BundleStore.Piece.self)
         else { break }
         bytes += piece.bytes
         guard piece.isLast else { continue }
@@ -78,13 +79,16 @@ actor ApplyWorker: ClusterReading {
         break
       }
     }
-    guard let bundle = place.store.bundle(version.content) else { throw Postponed(reason: "no reachable member has its files") }
+    guard let bundle = place.store.bundle(version.content) else {
+      throw Postponed(reason: "no reachable member has its files")
+    }
     guard bundle.format == 1 else { throw Refusal(.conflict, "its release is too old for these files (upgrade it)") }
     if let problem = bundle.problem { throw Refusal(.conflict, problem) }
     return bundle
   }
 
-  private func load(_ file: FileContents, _ terms: ReloadTerms, _ agent: any RunningAgent) async throws -> ReloadOutcome {
+  private func load(_ file: FileContents, _ terms: ReloadTerms, _ agent: any RunningAgent) async throws -> ReloadOutcome
+  {
     flags.withLock { $0.isLoading = true }
     defer { flags.withLock { $0.isLoading = false } }
     return try await agent.configurations.load(file, terms)
@@ -103,7 +107,8 @@ actor ApplyWorker: ClusterReading {
     guard version.members.contains(plan.node) else { return ApplyFindings() }
     var reload = ReloadTerms(.check, isForced: terms.isForced)
     for (name, file) in bundle.files {
-      for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"] {
+      for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
+      {
         reload.files[path] = file.contents
       }
     }
@@ -121,7 +126,8 @@ actor ApplyWorker: ClusterReading {
     return ApplyFindings(warnings: [refusal.cause].fittingFrame)
   }
 
-  private func startTrial(_ bundle: Bundle, _ version: Version, isCommitted: Bool, _ agent: any RunningAgent) async throws
+  private func startTrial(_ bundle: Bundle, _ version: Version, isCommitted: Bool, _ agent: any RunningAgent)
+    async throws
     -> ApplyJob.Result
   {
     let running = try await accepted(agent)
@@ -131,7 +137,8 @@ actor ApplyWorker: ClusterReading {
         return .later("its health checks have not finished")
       }
     }
-    var next = await TrialWatch(place, changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
+    var next = await TrialWatch(
+      place, changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
     try installer.prepareTrial(bundle, version, running: Bundle.File(running))
     let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)
@@ -157,20 +164,25 @@ actor ApplyWorker: ClusterReading {
   private func revert(_ agent: any RunningAgent) async throws -> ApplyJob.Result {
     // The configuration goes back even if a file cannot.
     let undone = Result { try installer.undo() }
-    let outcome = try await load(try await accepted(agent), ReloadTerms(.keep, by: "apply, which undoes its trial"), agent)
+    let outcome = try await load(
+      try await accepted(agent), ReloadTerms(.keep, by: "apply, which undoes its trial"), agent)
     if case .needsRestart(let refusal) = outcome { throw refusal }
     try undone.get()
-    if watch.take() != nil { controls.record("apply_undone", subject: plan.node.text, cause: "the previous configuration runs again") }
+    if watch.take() != nil {
+      controls.record("apply_undone", subject: plan.node.text, cause: "the previous configuration runs again")
+    }
     return .done
   }
 
-  private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result {
+  private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result
+  {
     guard version.members.contains(plan.node) else { return try await retire(version) }
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
     let installed = place.store.installed
     try installer.install(bundle, over: installed)
-    let outcome = try await load(bundle.main.contents, ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)"), agent)
+    let outcome = try await load(
+      bundle.main.contents, ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)"), agent)
     let entry = BundleStore.Entry(version: version, configuration: StableHash.hash(bundle.main.bytes))
     var restart: String?
     if case .needsRestart(let refusal) = outcome {
@@ -182,7 +194,8 @@ actor ApplyWorker: ClusterReading {
       let kept = try installer.finish(bundle, version, over: installed)
       try place.store.note(entry)
       let edits = kept.isEmpty ? "" : "; hand edits are kept as \(kept.shortList)"
-      controls.record("applied", subject: plan.node.text, cause: "version \(version.serial) of \(version.author)\(edits)")
+      controls.record(
+        "applied", subject: plan.node.text, cause: "version \(version.serial) of \(version.author)\(edits)")
     } catch { throw Postponed(reason: "\(error)") }
     watch = nil
     return .installed

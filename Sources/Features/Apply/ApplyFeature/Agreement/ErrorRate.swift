@@ -5,7 +5,8 @@ package import Control
 package struct ErrorRate: Sendable {
   package struct Count: Sendable {
     private static let causes = [
-      "queue_full", "queue_late", "no_server", "sorry_site", "connect_failed", "connect_late", "server_closed", "server_late",
+      "queue_full", "queue_late", "no_server", "sorry_site", "connect_failed", "connect_late", "server_closed",
+      "server_late",
       "server_malformed", "server_handshake_failed", "server_without_streams", "no_certificate", "no_revocation_list",
       "connection_limit",
     ]
@@ -15,7 +16,9 @@ package struct ErrorRate: Sendable {
 
     package init(_ figures: BalancerFigures?) {
       for one in figures?.listeners ?? [] {
-        listeners[one.name] = (max(one.requests, one.accepted), Self.causes.reduce(0) { $0 + one.endings[$1, default: 0] })
+        listeners[one.name] = (
+          max(one.requests, one.accepted), Self.causes.reduce(0) { $0 + one.endings[$1, default: 0] }
+        )
       }
     }
 
@@ -24,7 +27,10 @@ package struct ErrorRate: Sendable {
     fileprivate func since(_ earlier: Self) -> (errors: UInt64, share: Double) {
       var (total, errors): (UInt64, UInt64) = (0, 0)
       for (name, now) in listeners {
-        let before = earlier.listeners[name].flatMap { $0.total <= now.total && $0.errors <= now.errors ? $0 : nil } ?? (total: 0, errors: 0)
+        let before =
+          earlier.listeners[name].flatMap { $0.total <= now.total && $0.errors <= now.errors ? $0 : nil } ?? (
+            total: 0, errors: 0
+          )
         (total, errors) = (total + now.total - before.total, errors + now.errors - before.errors)
       }
       return (errors, Double(errors) / Double(max(1, total, errors)))

@@ -58,7 +58,8 @@ struct TrialWatch: Sendable {
     firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
     var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map(\.message)
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
-    problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }.compactMap(\.fault)
+    problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }
+      .compactMap(\.fault)
     problems += [problem, errors.jump(to: ErrorRate.Count(try? await place.controls.figures()))].compactMap(\.self)
     guard problems.isEmpty else { return .failed(problems.fittingFrame) }
     return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? .done

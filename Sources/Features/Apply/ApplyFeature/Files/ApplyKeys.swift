@@ -18,7 +18,8 @@ struct ApplyKeys: Sendable {
     func read(_ name: String, forbidding mask: UInt32) throws(Refusal) -> [UInt8]? {
       let path = "\(directory)/\(name)"
       guard Files.exists(path) else { return nil }
-      guard let (bytes, mode) = try? Files.readWithMode(path, limit: 4_096), let key = ClusterKey.parse(bytes), mode & mask == 0
+      guard let (bytes, mode) = try? Files.readWithMode(path, limit: 4_096), let key = ClusterKey.parse(bytes),
+        mode & mask == 0
       else { throw Refusal(.conflict, "\(path) is not a key with mode 0600", advice: "copy it from another member") }
       return key
     }
@@ -27,7 +28,9 @@ struct ApplyKeys: Sendable {
     guard let publicKey = found else {
       throw Refusal(
         .conflict, "cluster.apply needs \(directory)/\(Bundle.privateKeyName)",
-        advice: "make one with afloat keygen and copy it to each member with mode 0600; a witness needs only \(Self.publicName)")
+        advice:
+          "make one with afloat keygen and copy it to each member with mode 0600; a witness needs only \(Self.publicName)"
+      )
     }
     self.publicKey = publicKey
   }
@@ -35,11 +38,15 @@ struct ApplyKeys: Sendable {
   var publicFile: Bundle.File { Bundle.File(bytes: Array((ClusterKey.line(publicKey) + "\n").utf8), mode: 0o644) }
 
   func verifies(_ version: Version) -> Bool {
-    Hexadecimal.bytes(version.signature).map { SigningKey.verify($0, of: Array(version.signedText.utf8), publicKey: publicKey) }
+    Hexadecimal.bytes(version.signature).map {
+      SigningKey.verify($0, of: Array(version.signedText.utf8), publicKey: publicKey)
+    }
       ?? false
   }
 }
 
 extension Bundle.File {
-  static func newKey() -> Self { Self(bytes: Array((ClusterKey.line(SecureRandom.bytes(32)) + "\n").utf8), mode: 0o600) }
+  static func newKey() -> Self {
+    Self(bytes: Array((ClusterKey.line(SecureRandom.bytes(32)) + "\n").utf8), mode: 0o600)
+  }
 }

@@ -51,7 +51,8 @@ struct BundleCollector {
 
   private mutating func noteDirectories(above name: String) throws {
     let parts = name.split(separator: "/")
-    for above in (1..<parts.count).map({ parts.prefix($0).joined(separator: "/") }) where bundle.directoryModes[above] == nil {
+    for above in (1..<parts.count).map({ parts.prefix($0).joined(separator: "/") })
+    where bundle.directoryModes[above] == nil {
       bundle.directoryModes[above] = try FolderFacts.look("\(directory.root)/\(above)").map { $0.mode & 0o777 }
     }
   }

@@ -58,14 +58,17 @@ final class BundleStore: Sendable {
   var installed: Bundle? { entries.last.flatMap { bundle($0.version.content) } }
 
   func versions(_ history: any ConfigurationControl) -> [APIVersion] {
-    let accepted = history.acceptedNumbers().map { ($0, (try? history.acceptedFile(number: $0)).map { StableHash.hash($0.bytes) }) }
+    let accepted = history.acceptedNumbers().map {
+      ($0, (try? history.acceptedFile(number: $0)).map { StableHash.hash($0.bytes) })
+    }
     // Both lists are in the order of time, and a file may stand in them several times.
     var limit = Int.max
     return entries.reversed().map { entry in
       let number = accepted.last { $0.0 <= limit && $0.1 == entry.configuration }?.0
       limit = number ?? limit
       let version = entry.version
-      return APIVersion(serial: version.serial, author: version.author, applied: APITime(unixSeconds: version.time), number: number)
+      return APIVersion(
+        serial: version.serial, author: version.author, applied: APITime(unixSeconds: version.time), number: number)
     }.reversed()
   }
 
@@ -74,7 +77,9 @@ final class BundleStore: Sendable {
 
   private func bytes(_ content: String) -> [UInt8]? {
     guard Hexadecimal.bytes(content)?.count == 32 else { return nil }
-    return (try? Files.read(path(content), limit: Self.maximumByteCount)).flatMap { Self.digest($0) == content ? $0 : nil }
+    return (try? Files.read(path(content), limit: Self.maximumByteCount)).flatMap {
+      Self.digest($0) == content ? $0 : nil
+    }
   }
 
   /// Nil if it is missing or damaged.
@@ -103,7 +108,9 @@ final class BundleStore: Sendable {
       guard let all = served?.bytes, (0..<Piece.maximumCount).contains(index) else { return nil }
       let isLast = (index + 1) * Piece.byteCount >= all.count
       if isLast { served = nil }
-      return Piece(base64: Data(all.dropFirst(index * Piece.byteCount).prefix(Piece.byteCount)).base64EncodedString(), isLast: isLast)
+      return Piece(
+        base64: Data(all.dropFirst(index * Piece.byteCount).prefix(Piece.byteCount)).base64EncodedString(),
+        isLast: isLast)
     }
   }
 
@@ -116,7 +123,8 @@ final class BundleStore: Sendable {
 
   /// Removes the bundles of refused and of old versions.
   func tidy(keeping record: ApplyRecord) {
-    let needed = (entries.map(\.version) + [record.committed, record.accepted?.version].compactMap(\.self)).map(\.content)
+    let needed = (entries.map(\.version) + [record.committed, record.accepted?.version].compactMap(\.self)).map(
+      \.content)
     let loose = ((try? Files.names(in: directory + "/bundles")) ?? []).filter { !needed.contains($0) }.map {
       (name: $0, time: (try? FileStamp(path: path($0)))?.changedUnixNanoseconds ?? 0)
     }

@@ -16,7 +16,9 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
   init(file: String, stateDirectory: String) {
     self.file = file
     mainName = String(file.split(separator: "/").last ?? "")
-    root = (try? Files.resolved(LoadedConfiguration.resolve(".", besides: file))) ?? String(file.dropLast(mainName.count + 1))
+    root =
+      (try? Files.resolved(LoadedConfiguration.resolve(".", besides: file)))
+      ?? String(file.dropLast(mainName.count + 1))
     journal = StateFile(stateDirectory + "/apply/journal.json", onDamage: .setAside(alsoIfUnreadable: false), format: 1)
   }
 
@@ -35,7 +37,9 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
     func parts(_ text: String) -> [Substring] { text.split(separator: "/").filter { $0 != "." } }
     let (all, given) = (parts(path), parts(String(file.dropLast(mainName.count))))
     let start = path.hasPrefix("/") == file.hasPrefix("/") && all.starts(with: given) ? given : parts(root)
-    guard all.count > start.count, all.starts(with: start), !all.dropFirst(start.count).contains("..") else { return nil }
+    guard all.count > start.count, all.starts(with: start), !all.dropFirst(start.count).contains("..") else {
+      return nil
+    }
     return all.dropFirst(start.count).joined(separator: "/")
   }
 

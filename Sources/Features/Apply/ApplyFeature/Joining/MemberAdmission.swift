@@ -65,7 +65,8 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
         do { try await self.admit(line, guest.identity, agent) } catch {
           let refusal = error as? Refusal
           let lines = ["\(error)"] + (refusal?.body.lines ?? []).fittingFrame
-          try? line.send(.refused(message: lines.joined(separator: "\n  "), isFinal: refusal?.kind ?? .unavailable != .unavailable))
+          try? line.send(
+            .refused(message: lines.joined(separator: "\n  "), isFinal: refusal?.kind ?? .unavailable != .unavailable))
         }
         // The machine closes once it has everything.
         _ = try? await self.next(line)
@@ -91,13 +92,17 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let paths = try paths(to: line.connection.address, networks)
     let member = MemberConfiguration(name: name, addresses: paths.map(\.address), role: one.role)
     if let first = one.usedBy, first != member {
-      throw Refusal(.conflict, "\(first.name) has used this invitation", advice: "afloat invite --member makes one for each machine")
+      throw Refusal(
+        .conflict, "\(first.name) has used this invitation", advice: "afloat invite --member makes one for each machine"
+      )
     }
     let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
     try line.send(.offer(binds: try orders.parse(draft.main.bytes).listeners.flatMap(\.bind)))
     guard case .ready = try await next(line) else { throw Refusal(.conflict, "the joining machine has given up") }
     open.withLock { all in
-      if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) { all[index].usedBy = member }
+      if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) {
+        all[index].usedBy = member
+      }
     }
     // The newcomer's elector must not start before the running members list it.
     let answer = try await orders.submit(draft, agent)
@@ -109,17 +114,25 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
       try line.send(.piece(piece))
       if piece.isLast { break }
     }
-    let key = one.role == .witness ? nil : try Files.read("\(orders.place.directory.root)/\(Bundle.privateKeyName)", limit: 4_096)
+    let key =
+      one.role == .witness
+      ? nil : try Files.read("\(orders.place.directory.root)/\(Bundle.privateKeyName)", limit: 4_096)
     try line.send(.welcome(version: version, applyKey: key.map { Bundle.File(bytes: $0, mode: 0o600) }))
-    controls.record("member_joined", subject: name.text, cause: "at \(member.address), invited by \(one.by ?? "an operator")")
+    controls.record(
+      "member_joined", subject: name.text, cause: "at \(member.address), invited by \(one.by ?? "an operator")")
   }
 
   /// The machine's interface and address on each network of the heartbeats.
-  private func paths(to source: IPAddress, _ networks: [String: [AddressPrefix]]) throws -> [(interface: String, address: IPAddress)] {
-    let all = networks.filter { NodeName.isValid($0.key) }.sorted { $0.key < $1.key }.flatMap { name, prefixes in prefixes.map { (name, $0) } }
+  private func paths(to source: IPAddress, _ networks: [String: [AddressPrefix]]) throws -> [(
+    interface: String, address: IPAddress
+  )] {
+    let all = networks.filter { NodeName.isValid($0.key) }.sorted { $0.key < $1.key }.flatMap { name, prefixes in
+      prefixes.map { (name, $0) }
+    }
     let own = plan.cluster.members.first { $0.name == plan.node }?.addresses ?? []
     return try own.enumerated().map { index, address in
-      guard let (name, prefix) = all.first(where: { index == 0 ? $0.1.address == source : $0.1.contains(address) }) else {
+      guard let (name, prefix) = all.first(where: { index == 0 ? $0.1.address == source : $0.1.contains(address) })
+      else {
         throw Refusal(
           .conflict,
           index == 0

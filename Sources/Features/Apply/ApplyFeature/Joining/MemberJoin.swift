@@ -23,7 +23,9 @@ struct MemberJoin {
       try Files.makeDirectories(order.stateDirectory, mode: 0o700)
     } catch { throw StartFailure("\(error) (run as root)") }
     directory = ConfigurationDirectory(file: order.configurationFile, stateDirectory: order.stateDirectory)
-    if let problem = Files.faultOfFolder(directory.root) { throw StartFailure("cannot write to \(directory.root): \(problem) (run as root)") }
+    if let problem = Files.faultOfFolder(directory.root) {
+      throw StartFailure("cannot write to \(directory.root): \(problem) (run as root)")
+    }
   }
 
   /// Returns the name of the cluster. Errors describe themselves for the operator.
@@ -64,7 +66,8 @@ struct MemberJoin {
       cluster.members.contains(where: { $0.name == order.name }),
       cluster.members.contains(where: { $0.name != order.name && order.core.map(\.address).contains($0.address) })
     else {
-      throw StartFailure("\(order.configurationFile) exists, and join never overwrites it (stop the agent, and move the file away)")
+      throw StartFailure(
+        "\(order.configurationFile) exists, and join never overwrites it (stop the agent, and move the file away)")
     }
     return cluster.name
   }
@@ -74,17 +77,22 @@ struct MemberJoin {
     let connection: ChannelConnection
     do {
       let socket = try PeerSocket.connect(from: endpoint.address.family == .v4 ? .anyV4 : .anyV6, to: endpoint)
-      connection = ChannelConnection(token: 0, descriptor: socket, address: endpoint.address, peer: nil, isDialer: true, now: Clock.monotonic)
+      connection = ChannelConnection(
+        token: 0, descriptor: socket, address: endpoint.address, peer: nil, isDialer: true, now: Clock.monotonic)
     } catch { throw JoinPostponed("cannot join: \(error)") }
-    connection.session = try ChannelSession(try ChannelTLS(), descriptor: connection.raw, identity: invitation.identity, key: invitation.key)
+    connection.session = try ChannelSession(
+      try ChannelTLS(), descriptor: connection.raw, identity: invitation.identity, key: invitation.key)
     while Clock.monotonic < connection.startedAt + Self.connectTime {
       do {
-        if connection.phase != .connecting || PeerSocket.isDecided(connection.raw), try connection.advanceHandshake() { return connection }
+        if connection.phase != .connecting || PeerSocket.isDecided(connection.raw), try connection.advanceHandshake() {
+          return connection
+        }
       } catch  where connection.phase == .connecting {
         throw JoinPostponed("cannot join: \(error) (\(unreachable))")
       } catch {
         throw StartFailure(
-          "cannot join: \(endpoint.address) does not know this invitation (it lasts ten minutes, and only on the member that made it)")
+          "cannot join: \(endpoint.address) does not know this invitation (it lasts ten minutes, and only on the member that made it)"
+        )
       }
       Terminal.pause(JoinLine.pollInterval)
     }

@@ -72,7 +72,9 @@ package actor JointReload: AgentPart {
 
   // MARK: Leading
 
-  func reloadAll(_ request: APIJointReloadRequest, _ reloader: any ConfigurationControl) async throws -> APIJointReloadAnswer {
+  func reloadAll(_ request: APIJointReloadRequest, _ reloader: any ConfigurationControl) async throws
+    -> APIJointReloadAnswer
+  {
     guard cluster != nil else {
       throw Refusal(.conflict, "this node is not a member of a cluster (use afloat reload without --all)")
     }
@@ -90,25 +92,32 @@ package actor JointReload: AgentPart {
       applied: request.check != true, members: answers, skipped: now.symmetricDifference(next).sorted().map(\.text))
   }
 
-  private func lead(_ request: APIJointReloadRequest, _ id: UInt64, _ members: [NodeName], _ reloader: any ConfigurationControl) async throws
+  private func lead(
+    _ request: APIJointReloadRequest, _ id: UInt64, _ members: [NodeName], _ reloader: any ConfigurationControl
+  ) async throws
     -> JointReloadRound
   {
     let checked = await round(.prepare(isForced: request.force == true), id, members, reloader)
     if let refusal = checked.refusal(allowsDifferent: request.allowDifferent == true) { throw refusal }
     if request.check == true { return checked }
-    let applied = await round(.commit(by: "\(request.by ?? "an operator") on \(node), for all members"), id, members, reloader)
+    let applied = await round(
+      .commit(by: "\(request.by ?? "an operator") on \(node), for all members"), id, members, reloader)
     guard applied.faults.isEmpty else { throw applied.refusal(after: await round(.revert, id, members, reloader)) }
     return applied
   }
 
-  private func round(_ step: JointReloadStep, _ id: UInt64, _ members: [NodeName], _ reloader: any ConfigurationControl) async -> JointReloadRound {
+  private func round(_ step: JointReloadStep, _ id: UInt64, _ members: [NodeName], _ reloader: any ConfigurationControl)
+    async -> JointReloadRound
+  {
     let asked = members.map { member in (member, Task { await self.ask(member, step, id, reloader) }) }
     var answers: [NodeName: ChannelAnswer] = [:]
     for (member, task) in asked { answers[member] = await task.value }
     return JointReloadRound(members: members, answers: answers)
   }
 
-  private func ask(_ member: NodeName, _ step: JointReloadStep, _ id: UInt64, _ reloader: any ConfigurationControl) async -> ChannelAnswer? {
+  private func ask(_ member: NodeName, _ step: JointReloadStep, _ id: UInt64, _ reloader: any ConfigurationControl)
+    async -> ChannelAnswer?
+  {
     guard member != node else { return await answer(step, id, from: node, reloader) }
     if let report = cluster?.reports[member]?.report, report.reloadsJointly != true {
       return .refusal(
@@ -128,7 +137,9 @@ package actor JointReload: AgentPart {
 
   // MARK: Taking part
 
-  func answer(_ step: JointReloadStep, _ id: UInt64, from leader: NodeName, _ reloader: any ConfigurationControl) async -> ChannelAnswer {
+  func answer(_ step: JointReloadStep, _ id: UInt64, from leader: NodeName, _ reloader: any ConfigurationControl) async
+    -> ChannelAnswer
+  {
     do {
       guard var answer = try await take(step, id, leader, reloader) else { return .recorded(digest: 0) }
       (answer.changes, answer.warnings) = (answer.changes.fittingFrame, answer.warnings.fittingFrame)
@@ -138,7 +149,9 @@ package actor JointReload: AgentPart {
     }
   }
 
-  private func take(_ step: JointReloadStep, _ id: UInt64, _ leader: NodeName, _ reloader: any ConfigurationControl) async throws -> APIReloadAnswer? {
+  private func take(_ step: JointReloadStep, _ id: UInt64, _ leader: NodeName, _ reloader: any ConfigurationControl)
+    async throws -> APIReloadAnswer?
+  {
     switch step {
     case .prepare(let isForced):
       let file = try contents()
@@ -176,7 +189,9 @@ package actor JointReload: AgentPart {
   }
 
   /// Throws only if nothing has changed.
-  private static func apply(_ file: FileContents, by: String, _ reloader: any ConfigurationControl) async throws -> Applied {
+  private static func apply(_ file: FileContents, by: String, _ reloader: any ConfigurationControl) async throws
+    -> Applied
+  {
     let before = await reloader.acceptedFile()
     do {
       let outcome = try await reloader.load(file, ReloadTerms(.keep, by: by))

@@ -20,7 +20,8 @@ extension ApplyOrders {
     let (running, path) = (try await running(agent), place.directory.file)
     guard await !driver.node.isInTrial else { throw Refusal(.unavailable, "another apply is under way") }
     guard let main = try place.directory.read(place.directory.mainName), main.bytes == running.bytes else {
-      throw Refusal(.conflict, "\(path) on \(plan.node) has changes that are not in effect", advice: "run afloat apply there first")
+      throw Refusal(
+        .conflict, "\(path) on \(plan.node) has changes that are not in effect", advice: "run afloat apply there first")
     }
     let others = controls.view.elector?.members.filter { place.reachable.contains($0.name) } ?? []
     let node = await driver.node
@@ -38,21 +39,28 @@ extension ApplyOrders {
   /// Throws unless the edited text has exactly these members.
   private func expect(_ members: [MemberConfiguration], in editor: ConfigurationEditor) throws {
     guard Set(try parse(editor.bytes, shownAs: "the edited file").cluster?.members ?? []) == Set(members) else {
-      throw Refusal(.conflict, "cluster.members is written in a way that Afloat cannot edit", advice: "edit it, and run afloat apply")
+      throw Refusal(
+        .conflict, "cluster.members is written in a way that Afloat cannot edit",
+        advice: "edit it, and run afloat apply")
     }
   }
 
   // MARK: Members
 
   /// A member of the same name and addresses is being installed anew, or repeats its join.
-  func draft(adding member: MemberConfiguration, interfaces: [String], by: String?, _ agent: any RunningAgent) async throws -> Draft {
+  func draft(adding member: MemberConfiguration, interfaces: [String], by: String?, _ agent: any RunningAgent)
+    async throws -> Draft
+  {
     var draft = try await commonDraft(by: by, agent)
     guard let common = try parse(draft.main.bytes).cluster else { preconditionFailure("a member has a cluster") }
     var editor = ConfigurationEditor(draft.main.bytes)
     let addresses = member.addresses.map { $0.family == .v4 ? "\($0)" : "\"\($0)\"" }
     func list(_ items: [String]) -> String { items.count == 1 ? items[0] : "[\(items.joined(separator: ", "))]" }
-    let options = (member.role == .voter ? [] : ["role: \(member.role.rawValue)"]) + (interfaces == common.interfaces ? [] : ["interface: \(list(interfaces))"])
-    let value = options.isEmpty ? list(addresses) : "{\((["address: \(list(addresses))"] + options).joined(separator: ", "))}"
+    let options =
+      (member.role == .voter ? [] : ["role: \(member.role.rawValue)"])
+      + (interfaces == common.interfaces ? [] : ["interface: \(list(interfaces))"])
+    let value =
+      options.isEmpty ? list(addresses) : "{\((["address: \(list(addresses))"] + options).joined(separator: ", "))}"
     if let known = common.members.first(where: { $0.name.text.lowercased() == member.name.text.lowercased() }) {
       guard known == member, known.name != plan.node, !place.reachable.contains(known.name) else {
         throw Refusal(
@@ -79,14 +87,22 @@ extension ApplyOrders {
     guard let member = members.first(where: { $0.name.text == request.name }) else {
       guard place.store.entries.contains(where: { $0.version.members.map(\.text).contains(request.name) }) else {
         let known = members.map(\.name.text).joined(separator: ", ")
-        throw Refusal(.notFound, "there is no member \(request.name) (members are \(known); afloat forget removes a server)")
+        throw Refusal(
+          .notFound, "there is no member \(request.name) (members are \(known); afloat forget removes a server)")
       }
-      return APIApplyAnswer(.unchanged, "\(request.name) is removed already", serial: await driver.node.record.committed?.serial ?? 0)
+      return APIApplyAnswer(
+        .unchanged, "\(request.name) is removed already", serial: await driver.node.record.committed?.serial ?? 0)
     }
-    guard member.name != plan.node else { throw Refusal(.conflict, "a member cannot remove itself", advice: "run this on another one") }
+    guard member.name != plan.node else {
+      throw Refusal(.conflict, "a member cannot remove itself", advice: "run this on another one")
+    }
     let isReachable = place.reachable.contains(member.name)
-    if !isReachable, controls.view.elector?.members.contains(where: { $0.name == member.name && $0.state != .dead }) == true {
-      throw Refusal(.conflict, "\(member.name) sends heartbeats, but its agent is unreachable", advice: "stop it, or repair the network")
+    if !isReachable,
+      controls.view.elector?.members.contains(where: { $0.name == member.name && $0.state != .dead }) == true
+    {
+      throw Refusal(
+        .conflict, "\(member.name) sends heartbeats, but its agent is unreachable",
+        advice: "stop it, or repair the network")
     }
     if isReachable, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
@@ -96,11 +112,15 @@ extension ApplyOrders {
     editor.remove(request.name, from: ["cluster", "members"])
     try expect(members.filter { $0 != member }, in: editor)
     (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
-    (draft.terms.isCheck, draft.terms.allowsMissing) = (request.check == true, request.isLost == true && !isReachable && members.count { $0.role != .observer } == 2)
+    (draft.terms.isCheck, draft.terms.allowsMissing) = (
+      request.check == true, request.isLost == true && !isReachable && members.count { $0.role != .observer } == 2
+    )
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append("\(member.name) was unreachable and keeps its keys: wipe it, or run afloat key rotate")
-      if draft.terms.allowsMissing, await agent.sources().formerVoters.contains(member.name) { answer.needsRecovery = true }
+      if draft.terms.allowsMissing, await agent.sources().formerVoters.contains(member.name) {
+        answer.needsRecovery = true
+      }
     }
     return answer
   }
@@ -111,7 +131,9 @@ extension ApplyOrders {
   func rotateKey(_ request: APIKeyRotation, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     if plan.cluster.keys.count == 1 {
       var draft = try await commonDraft(by: request.by, agent)
-      guard let name = place.keyNames(of: try parse(draft.main.bytes)).first ?? nil, let old = try place.directory.read(name) else {
+      guard let name = place.keyNames(of: try parse(draft.main.bytes)).first ?? nil,
+        let old = try place.directory.read(name)
+      else {
         throw Refusal(.conflict, "the cluster's key lies outside \(place.directory.root), so apply cannot replace it")
       }
       draft.files = [name: .newKey(), name + ".previous": old]
@@ -143,7 +165,9 @@ extension ApplyOrders {
   private func lackingKey(_ agent: any RunningAgent) async -> [String] {
     let (reports, reachable) = (freshReports, place.reachable.union([plan.node]))
     let own = HeartbeatAuthenticator(clusterKeys: plan.cluster.keys).signingKeyID
-    let members = plan.cluster.members.map(\.name).filter { !reachable.contains($0) || reports[$0]?.keyIDs?.first != own }
+    let members = plan.cluster.members.map(\.name).filter {
+      !reachable.contains($0) || reports[$0]?.keyIDs?.first != own
+    }
     let servers = await agent.sources().zone?.oldKey ?? 0
     let isSettled = await driver.node.isSettled(on: place.reachable) || place.store.entries.isEmpty
     return members.map { "\($0): it has not confirmed the new key" }
@@ -155,10 +179,14 @@ extension ApplyOrders {
 extension ApplyOrders.Draft {
   fileprivate func naming(keys: [String], _ orders: ApplyOrders) throws -> Self {
     var (draft, editor) = (self, ConfigurationEditor(main.bytes))
-    let items = keys.map { $0.allSatisfy { $0.isLetter || $0.isNumber || "./-_".contains($0) } ? "file:\($0)" : "\"file:\($0)\"" }
-    editor.replace("key", in: ["cluster"], by: items.count == 1 ? " \(items[0])" : " [\(items.joined(separator: ", "))]")
+    let items = keys.map {
+      $0.allSatisfy { $0.isLetter || $0.isNumber || "./-_".contains($0) } ? "file:\($0)" : "\"file:\($0)\""
+    }
+    editor.replace(
+      "key", in: ["cluster"], by: items.count == 1 ? " \(items[0])" : " [\(items.joined(separator: ", "))]")
     guard try orders.parse(editor.bytes, shownAs: "the edited file").cluster?.keyFiles.map(\.path) == keys else {
-      throw Refusal(.conflict, "cluster.key is written in a way that Afloat cannot edit", advice: "write key: file:cluster.key")
+      throw Refusal(
+        .conflict, "cluster.key is written in a way that Afloat cannot edit", advice: "write key: file:cluster.key")
     }
     draft.main.bytes = editor.bytes
     return draft

@@ -17,7 +17,8 @@ extension ApplyOrders {
       var draft = try Draft(main: main, path: "the earlier configuration", request)
       let named = try parse(main.bytes, shownAs: draft.path).namedFiles(in: main.bytes, file: place.directory.file)
       let secrets = named.secrets.compactMap(place.directory.name)
-      let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(place.directory.name)
+      let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(
+        place.directory.name)
       draft.files = files.filter { !(secrets + former).contains($0.key) }
       return draft
     }
@@ -25,14 +26,19 @@ extension ApplyOrders {
     if let number = request.number {
       let text = try agent.configurations.acceptedFile(number: number).bytes
       let entry = entries.first { $0.configuration == StableHash.hash(text) }
-      return try await submit(try draft(text, entry.flatMap { place.store.bundle($0.version.content)?.files } ?? [:]), agent)
+      return try await submit(
+        try draft(text, entry.flatMap { place.store.bundle($0.version.content)?.files } ?? [:]), agent)
     }
     let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map { ($0.main.bytes, $0.files) }
     // The files from before the first version are only in this member's own history.
-    let texts = agent.configurations.acceptedNumbers().reversed().compactMap { try? agent.configurations.acceptedFile(number: $0) }
+    let texts = agent.configurations.acceptedNumbers().reversed().compactMap {
+      try? agent.configurations.acceptedFile(number: $0)
+    }
     for (text, files) in Array(bundles) + texts.map({ ($0.bytes, [:]) }) {
       let candidate = try draft(text, files)
-      if candidate.main.bytes != running.bytes || candidate.files.contains(where: { installed?.files[$0.key] != $0.value }) {
+      if candidate.main.bytes != running.bytes
+        || candidate.files.contains(where: { installed?.files[$0.key] != $0.value })
+      {
         return try await submit(candidate, agent)
       }
     }
@@ -41,9 +47,14 @@ extension ApplyOrders {
 
   private func withPresentMembers(_ text: [UInt8], of running: [UInt8]) throws -> [UInt8] {
     var editor = ConfigurationEditor(text)
-    let (present, wanted, old) = (ConfigurationEditor(running), try parse(running), try parse(text, shownAs: "the earlier configuration"))
+    let (present, wanted, old) = (
+      ConfigurationEditor(running), try parse(running), try parse(text, shownAs: "the earlier configuration")
+    )
     func isAlike(_ one: Configuration?) -> (members: Bool, keys: Bool) {
-      (one?.cluster?.members == wanted.cluster?.members, one?.cluster?.keyFiles.map(\.path) == wanted.cluster?.keyFiles.map(\.path))
+      (
+        one?.cluster?.members == wanted.cluster?.members,
+        one?.cluster?.keyFiles.map(\.path) == wanted.cluster?.keyFiles.map(\.path)
+      )
     }
     for (key, isSame) in [("members", isAlike(old).members), ("key", isAlike(old).keys)] where !isSame {
       editor.replace(key, in: ["cluster"], by: present.value(of: key, in: ["cluster"]) ?? "")

@@ -42,7 +42,9 @@ struct ApplyOrders: ClusterReading, Sendable {
   }
 
   func running(_ agent: any RunningAgent) async throws -> FileContents {
-    guard let file = await agent.configurations.acceptedFile() else { throw Refusal(.unavailable, "the agent is starting") }
+    guard let file = await agent.configurations.acceptedFile() else {
+      throw Refusal(.unavailable, "the agent is starting")
+    }
     return file
   }
 
@@ -57,7 +59,8 @@ struct ApplyOrders: ClusterReading, Sendable {
   func signingKeys() async throws -> (all: ApplyKeys, signing: SigningKey) {
     let keys = try await driver.usableKeys()
     guard let signing = keys.signing else {
-      throw Refusal(.conflict, "\(plan.node) has no apply.key, as a witness should", advice: "run this on another member")
+      throw Refusal(
+        .conflict, "\(plan.node) has no apply.key, as a witness should", advice: "run this on another member")
     }
     return (keys, signing)
   }
@@ -66,10 +69,13 @@ struct ApplyOrders: ClusterReading, Sendable {
     let (keys, signing) = try await signingKeys()
     let running = try await running(agent)
     let (before, after) = (try parse(running.bytes), try parse(draft.main.bytes, shownAs: draft.path))
-    guard let members = after.cluster, members.members.contains(where: { $0.name == plan.node }), after.node == nil else {
-      throw Refusal(.invalid, "a file for all members must list \(plan.node) in cluster.members, and must not have the key node:")
+    guard let members = after.cluster, members.members.contains(where: { $0.name == plan.node }), after.node == nil
+    else {
+      throw Refusal(
+        .invalid, "a file for all members must list \(plan.node) in cluster.members, and must not have the key node:")
     }
-    var (bundle, warnings) = try collect(draft, after, known: before.namedFiles(in: running.bytes, file: place.directory.file))
+    var (bundle, warnings) = try collect(
+      draft, after, known: before.namedFiles(in: running.bytes, file: place.directory.file))
     bundle.files[ApplyKeys.publicName] = keys.publicFile
     bundle.replaces = before.digest
     if let problem = bundle.problem { throw Refusal(.invalid, problem) }
@@ -94,13 +100,17 @@ struct ApplyOrders: ClusterReading, Sendable {
     report.answer.warnings += warnings
     report.addUndoneEdit(place.directory)
     if draft.terms.isCheck {
-      (report.answer.before, report.answer.after) = (FileText.shownWithoutSecrets(running.bytes), FileText.shownWithoutSecrets(bundle.main.bytes))
+      (report.answer.before, report.answer.after) = (
+        FileText.shownWithoutSecrets(running.bytes), FileText.shownWithoutSecrets(bundle.main.bytes)
+      )
     }
     return report.answer
   }
 
   /// A token or an authority's key that the file names for the first time is made here, if it is missing.
-  private func collect(_ draft: Draft, _ configuration: Configuration, known: Configuration.NamedFiles) throws -> (Bundle, [String]) {
+  private func collect(_ draft: Draft, _ configuration: Configuration, known: Configuration.NamedFiles) throws -> (
+    Bundle, [String]
+  ) {
     let named = configuration.namedFiles(in: draft.main.bytes, file: place.directory.file)
     let collector = try BundleCollector(main: draft.main, named, in: place.directory)
     var bundle = collector.bundle
@@ -115,13 +125,18 @@ struct ApplyOrders: ClusterReading, Sendable {
   private static func watch(of scope: ChangeScope, asked: TimeSpan?) throws -> TimeSpan {
     guard scope.voterChangeCount <= 1 else {
       throw Refusal(
-        .conflict, "the file adds or removes \(scope.voterChangeCount) voters", advice: "change one at a time, so that majorities overlap")
+        .conflict, "the file adds or removes \(scope.voterChangeCount) voters",
+        advice: "change one at a time, so that majorities overlap")
     }
-    guard !scope.permanent.isEmpty, asked != .zero else { return asked ?? .milliseconds(APIApplyRequest.usualWatchMilliseconds) }
+    guard !scope.permanent.isEmpty, asked != .zero else {
+      return asked ?? .milliseconds(APIApplyRequest.usualWatchMilliseconds)
+    }
     guard scope.other.isEmpty else {
       throw Refusal(
-        .conflict, "a change of \(scope.permanent.shortList) cannot be undone, so it must come without the other changes above",
-        advice: "apply them one after the other, or all without a trial by --watch 0", override: "--watch 0", lines: scope.other.fittingFrame)
+        .conflict,
+        "a change of \(scope.permanent.shortList) cannot be undone, so it must come without the other changes above",
+        advice: "apply them one after the other, or all without a trial by --watch 0", override: "--watch 0",
+        lines: scope.other.fittingFrame)
     }
     return .zero
   }

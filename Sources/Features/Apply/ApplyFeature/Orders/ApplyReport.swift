@@ -16,7 +16,8 @@ struct ApplyReport {
     let (result, message): (APIApplyAnswer.Outcome, String) =
       switch outcome.kind {
       case .checked: (.checked, "the configuration is good on \(names.shortList)")
-      case .applied where outcome.problems.isEmpty: (.applied, "version \(version.serial) is applied on \(names.shortList)")
+      case .applied where outcome.problems.isEmpty:
+        (.applied, "version \(version.serial) is applied on \(names.shortList)")
       case .applied: (.unfinished, "version \(version.serial) is committed, but not every member has confirmed it")
       case .refused: (.refused, "nothing was applied: \(outcome.summary)")
       case .undone: (.undone, "the change was undone: \(outcome.summary)")
@@ -38,7 +39,8 @@ struct ApplyReport {
     var seen: Set<String> = []
     return lines.sorted { $0.key < $1.key }.flatMap(\.value).filter { seen.insert($0).inserted }.map { line in
       let members = lines.filter { $0.value.contains(line) }.keys.map(\.text).sorted()
-      return members.count == lines.count { !$0.value.isEmpty } && members.count > 1 || lines.count == 1 ? line : "\(members.shortList): \(line)"
+      return members.count == lines.count { !$0.value.isEmpty } && members.count > 1 || lines.count == 1
+        ? line : "\(members.shortList): \(line)"
     }
   }
 
@@ -50,12 +52,15 @@ struct ApplyReport {
   }
 
   mutating func addFiles(from installed: Bundle?, to bundle: Bundle) {
-    let names = bundle.files.filter { $0.key != ApplyKeys.publicName && installed?.files[$0.key] != $0.value }.keys.sorted()
+    let names = bundle.files.filter { $0.key != ApplyKeys.publicName && installed?.files[$0.key] != $0.value }.keys
+      .sorted()
     answer.changes += names.map { "file \($0) is sent" }.fittingFrame
   }
 
   mutating func addUndoneEdit(_ directory: ConfigurationDirectory) {
     let path = "\(directory.root)/\(Installer<ConfigurationDirectory>.undoneName(directory.mainName, version))"
-    if Files.exists(path) { answer.warnings.append("\(directory.file) has its previous content again; your edit is kept as \(path)") }
+    if Files.exists(path) {
+      answer.warnings.append("\(directory.file) has its previous content again; your edit is kept as \(path)")
+    }
   }
 }

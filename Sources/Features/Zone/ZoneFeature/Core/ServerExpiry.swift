@@ -28,7 +28,9 @@ final class ServerExpiry: AgentPart, ClusterReading {
   var cluster: Cluster { orders.cluster }
 
   private var expired: [Serial] {
-    board.configuration.cluster?.forgetAfter.map { orders.core.zone.desk.roster.expired(after: $0, now: Clock.monotonic) } ?? []
+    board.configuration.cluster?.forgetAfter.map {
+      orders.core.zone.desk.roster.expired(after: $0, now: Clock.monotonic)
+    } ?? []
   }
 
   func step(_ step: inout ClusterStep) {
@@ -44,11 +46,14 @@ final class ServerExpiry: AgentPart, ClusterReading {
 
   func run(_ agent: any RunningAgent) async {
     for await _ in wakeUps.stream.cancelOnGracefulShutdown() {
-      let (present, voters) = (freshReports.keys.sorted(), plan.cluster.members.filter { $0.role != .observer }.map(\.name))
+      let (present, voters) = (
+        freshReports.keys.sorted(), plan.cluster.members.filter { $0.role != .observer }.map(\.name)
+      )
       var serials = Set(expired)
       guard present.first == plan.node, 2 * voters.count(where: present.contains) > voters.count else { continue }
       for peer in present.dropFirst() where !serials.isEmpty {
-        serials.formIntersection(await peers.request(Command.tellExpired, of: peer, timeout: .seconds(2))?.decoded(as: [Serial].self) ?? [])
+        serials.formIntersection(
+          await peers.request(Command.tellExpired, of: peer, timeout: .seconds(2))?.decoded(as: [Serial].self) ?? [])
       }
       let register = orders.core.zone.register
       var order = APIZoneOrder(names: serials.filter(register.counts).compactMap { register.records[$0]?.name.text })

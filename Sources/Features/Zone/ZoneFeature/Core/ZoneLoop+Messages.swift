@@ -43,7 +43,8 @@ extension ZoneLoop {
     let serial = ZoneKeys.serial(of: join)
     let known = try keeper.withDesk {
       try $0.join(
-        join.name, serial: serial, by: invitation, from: line.connection.address, join.facts, isDrained: join.isDrained == true, now: now,
+        join.name, serial: serial, by: invitation, from: line.connection.address, join.facts,
+        isDrained: join.isDrained == true, now: now,
         unixNow: Clock.unixNanoseconds)
       return $0.register[join.name]
     }

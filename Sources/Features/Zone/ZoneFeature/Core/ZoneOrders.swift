@@ -36,7 +36,9 @@ actor ZoneOrders: AgentPart, ClusterReading {
     part.round = request.revoke == true ? max(round + 1, Int(Clock.unixNanoseconds / 1_000_000_000)) : max(round, 1)
     let end = (Clock.unixNanoseconds / 1_000_000 + valid + 999) / 1_000
     let invitation = Invitation(
-      round: part.round, end: end, nonce: replaced.map { Invitation.nonce(replacing: $0.serial) } ?? Hexadecimal.text(SecureRandom.bytes(6)), labels: labels)
+      round: part.round, end: end,
+      nonce: replaced.map { Invitation.nonce(replacing: $0.serial) } ?? Hexadecimal.text(SecureRandom.bytes(6)),
+      labels: labels)
     var warnings = Self.words(await core.record(part)())
     warnings += core.membersWithoutZone.map {
       "\($0) runs a version without zone support: it ignores joined servers and their drains"
@@ -102,7 +104,9 @@ actor ZoneOrders: AgentPart, ClusterReading {
   /// Warnings about the pools of these labels that have no server without a drain left.
   private func emptiedPools(by labels: Set<String>) -> [String] {
     let unserved = labels.subtracting(zone.register.servers.filter { $0.drain.value == nil }.flatMap(\.labels.value))
-    return (plan.balancer?.pools ?? []).filter { unserved.contains($0.labelled?.label ?? "") && $0.labelled?.members == nil }.map {
+    return (plan.balancer?.pools ?? []).filter {
+      unserved.contains($0.labelled?.label ?? "") && $0.labelled?.members == nil
+    }.map {
       "pool \($0.name) has no server left for its clients"
     }
   }
@@ -160,7 +164,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
     } catch {
       // A drain that waits for its turn may be the first to notice a partition.
       if case .drain = request, needsMajority, core.isolation != nil { return .isolated }
-      return .refused(status: (error as? Refusal)?.status ?? 503, words: "\(error)", override: (error as? Refusal)?.body.override)
+      return .refused(
+        status: (error as? Refusal)?.status ?? 503, words: "\(error)", override: (error as? Refusal)?.body.override)
     }
   }
 

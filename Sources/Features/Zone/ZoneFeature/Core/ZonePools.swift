@@ -33,12 +33,14 @@ enum ZonePools {
       let busy = inUse[LabelledPool(pool: pool.name, label: labelled.label)] ?? []
       let chosen = sorted.filter { $0.value.labels.value.contains(labelled.label) || busy.contains($0.value.name.text) }
       let members = labelled.members ?? []
-      pool.servers = members + chosen.prefix(PoolConfiguration.maximumServerCount - members.count).map { address, record in
-        var server = ServerConfiguration(
-          name: record.name.text, endpoint: Endpoint(address: address, port: labelled.port), member: record.name)
-        server.tls = labelled.tls
-        return server
-      }
+      pool.servers =
+        members
+        + chosen.prefix(PoolConfiguration.maximumServerCount - members.count).map { address, record in
+          var server = ServerConfiguration(
+            name: record.name.text, endpoint: Endpoint(address: address, port: labelled.port), member: record.name)
+          server.tls = labelled.tls
+          return server
+        }
       return pool
     }
   }
@@ -47,7 +49,9 @@ enum ZonePools {
   static func haveLeavers(_ pools: [PoolConfiguration], _ register: ZoneRegister) -> Bool {
     pools.contains { pool in
       guard let labelled = pool.labelled else { return false }
-      return pool.servers.compactMap(\.member).contains { !labelled.isMember($0) && register[$0]?.labels.value.contains(labelled.label) != true }
+      return pool.servers.compactMap(\.member).contains {
+        !labelled.isMember($0) && register[$0]?.labels.value.contains(labelled.label) != true
+      }
     }
   }
 
@@ -62,7 +66,9 @@ enum ZonePools {
         change(&orders[name.text, default: ServerOrder(pool: pool.name, server: name.text, administration: .ready)])
       }
       func isInPool(_ name: NodeName) -> Bool { zone.register[name]?.labels.value.contains(label) ?? false }
-      for name in pool.servers.compactMap(\.member).filter({ !isInPool($0) && pool.labelled?.isMember($0) != true }) + zone.drains.keys.filter(isInPool) {
+      for name in pool.servers.compactMap(\.member).filter({ !isInPool($0) && pool.labelled?.isMember($0) != true })
+        + zone.drains.keys.filter(isInPool)
+      {
         change(name) { if $0.administration == .ready { $0.administration = .drain } }
       }
       // Silence never empties a pool: the applications may outlive their agents.

@@ -20,7 +20,9 @@ final class HealthyDrains: AgentPart, ClusterReading {
 
   var cluster: Cluster { core.cluster }
 
-  private var waiting: [NodeName: DrainIntent] { core.drainView.all.filter { $0.value.untilHealthy == true && !$0.value.untilReboot } }
+  private var waiting: [NodeName: DrainIntent] {
+    core.drainView.all.filter { $0.value.untilHealthy == true && !$0.value.untilReboot }
+  }
 
   func step(_ step: inout ClusterStep) { if !waiting.isEmpty { wakeUps.continuation.yield() } }
 
@@ -37,7 +39,8 @@ final class HealthyDrains: AgentPart, ClusterReading {
         seen[name] = one
         let wait = sight.settling + Self.turn * Int64(freshReports.keys.count { $0 < plan.node })
         guard let healthyAt = one.healthyAt, now >= healthyAt + wait else { continue }
-        _ = try? await agent.drains.undrain(APIUndrainRequest(node: name.text, by: "drain --until-healthy"), from: plan.node)
+        _ = try? await agent.drains.undrain(
+          APIUndrainRequest(node: name.text, by: "drain --until-healthy"), from: plan.node)
       }
     }
   }

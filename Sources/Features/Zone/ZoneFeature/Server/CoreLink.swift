@@ -88,7 +88,8 @@ final class CoreLink: Sendable {
       }
       switch answer {
       case .isolated: if !isolated.insert(member).inserted { failures += 1 }
-      case .refused(let status, let words, let override): throw Refusal(Refusal.Kind(rawValue: status), words, override: override)
+      case .refused(let status, let words, let override):
+        throw Refusal(Refusal.Kind(rawValue: status), words, override: override)
       case .drained, .undrained, .left, .shown: return answer
       }
     }

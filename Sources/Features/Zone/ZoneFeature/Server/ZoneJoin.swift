@@ -56,7 +56,8 @@ enum ZoneJoin {
       ).save(in: order.stateDirectory)
       try Files.remove(claimPath(order.stateDirectory))
       guard standing.hasDrain || !order.isDrained else {
-        throw StartFailure("the server has joined without a drain, since \(endpoint) runs an older release (run afloat drain)")
+        throw StartFailure(
+          "the server has joined without a drain, since \(endpoint) runs an older release (run afloat drain)")
       }
       return standing.cluster
     }
@@ -116,7 +117,8 @@ enum ZoneJoin {
         }
       } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
         throw Rejected(
-          description: "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
+          description:
+            "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
       } catch  where connection.phase == .handshaking {
         throw StartFailure(
           "the member closed the connection: it is busy, or this is not its port for servers "

@@ -1,0 +1,24 @@
+// The rule by which the balancer's own errors fail a trial.
+
+import ApplyFeature
+import Control
+import Testing
+
+@Suite struct `The error rate of a trial` {
+  func count(_ requests: UInt64, errors: UInt64) -> ErrorRate.Count {
+    let listener = ListenerFigures(
+      name: "web", connections: 0, accepted: 1, requests: requests, refused: 0, splicedBytes: 0,
+      traffic: TrafficFigures(),
+      endings: ["no_server": errors, "left_waiting": 500])
+    return ErrorRate.Count(BalancerFigures(taken: 0, listeners: [listener]))
+  }
+
+  @Test func `jumps only above the share of before`() {
+    let calm = ErrorRate(from: count(1_000, errors: 300), to: count(2_000, errors: 300))
+    #expect(calm.jump(to: count(2_010, errors: 309)) == nil)
+    #expect(calm.jump(to: count(12_000, errors: 400)) == nil)
+    #expect(calm.jump(to: count(3_000, errors: 400)) != nil)
+    let outage = ErrorRate(from: count(1_000, errors: 0), to: count(2_000, errors: 1_000))
+    #expect(outage.jump(to: count(9_000, errors: 8_000)) == nil)
+  }
+}
