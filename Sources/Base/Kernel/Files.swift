@@ -30,11 +30,13 @@ package enum Files {
   package static func replace(_ path: String, with bytes: [UInt8], mode: UInt32 = 0o600, temporary: String? = nil)
     throws(SystemError)
   {
+    // A named temporary file may lie in another user's directory, who could have put a link there.
+    let flags = O_WRONLY | O_CREAT | O_CLOEXEC | (temporary == nil ? O_TRUNC : O_EXCL)
     let temporary = temporary ?? path + ".new"
     do {
       let file = FileDescriptor(
         owning: try checkedCall("create \(temporary)") {
-          open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_t(mode))
+          open(temporary, flags, mode_t(mode))
         })
       let raw = file.raw
       try checkedCall("set the mode of \(temporary)") { fchmod(raw, mode_t(mode)) }
@@ -103,6 +105,7 @@ package enum Files {
     let isThere = stat(path, &before) == 0
     // Operators call their own drafts NAME.new.
     let directory = path.lastIndex(of: "/").map { path[...$0] } ?? ""
+    try remove(directory + ".afloat-new")
     try replace(path, with: bytes, mode: mode, temporary: directory + ".afloat-new")
     if isThere { chown(path, before.st_uid, before.st_gid) }
   }

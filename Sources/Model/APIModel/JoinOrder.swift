@@ -15,6 +15,8 @@ package struct JoinOrder: Sendable {
   package var stateDirectory: String
   /// For a member.
   package var configurationFile = ""
+  /// An agent runs here, and gets heartbeats from another member.
+  package var hasPeers = false
   /// For a server: it gets no clients until `afloat undrain`.
   package var isDrained = false
 

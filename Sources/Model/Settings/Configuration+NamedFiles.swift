@@ -1,5 +1,6 @@
 // The files that a configuration names, for `afloat apply`.
 
+internal import APIModel
 internal import Alerts
 internal import Control
 
@@ -35,6 +36,7 @@ extension Configuration {
     let authorities = listeners.compactMap { $0.tls?.acme?.authorities } + alerts.compactMap(\.authoritiesFile)
     secrets.formUnion(generated)
     paths.formUnion(secrets.union(tlsPositions.keys).union(authorities))
-    return NamedFiles(paths: paths, certificates: Set(tlsPositions.keys), secrets: secrets, generated: generated)
+    let certificates = tlsPositions.filter { $0.value[.listener] != nil || $0.value[.serverCertificate] != nil }
+    return NamedFiles(paths: paths, certificates: Set(certificates.keys), secrets: secrets, generated: generated)
   }
 }

@@ -191,8 +191,14 @@ package struct Configuration: Equatable, Sendable {
   package mutating func localize(for node: NodeName) {
     guard let common = cluster?.interfaces, let own = cluster?.memberInterfaces[node] else { return }
     cluster?.interfaces = own
+    let written = vips
     for index in vips.indices {
       if let place = common.firstIndex(of: vips[index].interface) { vips[index].interface = own[place] }
+      for (place, name) in common.enumerated() {
+        for at in written[index].requires.indices where written[index].requires[at].kind == .interface(name) {
+          vips[index].requires[at].kind = .interface(own[place])
+        }
+      }
     }
   }
 

@@ -20,6 +20,7 @@ def electors():
         made.end()
 
 
+@pytest.mark.alone
 def test_a_rolling_reload_exchanges_the_key_without_a_lost_heartbeat(stage, electors):
     lan = stage.lan(nodes=3)
     electors.start(lan, heartbeat=20, key=OLD)

@@ -34,10 +34,12 @@ struct RemoveMemberCommand: ParsableCommand {
       request.isLost = true
       checked = try connection.change(Endpoints.removeMember, request)
     }
-    guard checked.outcome == .checked else { return try connection.conclude(checked) }
-    if !isDead { try drain() }
-    request.check = nil
-    let answer = try connection.change(Endpoints.removeMember, request)
+    var answer = checked
+    if checked.outcome == .checked {
+      if !isDead { try drain() }
+      request.check = nil
+      answer = try connection.change(Endpoints.removeMember, request)
+    }
     if answer.needsRecovery == true { try recoverVotes(openVoters) }
     try connection.conclude(answer)
   }

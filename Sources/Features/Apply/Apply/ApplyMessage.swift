@@ -38,6 +38,8 @@ package struct ApplyTerms: Codable, Equatable, Sendable {
   package var allowsRestart = false
   /// Of fewer than three voters, the reachable ones decide.
   package var allowsMissing = false
+  /// Members without a VIP try the version first.
+  package var isStaged = true
 
   package init() {}
 }

@@ -70,6 +70,15 @@ package struct ApplyNode: Sendable {
     states.filter { $0.value.committed?.conflicts(with: record.committed) == true }.keys.sorted()
   }
 
+  /// A majority of the voters is reachable, no vote is open, and all reachable members run one committed version.
+  package var isSettled: Bool {
+    record.committed != nil && record.isCurrent && record.accepted == nil
+      && 2 * voters.count(where: members.contains) > voters.count
+      && surroundings.reachable.allSatisfy {
+        lastStates[$0]?.isCurrent == true && lastStates[$0]?.committed == record.committed
+      }
+  }
+
   /// The versions that a new one has to replace.
   package var heads: [Version] {
     ([record.committed] + conflicting.map { lastStates[$0]?.committed }).compactMap(\.self)
@@ -127,7 +136,7 @@ package struct ApplyNode: Sendable {
 
   /// A member that does not run the committed version goes by that version's list.
   private var voters: [NodeName] {
-    record.isCurrent || !record.isDue ? surroundings.voters : record.committed?.voters ?? surroundings.voters
+    (record.isBehind ? record.committed?.voters : nil) ?? surroundings.voters
   }
 
   private var members: [NodeName] { surroundings.reachable.union([name]).sorted() }

@@ -35,4 +35,6 @@ package struct ApplyRecord: Codable, Equatable, Sendable {
   package init(installed version: Version) { (committed, installed) = (version, version.id) }
 
   package var isCurrent: Bool { committed?.id == installed }
+  /// The other members run a version that this one does not.
+  package var isBehind: Bool { !isCurrent && isDue }
 }

@@ -134,7 +134,7 @@ struct Coordinator: Sendable {
     if terms.isCheck { return enter(.aborting(ApplyOutcome(kind: .checked, findings: findings)), now) }
     guard version.watch > .zero else { return enter(.accepting, now) }
     hasTried = true
-    enter(holders.isEmpty || holders.isSuperset(of: members) ? .tryingAll : .tryingStandbys, now)
+    enter(!terms.isStaged || holders.isEmpty || holders.isSuperset(of: members) ? .tryingAll : .tryingStandbys, now)
   }
 
   private mutating func watch(_ now: Instant) {

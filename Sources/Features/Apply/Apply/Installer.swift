@@ -19,19 +19,13 @@ package struct InstallJournal: Codable, Equatable, Sendable {
     var name: String
     var before: Bundle.File?
     var after: Bundle.File?
-  }
-
-  /// The operator has edited the file in place. If its trial fails, a restart must not load it.
-  struct Edit: Codable, Equatable, Sendable {
-    /// The hash of the edited file.
-    var tried: UInt64
-    var running: Bundle.File
-    var keptAs: String
+    /// The operator made this change, so an undo keeps its content under this name.
+    var keptAs: String?
   }
 
   var format = 1
   var changes: [Change] = []
-  var edit: Edit?
+
 }
 
 package struct Installer<Disk: InstallerDisk> {
@@ -45,19 +39,28 @@ package struct Installer<Disk: InstallerDisk> {
   }
 
   /// Writes the named files. The configuration file itself is tried in memory.
-  package func prepareTrial(_ bundle: Bundle, _ version: Version, running: Bundle.File) throws {
-    if bundle.main.bytes != running.bytes, try disk.read(disk.mainName)?.bytes == bundle.main.bytes {
-      var journal = try disk.readJournal() ?? InstallJournal()
-      journal.edit = .init(
-        tried: StableHash.hash(bundle.main.bytes), running: running, keptAs: Self.undoneName(disk.mainName, version))
-      try disk.writeJournal(journal)
-    }
-    try write(bundle.files, of: bundle)
-  }
+  package func prepareTrial(_ bundle: Bundle) throws { try write(bundle.files, of: bundle) }
 
-  /// The name under which an undone edit of the configuration file is kept.
-  package static func undoneName(_ main: String, _ version: Version) -> String {
-    "\(main).undone-\(version.id.prefix(8))"
+  /// Journals the edits that the operator has made in place and now applies, so that `undo` takes them back too.
+  /// Returns the names under which it would keep them.
+  package func adoptEdits(_ bundle: Bundle, _ version: Version, running: Bundle.File, installed: Bundle?) throws
+    -> [String]
+  {
+    let tag = "undone-\(version.id.prefix(8))"
+    var journal = InstallJournal()
+    if bundle.main.bytes != running.bytes, try disk.read(disk.mainName)?.bytes == bundle.main.bytes {
+      journal.changes = [
+        .init(name: disk.mainName, before: running, after: bundle.main, keptAs: "\(disk.mainName).\(tag)")
+      ]
+    }
+    for (name, file) in (installed?.files ?? [:]).sorted(by: { $0.key < $1.key }) {
+      let present = try disk.read(name)
+      guard present?.bytes != file.bytes, present?.bytes == bundle.files[name]?.bytes else { continue }
+      journal.changes.append(
+        .init(name: name, before: file, after: present, keptAs: "\(Bundle.editedDirectory)/\(tag)/\(name)"))
+    }
+    try disk.writeJournal(journal.changes.isEmpty ? nil : journal)
+    return journal.changes.compactMap(\.keptAs)
   }
 
   /// Writes all files. `finish` or `undo` follows.
@@ -92,15 +95,11 @@ package struct Installer<Disk: InstallerDisk> {
     for change in journal.changes.reversed() {
       let present = try disk.read(change.name)
       if present?.bytes == change.after?.bytes {
+        if let present, let name = change.keptAs { _ = try keep(present, as: name) }
         try disk.write(change.before, to: change.name, directoryModes: [:])
-      } else if let before = change.before, present?.bytes != before.bytes {
+      } else if let before = change.before, change.keptAs == nil, present?.bytes != before.bytes {
         _ = try keep(before, as: "\(Bundle.editedDirectory)/undone/\(change.name)")
       }
-    }
-    if let edit = journal.edit, let present = try disk.read(disk.mainName), StableHash.hash(present.bytes) == edit.tried
-    {
-      try disk.write(present, to: edit.keptAs, directoryModes: [:])
-      try disk.write(edit.running, to: disk.mainName, directoryModes: [:])
     }
     try disk.writeJournal(nil)
   }

@@ -5,6 +5,8 @@ internal import Primitives
 
 struct Participant: Sendable {
   static let lease = TimeSpan.seconds(6)
+  /// A member that catches up takes part in no other run meanwhile.
+  private static let longestOwnWatch = TimeSpan.seconds(15)
   private static let judgeInterval = TimeSpan.milliseconds(400)
   private static let retryPause = TimeSpan.seconds(1)
 
@@ -153,7 +155,7 @@ struct Participant: Sendable {
   }
 
   private func jobWithoutTrial(_ now: Instant) -> ApplyJob? {
-    if let committed = record.committed, !record.isCurrent, record.isDue, record.failure == nil, now >= retryAt {
+    if let committed = record.committed, record.isBehind, record.failure == nil, now >= retryAt {
       return committed.watch == .zero ? .install(committed) : .startTrial(committed, isCommitted: true)
     }
     guard coordinator(now: now) != nil, now >= fetchAt, let engagement, engagement.failure == nil else { return nil }
@@ -171,7 +173,8 @@ struct Participant: Sendable {
       stored = version.id
       if isSameRun { engagement?.findings = findings }
     case (.startTrial(let version, let isCommitted), .done):
-      trial = Trial(version: version, watchEnd: isCommitted ? now + version.watch : nil, judgedAt: now)
+      trial = Trial(
+        version: version, watchEnd: isCommitted ? now + min(version.watch, Self.longestOwnWatch) : nil, judgedAt: now)
       obstacle = nil
     case (.install(let version), .installed), (.startTrial(let version, _), .installed):
       (record.installed, trial, obstacle) = (version.id, nil, nil)

@@ -9,8 +9,10 @@ package enum ApplyFeature: JoiningFeature {
   /// A failure here must not keep the agent down. The worker undoes an open journal before its next job.
   package static func repair(file: String, stateDirectory: String) {
     let directory = ConfigurationDirectory(file: file, stateDirectory: stateDirectory)
-    guard directory.hasJournal, let lock = try? Files.lock(stateDirectory + "/afloat.lock") else { return }
-    try? Installer(directory).undo()
+    guard directory.hasJournal || directory.ofEdits.hasJournal,
+      let lock = try? Files.lock(stateDirectory + "/afloat.lock")
+    else { return }
+    for one in [directory, directory.ofEdits] { try? Installer(one).undo() }
     _ = consume lock
   }
 

@@ -296,10 +296,13 @@ package final class ServicesKeeper: Sendable {
       }
     }
     for lane in lanes { lane.leaseIs(0) }
-    let deadline = Clock.monotonic + Self.patienceAtStop
-    // The role is unknown while `demote` runs, and the service manager would kill that hook with the agent.
+    let longest = state.withLock {
+      $0.settings.services.filter { !$0.hasCopies }.map { $0.timeout + $0.demoteTimeout }.max()
+    }
+    let deadline = Clock.monotonic + max(Self.patienceAtStop, (longest ?? .zero) + Self.timeToKill)
+    // The role is unknown while a hook runs, and the service manager would kill `demote` with the agent.
     while Clock.monotonic < deadline,
-      lanes.map(\.view).contains(where: { $0.role == .leader || $0.hook == Hook.demote.words })
+      lanes.map(\.view).contains(where: { $0.role == .leader || $0.hook != nil && $0.hook != Hook.check.words })
     {
       try? await Task.sleep(for: .nanoseconds(Self.lookInterval.nanoseconds))
     }

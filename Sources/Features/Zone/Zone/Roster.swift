@@ -33,6 +33,8 @@ package struct Roster: Sendable {
   private var servers: [Serial: Presence] = [:]
   private var lastSweep: Instant
   private var doubtUntil: Instant
+  /// The last sweep that found half of all servers unreachable.
+  private var outageAt = Instant(nanoseconds: 0)
   package private(set) var out: Set<Serial> = []
   /// More than half of the servers have fallen silent together.
   package private(set) var mostAreSilent = false
@@ -45,9 +47,11 @@ package struct Roster: Sendable {
   package subscript(serial: Serial) -> Presence? { servers[serial] }
 
   /// The servers that have been unreachable for `span`. While half of all are unreachable, the cause may be here, so there are none.
+  /// The time starts anew after that, since servers return one by one.
   package func expired(after span: TimeSpan, now: Instant) -> [Serial] {
     let silent = servers.filter(\.value.isSilent)
-    return 2 * silent.count >= servers.count ? [] : silent.filter { now - $0.value.since >= span }.keys.sorted()
+    return 2 * silent.count >= servers.count
+      ? [] : silent.filter { now - max($0.value.since, outageAt) >= span }.keys.sorted()
   }
 
   mutating func add(_ serial: Serial, now: Instant) {
@@ -101,6 +105,7 @@ package struct Roster: Sendable {
     }
     for serial in fallen { servers[serial]?.state = .silent }
     mostAreSilent = 2 * (silentCount + fallen.count) > servers.count - out.count
+    if 2 * (silentCount + fallen.count + out.count) >= servers.count { outageAt = now }
     if mostAreSilent { doubtUntil = now + Self.recovery }
     if now >= doubtUntil {
       for serial in overdue { servers[serial]?.state = .out }

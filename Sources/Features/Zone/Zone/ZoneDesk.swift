@@ -179,7 +179,10 @@ package struct ZoneDesk: Sendable {
       serial: serial, name: name, labels: invitation.labels, address: address, facts: facts, stamp)
     let displaced = try vacating(address, stamp)
     guard mayJoin(from: address, now: now) else { throw .tooManyJoins }
-    if isDrained {
+    // An operator's drain outlasts a new installation, which counts as a reboot.
+    if let drain = replaced?.drain.value.flatMap({ $0.untilReboot ? $0.afterReboot : $0 }) {
+      record.drain.set(drain, stamp)
+    } else if isDrained {
       let drain = DrainIntent(reason: "it joined with --drained", sinceUnixNanoseconds: unixNow, by: "join@\(name)")
       record.drain.set(drain, stamp)
     }

@@ -14,10 +14,10 @@ import Testing
   }
 
   @Test func `jumps only above the share of before`() {
-    let calm = ErrorRate(from: count(1_000, errors: 300), to: count(2_000, errors: 300))
-    #expect(calm.jump(to: count(2_010, errors: 309)) == nil)
-    #expect(calm.jump(to: count(12_000, errors: 400)) == nil)
-    #expect(calm.jump(to: count(3_000, errors: 400)) != nil)
+    let calm = ErrorRate(from: count(1_000, errors: 0), to: count(2_000, errors: 0))
+    #expect(calm.jump(to: count(2_010, errors: 9)) == nil)
+    #expect(calm.jump(to: count(12_000, errors: 100)) == nil)
+    #expect(calm.jump(to: count(3_000, errors: 100)) != nil)
     let outage = ErrorRate(from: count(1_000, errors: 0), to: count(2_000, errors: 1_000))
     #expect(outage.jump(to: count(9_000, errors: 8_000)) == nil)
   }

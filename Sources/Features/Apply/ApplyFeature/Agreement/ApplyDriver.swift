@@ -25,7 +25,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   /// Nil while `cluster.apply` is off.
   private var keys: Result<ApplyKeys, Refusal>?
   private let place: ApplyPlace
-  private let worker: ApplyWorker
+  let worker: ApplyWorker
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
   private var proposer: CheckedContinuation<ApplyOutcome, Never>?
   private var verified: [Version] = []
@@ -63,12 +63,13 @@ actor ApplyDriver: AgentPart, ClusterReading {
   }
 
   private func loadKeys() {
-    guard place.board.configuration.cluster?.apply == true else { return keys = nil }
+    // A run that turns apply off still waits for the confirmations.
+    guard place.board.configuration.cluster?.apply == true else { return keys = proposer == nil ? nil : keys }
     keys =
       recordProblem.map { .failure($0) } ?? Result { () throws(Refusal) in try ApplyKeys(in: place.directory.root) }
     guard let usable = try? keys?.get() else { return }
     verified.removeAll { !usable.verifies($0) }
-    if !Files.exists("\(place.directory.root)/\(ApplyKeys.publicName)") {
+    if usable.signing != nil, (try? place.directory.read(ApplyKeys.publicName))?.bytes != usable.publicFile.bytes {
       try? place.directory.write(usable.publicFile, to: ApplyKeys.publicName, directoryModes: [:])
     }
   }
@@ -87,7 +88,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   }
 
   func step(_ step: inout ClusterStep) {
-    if (try? keys?.get()) == nil { loadKeys() }
+    if (try? keys?.get()) == nil || place.board.configuration.cluster?.apply != true { loadKeys() }
     if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
   }
 
@@ -165,7 +166,10 @@ actor ApplyDriver: AgentPart, ClusterReading {
   // MARK: Reloads and the status
 
   func prepare(_ reload: inout Reload) throws -> PreparedReload? {
-    guard node.isInTrial, !reload.isCheck, !worker.isLoading else { return nil }
+    // A reload is the way out of a trial whose undo keeps failing.
+    guard node.isInTrial, !reload.isCheck, !worker.isLoading, node.lastingObstacle(now: Clock.monotonic) == nil else {
+      return nil
+    }
     throw Refusal(
       .unavailable, "afloat apply is trying a configuration on this member", advice: "try again when it has finished")
   }

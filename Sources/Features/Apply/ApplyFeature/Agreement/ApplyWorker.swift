@@ -36,6 +36,16 @@ actor ApplyWorker: ClusterReading {
   nonisolated var hasRetired: Bool { flags.withLock { $0.hasRetired } }
   private var installer: Installer<ConfigurationDirectory> { Installer(place.directory) }
 
+  private var edits: Installer<ConfigurationDirectory> { Installer(place.directory.ofEdits) }
+
+  /// Comes before this member proposes a version with a trial. Returns the names under which an undo keeps the edits.
+  func adoptEdits(_ bundle: Bundle, _ version: Version, running: FileContents) throws -> [String] {
+    try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: place.store.installed)
+  }
+
+  /// A holder may never have tried the version that failed, so its edits go back here. After a refusal they stay.
+  func settleEdits(undoing: Bool) throws { try undoing ? edits.undo() : place.directory.ofEdits.writeJournal(nil) }
+
   func perform(_ job: ApplyJob, _ record: ApplyRecord, _ agent: any RunningAgent) async -> ApplyJob.Result {
     do {
       if watch == nil { try installer.undo() }
@@ -45,7 +55,7 @@ actor ApplyWorker: ClusterReading {
         return .done
       case .check(let version, let terms):
         defer { place.store.tidy(keeping: record) }
-        return .checked(try await check(try await fetch(version), version, terms, agent))
+        return .checked(try await check(try await fetch(version), version, terms, isBehind: record.isBehind, agent))
       case .startTrial(let version, let isCommitted):
         return try await startTrial(try await fetch(version), version, isCommitted: isCommitted, agent)
       case .judge:
@@ -101,10 +111,17 @@ actor ApplyWorker: ClusterReading {
 
   // MARK: Jobs
 
-  private func check(_ bundle: Bundle, _ version: Version, _ terms: ApplyTerms, _ agent: any RunningAgent) async throws
+  private func check(
+    _ bundle: Bundle, _ version: Version, _ terms: ApplyTerms, isBehind: Bool, _ agent: any RunningAgent
+  ) async throws
     -> ApplyFindings
   {
     guard version.members.contains(plan.node) else { return ApplyFindings() }
+    if version.watch > .zero, !isBehind, !isUndoable(bundle, after: try await accepted(agent)) {
+      throw Refusal(
+        .conflict, "its members, keys, quorum or services differ from the new file's, and a trial cannot undo that",
+        advice: "compare the files; --watch 0 replaces this one without a trial")
+    }
     var reload = ReloadTerms(.check, isForced: terms.isForced)
     for (name, file) in bundle.files {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
@@ -140,7 +157,7 @@ actor ApplyWorker: ClusterReading {
     var next = await TrialWatch(
       place, changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
-    try installer.prepareTrial(bundle, version, running: Bundle.File(running))
+    try installer.prepareTrial(bundle)
     let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)
     if case .needsRestart(let refusal) = outcome {
       guard isCommitted else { throw refusal }
@@ -151,7 +168,7 @@ actor ApplyWorker: ClusterReading {
     return .done
   }
 
-  /// False if the member has missed a change of members, keys, quorum or services.
+  /// False if the bundle changes members, keys, quorum or services.
   private func isUndoable(_ bundle: Bundle, after running: FileContents) -> Bool {
     let path = place.directory.file
     guard let before = try? Configuration.parse(running.bytes, file: path),
@@ -163,7 +180,7 @@ actor ApplyWorker: ClusterReading {
 
   private func revert(_ agent: any RunningAgent) async throws -> ApplyJob.Result {
     // The configuration goes back even if a file cannot.
-    let undone = Result { try installer.undo() }
+    let undone = Result { for one in [installer, edits] { try one.undo() } }
     let outcome = try await load(
       try await accepted(agent), ReloadTerms(.keep, by: "apply, which undoes its trial"), agent)
     if case .needsRestart(let refusal) = outcome { throw refusal }
@@ -180,6 +197,8 @@ actor ApplyWorker: ClusterReading {
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
     let installed = place.store.installed
+    // The operator's edits are either committed now, or the installer keeps them.
+    try place.directory.ofEdits.writeJournal(nil)
     try installer.install(bundle, over: installed)
     let outcome = try await load(
       bundle.main.contents, ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)"), agent)
@@ -215,7 +234,12 @@ actor ApplyWorker: ClusterReading {
     }
     flags.withLock { $0.hasRetired = true }
     try? place.store.clear()
-    Host.stopSelf()
+    // The unit would start an agent again that ends by itself.
+    let stopped =
+      Sandbox.isInForce
+      ? try? Program.run(
+        "/bin/systemctl", arguments: ["--no-block", "stop", "afloat"], limit: 4_096, timeout: .seconds(15)) : nil
+    if stopped?.ending != .exited(0) { Host.stopSelf() }
     return .installed
   }
 }

@@ -7,7 +7,7 @@ package struct ErrorRate: Sendable {
     private static let causes = [
       "queue_full", "queue_late", "no_server", "sorry_site", "connect_failed", "connect_late", "server_closed",
       "server_late",
-      "server_malformed", "server_handshake_failed", "server_without_streams", "no_certificate", "no_revocation_list",
+      "server_malformed", "server_handshake_failed", "server_without_streams", "no_revocation_list",
       "connection_limit",
     ]
 
@@ -40,11 +40,16 @@ package struct ErrorRate: Sendable {
   /// Fewer errors are no jump, whatever their share.
   private static let fewestErrors: UInt64 = 10
   private static let margin = 0.02
+  private static let highestUsualShare = 0.1
 
   private let start: Count
   private let share: Double
 
-  package init(from first: Count, to second: Count) { (start, share) = (second, second.since(first).share) }
+  package init(from first: Count, to second: Count) {  // One second can miss a low, steady rate, which the balancer's whole life shows.
+    (start, share) = (
+      second, max(second.since(first).share, min(second.since(Count(nil)).share, Self.highestUsualShare))
+    )
+  }
 
   /// Nil unless the share has doubled, and has risen by more than the margin.
   package func jump(to count: Count) -> String? {

@@ -6,6 +6,7 @@ internal import Apply
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Settings
 
 struct TrialWatch: Sendable {
   private struct Key: Hashable {
@@ -29,6 +30,7 @@ struct TrialWatch: Sendable {
   private let changed: Set<String>
   private let known: Set<Key>
   private let hadPeers: Bool
+  private let vips: Set<String>
   private let errors: ErrorRate
   private var firstSeen: [Key: Instant] = [:]
 
@@ -38,6 +40,7 @@ struct TrialWatch: Sendable {
     if first.total > 0 { try? await Task.sleep(for: .seconds(1)) }
     errors = ErrorRate(from: first, to: ErrorRate.Count(try? await place.controls.figures()))
     known = Set(agent.status(of: await agent.sources()).conditions.map(Key.init))
+    vips = Set(place.board.configuration.vips.map(\.name))
     (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
   }
 
@@ -45,9 +48,18 @@ struct TrialWatch: Sendable {
     agent.status(of: await agent.sources()).conditions.contains { [.poolStarting, .processStarting].contains($0.code) }
   }
 
+  /// A new VIP lacks standbys until all members know it. The check has judged a pool whose label no server has yet.
+  private func excusedSubjects(_ sources: APISources, isStaged: Bool) -> Set<Condition.Subject> {
+    let newVIPs = sources.configuration.vips.map(\.name).filter { isStaged && !vips.contains($0) }
+    let waiting = sources.configuration.pools.filter { $0.labelled != nil && $0.servers.isEmpty }.map(\.name)
+    return Set(newVIPs.map(Condition.Subject.vip) + waiting.map(Condition.Subject.pool))
+  }
+
   mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
     let sources = await agent.sources()
-    let (new, now) = (agent.status(of: sources).conditions.filter { !known.contains(Key($0)) }, Clock.monotonic)
+    let (all, now) = (agent.status(of: sources).conditions, Clock.monotonic)
+    let excused = excusedSubjects(sources, isStaged: all.contains { $0.code == .configurationDiffers })
+    let new = all.filter { !known.contains(Key($0)) && !excused.contains($0.subject) }
     var bad = new.filter {
       $0.severity == .critical || Self.ofClients.contains($0.code) || !isCatchingUp && Self.ofMembers.contains($0.code)
     }

@@ -29,7 +29,7 @@ struct BundleCollector {
   private mutating func add(_ name: String) throws {
     guard name != directory.mainName, bundle.files[name] == nil else { return }
     guard let path = directory.path(of: name) else {
-      return warnings.append("\(name) is a link out of \(directory.root), so each member needs its own")
+      return warnings.append("\(name) is a symbolic link, so each member needs its own")
     }
     entryCount += 1
     guard entryCount <= 2 * Bundle.maximumFileCount, byteCount <= Bundle.maximumByteCount else {
@@ -60,12 +60,19 @@ struct BundleCollector {
   /// The files in which the balancer looks for the key of a certificate. Afloat's own keys have no PEM text.
   private func keys(beside name: String) -> [String] {
     let leaf = String(name.split(separator: "/").last ?? "")
-    let (above, stem) = (String(name.dropLast(leaf.count)), leaf.prefix { !".-_".contains($0) })
+    let above = String(name.dropLast(leaf.count))
+    let isGeneral = ["fullchain", "cert", "certificate"].contains(leaf.prefix { $0 != "." })
+    func fits(_ entry: String) -> Bool {
+      let stems = [".key", ".KEY", ".key.pem", "-key.pem", "_key.pem"].filter(entry.hasSuffix).map {
+        entry.dropLast($0.count)
+      }
+      return stems.contains { stem in leaf == stem || [".", "-", "_"].contains { leaf.hasPrefix(stem + $0) } }
+        || isGeneral && ["privkey.pem", "key.pem", "private.key"].contains(entry)
+    }
     let places = above.hasSuffix("certs/") ? [above, above.dropLast("certs/".count) + "private/"] : [above]
     return places.flatMap { place in
       ((try? Files.names(in: "\(directory.root)/\(place)")) ?? []).sorted().filter { entry in
-        (entry.lowercased().hasSuffix(".key") || entry.hasSuffix("key.pem"))
-          && (entry.hasPrefix(stem) || ["privkey.pem", "key.pem", "private.key"].contains(entry))
+        fits(entry)
           && (try? directory.read(place + entry)).flatMap { ClusterKey.parse($0.bytes) } == nil
       }.map { place + $0 }
     }

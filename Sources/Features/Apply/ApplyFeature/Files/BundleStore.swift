@@ -134,10 +134,13 @@ final class BundleStore: Sendable {
     }
   }
 
-  /// For a member that leaves, or joins anew. The bundles hold the cluster's key.
+  /// For a member that leaves, or joins anew. The bundles hold the cluster's key, and no start may fall back to an earlier file.
   func clear() throws {
+    try Files.makeDirectories(directory, mode: 0o700)
     for name in try Files.names(in: directory + "/bundles") { try Files.remove(path(name)) }
     for file in [logFile.path, recordFile.path] { try Files.remove(file) }
     log.withLock { $0 = [] }
+    let history = directory + "/../configurations"
+    if Files.exists(history) { try Files.rename(history, to: "\(history).before-\(Clock.unixNanoseconds / 1_000_000)") }
   }
 }

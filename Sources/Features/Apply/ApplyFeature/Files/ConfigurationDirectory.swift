@@ -1,4 +1,4 @@
-// The directory of the configuration file, as the installer's disk. No name leads out of it, not even through a symbolic link.
+// The directory of the configuration file, as the installer's disk. It follows no symbolic link, so no name leads out of it.
 
 internal import AgentKit
 internal import Apply
@@ -11,7 +11,8 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
   let mainName: String
   /// Absolute, and without links.
   let root: String
-  private let journal: StateFile<InstallJournal>
+  private let stateDirectory: String
+  private var journalName = "journal.json"
 
   init(file: String, stateDirectory: String) {
     self.file = file
@@ -19,7 +20,18 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
     root =
       (try? Files.resolved(LoadedConfiguration.resolve(".", besides: file)))
       ?? String(file.dropLast(mainName.count + 1))
-    journal = StateFile(stateDirectory + "/apply/journal.json", onDamage: .setAside(alsoIfUnreadable: false), format: 1)
+    self.stateDirectory = stateDirectory
+  }
+
+  /// The same directory, with the journal of the operator's own edits. That one lasts as long as the whole apply.
+  var ofEdits: Self {
+    var other = self
+    other.journalName = "edits.json"
+    return other
+  }
+
+  private var journal: StateFile<InstallJournal> {
+    StateFile("\(stateDirectory)/apply/\(journalName)", onDamage: .setAside(alsoIfUnreadable: false), format: 1)
   }
 
   var hasJournal: Bool { Files.exists(journal.path) }
@@ -43,20 +55,19 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
     return all.dropFirst(start.count).joined(separator: "/")
   }
 
-  /// The real path of a name; nil if a link leads it out of this directory.
+  /// Nil if the name passes a symbolic link.
   func path(of name: String) -> String? {
     var path = root
     for part in name.split(separator: "/") {
       path += "/" + part
-      path = (try? Files.resolved(path)) ?? path
-      guard path.hasPrefix(root + "/") else { return nil }
+      guard (try? Files.resolved(path)) ?? path == path else { return nil }
     }
     return path
   }
 
   private func inside(_ name: String) throws -> String {
     guard let path = path(of: name) else {
-      throw Refusal(.conflict, "\(root)/\(name) leads out of \(root) by a symbolic link, which apply does not follow")
+      throw Refusal(.conflict, "\(root)/\(name) is or passes a symbolic link, which apply does not follow")
     }
     return path
   }
@@ -78,7 +89,12 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
     let parts = name.split(separator: "/")
     for directory in (1..<parts.count).map({ parts.prefix($0).joined(separator: "/") }) {
       let place = try inside(directory)
-      guard !Files.exists(place) else { continue }
+      if let present = try FolderFacts.look(place)?.mode {
+        // A key may rely on its directory's mode.
+        let tighter = present & ((directoryModes[directory] ?? 0o777) | 0o7700)
+        if tighter != present { try Files.changeMode(place, to: tighter) }
+        continue
+      }
       try Files.makeDirectories(place, mode: 0o700)
       try Files.changeMode(place, to: (directoryModes[directory] ?? 0o755) & 0o777)
       try Files.synchronizeDirectory(of: place)

@@ -2,7 +2,7 @@
 //
 //   machine                         member
 //   hello: name, networks    ───▶
-//                            ◀───   offer: the ports that it will need
+//                            ◀───   offer: the ports and files that it will need
 //   ready                    ───▶   commits a version that lists the machine
 //                            ◀───   the bundle in pieces, then welcome: version, apply.key
 
@@ -15,7 +15,8 @@ internal import Primitives
 enum JoinFrame: Codable, Sendable {
   /// By interface.
   case hello(name: NodeName, networks: [String: [AddressPrefix]])
-  case offer(binds: [Endpoint])
+  /// `files` are keys and certificates that no bundle carries.
+  case offer(binds: [Endpoint], files: [String])
   case ready
   case piece(BundleStore.Piece)
   /// A witness gets no key.

@@ -97,7 +97,12 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
       )
     }
     let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
-    try line.send(.offer(binds: try orders.parse(draft.main.bytes).listeners.flatMap(\.bind)))
+    let (configuration, directory) = (try orders.parse(draft.main.bytes), orders.place.directory)
+    let named = configuration.namedFiles(in: draft.main.bytes, file: directory.file)
+    let unsent = named.secrets.union(named.certificates).filter {
+      Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
+    }
+    try line.send(.offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame))
     guard case .ready = try await next(line) else { throw Refusal(.conflict, "the joining machine has given up") }
     open.withLock { all in
       if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) {

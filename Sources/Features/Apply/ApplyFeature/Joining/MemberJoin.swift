@@ -28,26 +28,34 @@ struct MemberJoin {
     }
   }
 
+  private var invitationPath: String { order.stateDirectory + "/joined-by" }
+
   /// Returns the name of the cluster. Errors describe themselves for the operator.
   func run() throws -> String {
     guard let invitation = MemberInvitation(token: order.invitation), let endpoint = order.core.first else {
       throw StartFailure("the invitation is incomplete (copy the whole line that afloat invite --member prints)")
     }
     ApplyFeature.repair(file: order.configurationFile, stateDirectory: order.stateDirectory)
-    if let cluster = try joinedCluster() { return cluster }
+    if let cluster = try joinedCluster(invitation) { return cluster }
     Host.ignoreBrokenPipes()
     let line = JoinLine(try connect(to: endpoint, invitation))
     try line.send(.hello(name: order.name, networks: NetlinkConnection.ownNetworks()))
     var bytes: [UInt8] = []
     for _ in 0..<BundleStore.Piece.maximumCount + 2 {
       switch try next(line) {
-      case .offer(let binds):
+      case .offer(let binds, let files):
+        if let missing = files.first(where: { $0.hasPrefix("/") && !Files.exists($0) }) {
+          throw StartFailure(
+            "cannot join: the cluster's file names \(missing), which this machine lacks (copy it here first)")
+        }
         for bind in binds where bind.address.isUnspecified {
           do { try ListeningSocket.checkIsFree(bind) } catch { throw StartFailure("cannot join: \(error.explained)") }
         }
         try line.send(.ready)
       case .piece(let piece): bytes += piece.bytes
-      case .welcome(let version, let key): return try install(bytes, version, key)
+      case .welcome(let version, let key):
+        try Files.replace(invitationPath, with: Array(invitation.identity.utf8))
+        return try install(bytes, version, key)
       case .refused(let message, let isFinal):
         throw isFinal ? StartFailure("cannot join: \(message)") : JoinPostponed("cannot join: \(message)")
       case .hello, .ready: break
@@ -57,12 +65,15 @@ struct MemberJoin {
   }
 
   /// Nil for a machine without a file. The same join again changes nothing.
-  private func joinedCluster() throws -> String? {
+  private func joinedCluster(_ invitation: MemberInvitation) throws -> String? {
     guard !Files.exists("\(order.stateDirectory)/\(ZoneTerms.keyFile)") else {
       throw StartFailure("this machine is a server of a zone (run afloat leave and systemctl stop afloat first)")
     }
     guard Files.exists(order.configurationFile) else { return nil }
-    guard let cluster = (try? ConfigurationFiles.load(order.configurationFile))?.configuration.cluster,
+    // A member that was removed while it was off still has its old file.
+    let wasUsed = (try? Files.read(invitationPath, limit: 256))?.elementsEqual(invitation.identity.utf8) == true
+    guard wasUsed || order.hasPeers,
+      let cluster = (try? ConfigurationFiles.load(order.configurationFile))?.configuration.cluster,
       cluster.members.contains(where: { $0.name == order.name }),
       cluster.members.contains(where: { $0.name != order.name && order.core.map(\.address).contains($0.address) })
     else {
@@ -121,6 +132,7 @@ struct MemberJoin {
     let name = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster?.name ?? ""
     try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))
     try store.recordFile.write(ApplyRecord(installed: version))
+    if key == nil { try directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:]) }
     bundle.files[Bundle.privateKeyName] = key
     try Installer(directory).install(bundle, over: nil)
     try Installer(directory).finish(bundle, version, over: nil)

@@ -197,7 +197,7 @@ package actor JointReload: AgentPart {
       let outcome = try await reloader.load(file, ReloadTerms(.keep, by: by))
       if case .needsRestart(let refusal) = outcome { throw refusal }
       return Applied(outcome: outcome, before: before)
-    } catch let refusal as Refusal {
+    } catch let refusal as Refusal where refusal.kind != .unavailable {
       await reloader.noteRefusal(refusal)
       throw refusal
     }

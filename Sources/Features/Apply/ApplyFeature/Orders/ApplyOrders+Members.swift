@@ -17,6 +17,11 @@ extension ApplyOrders {
   /// The running file, as long as it is everybody's and nobody is editing it.
   func commonDraft(by: String?, _ agent: any RunningAgent) async throws -> Draft {
     _ = try await signingKeys()
+    let record = await driver.node.record
+    guard !record.isBehind else {
+      throw Refusal(
+        .unavailable, "\(plan.node) does not run the newest version yet", advice: "try again, or use another member")
+    }
     let (running, path) = (try await running(agent), place.directory.file)
     guard await !driver.node.isInTrial else { throw Refusal(.unavailable, "another apply is under way") }
     guard let main = try place.directory.read(place.directory.mainName), main.bytes == running.bytes else {
@@ -26,13 +31,13 @@ extension ApplyOrders {
     let others = controls.view.elector?.members.filter { place.reachable.contains($0.name) } ?? []
     let node = await driver.node
     // Heartbeats tell of a new file a moment after the agreement does.
-    if !node.isSettled(on: place.reachable) || place.store.entries.last?.configuration != plan.cluster.digest,
+    if !node.isSettled || place.store.entries.last?.configuration != plan.cluster.digest,
       let other = others.first(where: { $0.configurationDigest ?? plan.cluster.digest != plan.cluster.digest })
     {
       throw Refusal(.unavailable, "\(other.name) runs another file than \(plan.node)", advice: "run afloat apply first")
     }
     var draft = Draft(main: main, path: path)
-    draft.by = by
+    (draft.by, draft.base) = (by, record.committed?.serial ?? 0)
     return draft
   }
 
@@ -83,6 +88,17 @@ extension ApplyOrders {
   }
 
   func remove(_ request: APIMemberRemoval, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    var answer = try await submitRemoval(request, agent)
+    // The last voter is no majority of the two that once agreed on a list.
+    if [.applied, .unchanged].contains(answer.outcome), place.board.configuration.cluster?.voterNames.count == 1,
+      await agent.sources().formerVoters.contains(where: { $0.text == request.name })
+    {
+      answer.needsRecovery = true
+    }
+    return answer
+  }
+
+  private func submitRemoval(_ request: APIMemberRemoval, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     let members = plan.cluster.members
     guard let member = members.first(where: { $0.name.text == request.name }) else {
       guard place.store.entries.contains(where: { $0.version.members.map(\.text).contains(request.name) }) else {
@@ -118,9 +134,7 @@ extension ApplyOrders {
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append("\(member.name) was unreachable and keeps its keys: wipe it, or run afloat key rotate")
-      if draft.terms.allowsMissing, await agent.sources().formerVoters.contains(member.name) {
-        answer.needsRecovery = true
-      }
+
     }
     return answer
   }
@@ -169,7 +183,7 @@ extension ApplyOrders {
       !reachable.contains($0) || reports[$0]?.keyIDs?.first != own
     }
     let servers = await agent.sources().zone?.oldKey ?? 0
-    let isSettled = await driver.node.isSettled(on: place.reachable) || place.store.entries.isEmpty
+    let isSettled = await driver.node.isSettled || place.store.entries.isEmpty
     return members.map { "\($0): it has not confirmed the new key" }
       + (servers == 0 ? [] : ["\(servers) of the zone's servers lack the new key (see afloat members --state old_key)"])
       + (isSettled || !members.isEmpty ? [] : ["the members do not run one version (run afloat apply)"])

@@ -34,11 +34,12 @@ extension ApplyOrders {
     let texts = agent.configurations.acceptedNumbers().reversed().compactMap {
       try? agent.configurations.acceptedFile(number: $0)
     }
+    // A version that waits for a restart is the one to go back from.
+    let present = try parse(driver.worker.restartReason == nil ? running.bytes : installed?.main.bytes ?? running.bytes)
     for (text, files) in Array(bundles) + texts.map({ ($0.bytes, [:]) }) {
       let candidate = try draft(text, files)
-      if candidate.main.bytes != running.bytes
-        || candidate.files.contains(where: { installed?.files[$0.key] != $0.value })
-      {
+      let hasOtherFiles = candidate.files.contains { installed?.files[$0.key] != $0.value }
+      if try hasOtherFiles || !present.changes(to: try parse(candidate.main.bytes)).isEmpty {
         return try await submit(candidate, agent)
       }
     }
@@ -58,6 +59,10 @@ extension ApplyOrders {
     }
     for (key, isSame) in [("members", isAlike(old).members), ("key", isAlike(old).keys)] where !isSame {
       editor.replace(key, in: ["cluster"], by: present.value(of: key, in: ["cluster"]) ?? "")
+    }
+    if old.cluster?.apply != true {
+      editor.remove("apply", from: ["cluster"])
+      editor.append("apply", "yes", to: ["cluster"])
     }
     // The join of the third voter has added the database, which is no content to go back from.
     if !wanted.services.isEmpty { editor.activateWaitingLines() }

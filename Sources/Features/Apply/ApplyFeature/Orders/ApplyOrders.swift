@@ -18,6 +18,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     var files: [String: Bundle.File] = [:]
     /// Names of files that the members remove.
     var removed: [String] = []
+    /// Set if Afloat has edited the running file itself: the serial that the edit is based on.
+    var base: Int?
     var terms = ApplyTerms()
     /// Nil: the usual one, where a trial is possible.
     var watch: TimeSpan?
@@ -37,7 +39,9 @@ struct ApplyOrders: ClusterReading, Sendable {
     do throws(FileFault) { main = Bundle.File(try ConfigurationFiles.read(path)) } catch {
       throw Refusal(.invalid, "the agent cannot read \(path): \(error.cause)")
     }
-    if let own = try place.directory.read(place.directory.mainName) { (main.mode, main.group) = (own.mode, own.group) }
+    if let own = try place.directory.read(place.directory.mainName) {
+      (main.mode, main.group) = (own.mode & (main.mode | 0o600), own.group)
+    }
     return try await submit(try Draft(main: main, path: path, request), agent)
   }
 
@@ -60,7 +64,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     let keys = try await driver.usableKeys()
     guard let signing = keys.signing else {
       throw Refusal(
-        .conflict, "\(plan.node) has no apply.key, as a witness should", advice: "run this on another member")
+        .conflict, "\(plan.node) is a witness or has lost its apply.key, so it cannot apply",
+        advice: "run this on another member")
     }
     return (keys, signing)
   }
@@ -80,31 +85,84 @@ struct ApplyOrders: ClusterReading, Sendable {
     bundle.replaces = before.digest
     if let problem = bundle.problem { throw Refusal(.invalid, problem) }
     let (installed, node) = (place.store.installed, await driver.node)
-    if node.isSettled(on: place.reachable), running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
+    if node.isSettled, running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
       installed?.files == bundle.files
     {
       let serial = node.record.committed?.serial ?? 0
       return APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
     }
-    let scope = ChangeScope(from: before, to: after, keysDiffer: place.keys(of: after, in: bundle) != plan.cluster.keys)
+    try refuseSideEffects(
+      of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
+    let scope = try scope(from: before, to: after, bundle, node.record)
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
     (version.author, version.time) = ("\(draft.by ?? "root")@\(plan.node)", Clock.unixNanoseconds / 1_000_000_000)
     version.content = try place.store.put(bundle)
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
-    let outcome = await driver.propose(version, draft.terms)
+    var terms = draft.terms
+    terms.isStaged = !Self.movesAddresses(from: before, to: after)
+    let hasTrial = !terms.isCheck && version.watch > .zero
+    let kept = hasTrial ? try await driver.worker.adoptEdits(bundle, version, running: running) : []
+    let outcome = await driver.propose(version, terms)
+    if hasTrial { try await driver.worker.settleEdits(undoing: [.undone, .unknown].contains(outcome.kind)) }
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
     report.addFiles(from: installed, to: bundle)
     report.answer.warnings += warnings
-    report.addUndoneEdit(place.directory)
+    report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
     if draft.terms.isCheck {
       (report.answer.before, report.answer.after) = (
         FileText.shownWithoutSecrets(running.bytes), FileText.shownWithoutSecrets(bundle.main.bytes)
       )
     }
     return report.answer
+  }
+
+  /// A stale file must not retire a working member, and a join or a rotation must carry no other change along.
+  private func refuseSideEffects(
+    of draft: Draft, _ bundle: Bundle, _ next: Configuration.Cluster, _ record: ApplyRecord, installed: Bundle?
+  ) throws {
+    guard let base = draft.base else {
+      guard let dropped = place.reachable.subtracting(next.members.map(\.name)).min() else { return }
+      throw Refusal(
+        .conflict, "the file lacks the member \(dropped)",
+        advice: "add it, or run afloat members remove \(dropped) first")
+    }
+    guard base == record.committed?.serial ?? 0 else {
+      throw Refusal(.unavailable, "another version was committed meanwhile", advice: "try again")
+    }
+    guard let installed,
+      let name = bundle.files.filter({ draft.files[$0.key] == nil && installed.files[$0.key]?.bytes != $0.value.bytes })
+        .keys.min()
+    else { return }
+    throw Refusal(
+      .conflict, "\(name) on \(plan.node) has changed since the last apply", advice: "run afloat apply there first")
+  }
+
+  /// A member that is behind compares with the version that the others run.
+  private func scope(from running: Configuration, to after: Configuration, _ bundle: Bundle, _ record: ApplyRecord)
+    throws -> ChangeScope
+  {
+    var (before, keys) = (running, plan.cluster.keys)
+    if record.isBehind {
+      guard let newest = record.committed.flatMap({ place.store.bundle($0.content) }) else {
+        throw Refusal(
+          .unavailable, "\(plan.node) is still fetching the newest version", advice: "try again, or use another member")
+      }
+      before = try parse(newest.main.bytes)
+      keys = place.keys(of: before, in: newest)
+    }
+    return ChangeScope(from: before, to: after, keysDiffer: place.keys(of: after, in: bundle) != keys)
+  }
+
+  /// While members know an address under different VIPs it has two holders, so they must all change at once.
+  private static func movesAddresses(from before: Configuration, to after: Configuration) -> Bool {
+    before.vips.contains { old in
+      after.vips.contains {
+        $0.name != old.name && !Set($0.addresses.map(\.address)).isDisjoint(with: old.addresses.map(\.address))
+      }
+    }
   }
 
   /// A token or an authority's key that the file names for the first time is made here, if it is missing.
@@ -151,13 +209,5 @@ extension ApplyOrders.Draft {
     (watch, by) = (request.watchMilliseconds.map { .milliseconds($0) }, request.by)
     (terms.isCheck, terms.isForced) = (request.check == true, request.force == true)
     (terms.allowsMissing, terms.allowsRestart) = (request.allowMissing == true, watch == .zero)
-  }
-}
-
-extension ApplyNode {
-  /// This member and `others` run the same committed version.
-  func isSettled(on others: Set<NodeName>) -> Bool {
-    record.committed != nil && record.isCurrent
-      && others.allSatisfy { states[$0]?.isCurrent == true && states[$0]?.committed == record.committed }
   }
 }

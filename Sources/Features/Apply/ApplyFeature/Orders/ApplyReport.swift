@@ -57,10 +57,9 @@ struct ApplyReport {
     answer.changes += names.map { "file \($0) is sent" }.fittingFrame
   }
 
-  mutating func addUndoneEdit(_ directory: ConfigurationDirectory) {
-    let path = "\(directory.root)/\(Installer<ConfigurationDirectory>.undoneName(directory.mainName, version))"
-    if Files.exists(path) {
-      answer.warnings.append("\(directory.file) has its previous content again; your edit is kept as \(path)")
-    }
+  mutating func addUndoneEdits(_ paths: [String]) {
+    guard case let kept = paths.filter(Files.exists), !kept.isEmpty else { return }
+    answer.warnings.append(
+      "this member's files have their previous content again; your edits are kept as \(kept.shortList)")
   }
 }

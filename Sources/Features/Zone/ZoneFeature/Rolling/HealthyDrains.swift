@@ -7,13 +7,17 @@ internal import Intents
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
+internal import Synchronization
 internal import Zone
 
 final class HealthyDrains: AgentPart, ClusterReading {
   /// Every member watches. Each waits this much longer than the one before it in the order of names, so usually one acts.
   private static let turn = TimeSpan.seconds(2)
 
+  private static let warningTime = TimeSpan.seconds(60)
+
   private let core: ZoneCore
+  private let reasons = Mutex<[NodeName: String]>([:])
   private let wakeUps = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
   init(core: ZoneCore) { self.core = core }
@@ -26,6 +30,13 @@ final class HealthyDrains: AgentPart, ClusterReading {
 
   func step(_ step: inout ClusterStep) { if !waiting.isEmpty { wakeUps.continuation.yield() } }
 
+  func contribute(to sources: inout APISources) {
+    let known = reasons.withLock { $0 }
+    for name in known.isEmpty ? [] : waiting.keys.sorted() {
+      sources.warn(.zoneWarning, .node(name.text), known[name].map { "\(name) has rebooted, and stays drained: \($0)" })
+    }
+  }
+
   func run(_ agent: any RunningAgent) async {
     var seen: [NodeName: (drain: DrainIntent, rebootedAt: Instant, healthyAt: Instant?)] = [:]
     for await _ in wakeUps.stream.cancelOnGracefulShutdown() {
@@ -35,7 +46,11 @@ final class HealthyDrains: AgentPart, ClusterReading {
         var one = seen[name] ?? (drain, now, nil)
         let target = RollingTarget(name: name, serial: core.isServer(name) ? core.zone.register[name]?.serial : nil)
         let sight = RollingCluster(core: core).sight(of: target)
-        one.healthyAt = sight.lack(after: one.rebootedAt) == nil ? one.healthyAt ?? now : nil
+        // A member of a minority could end a newer drain that it has not heard of.
+        let lack = core.isolation ?? sight.lack(after: one.rebootedAt)
+        one.healthyAt = lack == nil ? one.healthyAt ?? now : nil
+        let reason = now - one.rebootedAt >= Self.warningTime ? lack : nil
+        reasons.withLock { $0[name] = reason }
         seen[name] = one
         let wait = sight.settling + Self.turn * Int64(freshReports.keys.count { $0 < plan.node })
         guard let healthyAt = one.healthyAt, now >= healthyAt + wait else { continue }

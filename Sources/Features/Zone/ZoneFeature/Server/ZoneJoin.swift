@@ -43,6 +43,8 @@ enum ZoneJoin {
       if case .dismissed(let words, let isFinal, let isTemporary) = answer {
         mayChange = mayChange || isTemporary == true
         faults.append((words, endpoint))
+        // One member that reaches a server is enough to keep its name, although the next may not reach it.
+        if isTemporary == true { break }
         // An earlier, unfinished join with this claim was forgotten since.
         guard isFinal else { continue }
         try Files.remove(claimPath(order.stateDirectory))

@@ -1,7 +1,7 @@
 // Hexadecimal digits, as serials, keys and invitations use them.
 
 import Testing
-import Zone
+import Primitives
 
 @Suite struct HexadecimalTests {
   @Test func everyByteComesBack() {

@@ -1,0 +1,169 @@
+"""`afloat apply`: a good file reaches every member under load, and a bad one is undone without an operator."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from lab import pki, wait_until
+from lab.agent import keygen
+from lab.zone import refused, succeeded
+
+
+def tuned(text, seconds=7):
+    return text + f"balancer: {{stop_timeout: {seconds}s}}\n"
+
+
+def test_a_good_file_and_a_new_key_fail_no_request(members):
+    cluster = members()
+    old_key = cluster.file("n1", "cluster.key").read_text()
+    cluster.file("n2", "certs").mkdir()
+    identity = pki.self_signed("example.org")
+    identity.write_certificate(cluster.file("n2", "certs/site.crt"))
+    identity.write_key(cluster.file("n2", "certs/site.key"))
+    text = cluster.text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: certs}}\npools:')
+    with cluster.traffic() as load:
+        cluster.file("n2").write_text(text)
+        printed = succeeded(cluster["n2"].afloat("apply", "--watch", "1s"))
+        assert "+   safe:" in printed and "listener safe is new" in printed and "version 1 is applied on n1, n2, n3" in printed
+        assert cluster.have(text)
+        assert cluster.file("n3", "certs/site.key").stat().st_mode == cluster.file("n2", "certs/site.key").stat().st_mode
+        assert cluster.lan.client.run("curl", "-sk", "https://192.0.2.100/").stdout in ("b1\n", "b2\n")
+        assert "nothing changes" in succeeded(cluster["n3"].afloat("apply"))
+        succeeded(cluster["n3"].afloat("key", "rotate"))
+        lap = load.lap()
+    assert lap["requests"] > 1000 and not lap["failed"], lap
+    keys = {cluster.file(name, "cluster.key").read_text() for name in ("n1", "n2", "n3")}
+    assert len(keys) == 1 and keys != {old_key} and not cluster.file("n1", "cluster.key.previous").exists()
+    assert cluster.have(text) and cluster.cluster.holder().name == "n1"
+    last = cluster["n1"].query("config", "list")[-1]
+    assert (last["serial"], last["author"].endswith("@n3")) == (3, True)
+    # The rollback passes over the rotation, and keeps the new key.
+    succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "1s"))
+    assert cluster.have(cluster.text) and cluster.file("n2", "cluster.key").read_text() in keys
+    cluster.wait_until_calm()
+
+
+def test_a_file_that_breaks_a_pool_is_undone_before_it_reaches_the_holder(members):
+    cluster = members()
+    broken = cluster.text.replace(":8080", ":8081")
+    cluster.file("n1").write_text(broken)
+    with cluster.traffic() as load:
+        done = cluster["n1"].afloat("apply")
+        lap = load.lap()
+    assert done.returncode == 4 and "pool app has no" in done.stderr, done.stderr
+    assert lap["requests"] and not lap["failed"], lap
+    assert cluster.have(cluster.text)
+    assert [path.read_text() for path in cluster.file("n1").parent.glob("afloat.yaml.undone-*")] == [broken]
+    assert len(cluster["n2"].query("config", "list")) == 1
+    cluster.wait_until_calm()
+
+
+def test_a_file_that_cuts_the_members_off_undoes_itself(members):
+    cluster = members()
+    for agent in cluster.running():
+        agent.host.run("nft", "-f", "-", input="""table ip cut { set off { type ipv4_addr; flags interval, timeout; }
+            chain input { type filter hook input priority 0; ip saddr @off drop; }; }""")
+    script = cluster.file("n1", "cut.sh")
+    script.write_text("#!/bin/sh\nnft 'flush set ip cut off; add element ip cut off { 192.0.2.8/29 timeout 1s }'\n")
+    script.chmod(0o755)
+    # Each member has a directory of its own here, so all run the script of n1.
+    text = cluster.text.replace("prefer: [n1]}", f"prefer: [n1], requires: [{{script: {script}, every: 200ms}}]}}")
+    done = cluster.apply(text, "--watch", "10s")
+    assert done.returncode == 4, done.stdout + done.stderr
+    cluster.wait_until_calm()
+    assert cluster.have(cluster.text) and not cluster.file("n2", "cut.sh").exists()
+
+
+def test_a_new_vip_passes_on_two_members(members):
+    cluster = members(count=2)
+    succeeded(cluster.apply(cluster.text.replace("listeners:", "  mail: {addresses: [192.0.2.101/24]}\nlisteners:"), "--watch", "6s"))
+    cluster.wait_until_calm()
+
+
+def test_a_broken_certificate_goes_back_on_its_author_too_and_rides_along_with_nothing(members):
+    cluster = members(count=2)
+    certificate = cluster.file("n1", "site.pem")
+    pki.self_signed("example.org").write(certificate)
+    good = certificate.read_text()
+    succeeded(cluster.apply(cluster.text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: site.pem}}\npools:')))
+    certificate.write_text(good[:200])
+    assert "has changed since the last apply" in refused(cluster["n1"].afloat("key", "rotate"))
+    done = cluster["n1"].afloat("apply", "--watch", "4s")
+    assert done.returncode == 4, done.stdout + done.stderr
+    assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good, good]
+    assert [path.read_text() for path in cluster.file("n1", "edited").glob("*/site.pem")] == [good[:200]]
+
+
+def test_refusals_change_nothing(members):
+    cluster = members()
+    cases = [(cluster.text + "pols: {}\n", 2, "draft-n1.yaml:"),
+             (cluster.text + "balancer: {threads: 1}\n", 3, "--watch 0"),
+             (tuned(cluster.text.replace("    n3:", "    n4: 192.0.2.14\n    n3:")), 3, "cannot be undone"),
+             (cluster.text.replace("    n3: 192.0.2.13\n", ""), 3, "afloat members remove n3"),
+             (cluster.text.replace("*:80", "*:81"), 3, "n3: ")]
+    with cluster["n3"].host.socket() as taken:
+        taken.bind(("0.0.0.0", 81))
+        taken.listen()
+        for text, status, words in cases:
+            done = cluster.apply(text)
+            assert (done.returncode, words in done.stderr) == (status, True), done.stderr
+    outside = cluster.file("n1").parent.parent / "outside"
+    outside.mkdir()
+    cluster.file("n2", "pages").symlink_to(outside)
+    cluster.file("n1", "pages").mkdir()
+    cluster.file("n1", "pages/503.html").write_text("sorry")
+    assert "symbolic link" in refused(cluster.apply(cluster.text.replace("pool: app}", "pool: app, error_pages: {503: pages/503.html}}")))
+    assert not list(outside.iterdir())
+    pki.replace(cluster.file("n3", "apply.key"), keygen().encode(), 0o600)
+    succeeded(cluster["n3"].afloat("reload"))
+    assert "n3: it does not respond" in refused(cluster.apply(tuned(cluster.text)))
+    assert cluster.have(cluster.text)
+
+
+def test_a_member_that_was_away_catches_up_and_keeps_its_hand_edit(members):
+    cluster = members()
+    cluster["n3"].stop()
+    edited = cluster.text + "# mine\n"
+    cluster.file("n3").write_text(edited)
+    with ThreadPoolExecutor() as threads:
+        texts = {"n1": tuned(cluster.text, 7), "n2": tuned(cluster.text, 8)}
+        outcomes = dict(zip(texts, threads.map(lambda name: cluster.apply(texts[name], "--json", on=name), texts), strict=True))
+    winners = [name for name, done in outcomes.items() if done.returncode == 0]
+    assert sorted(done.returncode for done in outcomes.values()) in ([0, 3], [3, 3]), outcomes
+    text = texts[winners[0] if winners else "n1"]
+    assert json.loads(succeeded(cluster.apply(text, "--json")))["serial"] == 1
+    cluster["n2"].stop()
+    assert "majority" in refused(cluster.apply(cluster.text))
+    cluster["n3"].start()
+    wait_until(lambda: cluster.have(text), 30, "the version on n3", every=0.3)
+    assert cluster.file("n3", "edited/1/afloat.yaml").read_text() == edited and "edit_replaced" in cluster.codes("n3")
+
+
+def test_a_version_that_fails_on_a_returning_member_is_not_tried_again(members):
+    cluster = members()
+    cluster["n3"].stop()
+    text = cluster.text.replace("pools:", '  more: {bind: ["*:81"], pool: app}\npools:')
+    succeeded(cluster.apply(text))
+    with cluster["n3"].host.socket() as taken:
+        taken.bind(("0.0.0.0", 81))
+        taken.listen()
+        cluster["n3"].start()
+        wait_until(lambda: "version_not_installed" in cluster.codes("n1"), 30, "the condition on another member")
+    assert cluster.file("n3").read_text() == cluster.text
+    succeeded(cluster["n1"].afloat("apply", "--watch", "1s"))
+    assert cluster.have(text)
+    cluster.wait_until_calm()
+
+
+def test_an_agent_that_dies_in_a_trial_starts_with_the_old_version_whole(members):
+    cluster = members()
+    cluster.file("n2", "503.html").write_text("sorry")
+    cluster.file("n2").write_text(cluster.text.replace("pool: app}", "pool: app, error_pages: {503: 503.html}}"))
+    with ThreadPoolExecutor() as threads:
+        applying = threads.submit(cluster["n2"].afloat, "apply", "--watch", "60s")
+        wait_until(lambda: all("as a trial" in cluster.file(name, "agent.log").read_text() for name in ("n2", "n3")), 20, "the trial")
+        assert "trying a configuration" in refused(cluster["n3"].afloat("reload"))
+        cluster["n2"].kill()
+        assert applying.result().returncode == 5
+    cluster["n2"].start()
+    cluster.wait_until_calm()
+    assert cluster.have(cluster.text) and not cluster.file("n3", "503.html").exists()

@@ -1,0 +1,75 @@
+"""Members come by invitation and go by one command, and the cluster's key changes only when all can follow."""
+
+from lab import wait_until
+from lab.zone import refused, succeeded
+
+
+def test_a_member_and_a_witness_join_and_leave(members):
+    cluster = members(count=1, spare=3)
+    cluster["n3"].host.run("sh", "-ec", "ip link set eth0 down; ip link set eth0 name ens3; ip link set ens3 up")
+    invitation = cluster.invite()
+    assert cluster.file("n1", "cluster.key").read_text().strip().split(":")[1] not in invitation[1]
+    assert "does not know this invitation" in refused(cluster.join("n2", [invitation[0], "member-" + "0" * 40]))
+    with cluster["n2"].host.socket() as taken:
+        taken.bind(("0.0.0.0", 80))
+        taken.listen()
+        assert ":80" in refused(cluster.join("n2", invitation)) and cluster.have(cluster.text)
+    with cluster.traffic() as load:
+        for _ in range(2):
+            assert "joined lab as member n2" in succeeded(cluster.join("n2", invitation))
+        assert "n2 has used this invitation" in refused(cluster.join("n4", invitation))
+        cluster["n2"].start()
+        cluster.wait_until_calm()
+        succeeded(cluster.join("n3", cluster.invite("--witness", on="n2")))
+        cluster["n3"].start()
+        cluster.wait_until_calm()
+        text = cluster.file("n1").read_text()
+        assert "n3: {address: 192.0.2.13, role: witness, interface: ens3}" in text and cluster.have(text)
+        assert cluster.file("n2", "apply.key").exists() and not cluster.file("n3", "apply.key").exists()
+        assert "cannot apply" in refused(cluster["n3"].afloat("apply"))
+        assert "cannot remove itself" in refused(cluster["n2"].afloat("members", "remove", "n2"))
+        for _ in range(2):
+            succeeded(cluster["n1"].afloat("members", "remove", "n2"))
+        assert cluster["n2"].process.wait(20) == 0
+        lap = load.lap()
+    assert lap["requests"] and not lap["failed"], lap
+    assert not any(cluster.file("n2", name).exists() for name in ("afloat.yaml", "cluster.key", "apply.key"))
+    assert cluster["n1"].afloat("members", "remove", "n9").returncode == 2
+    wait_until(lambda: cluster["n1"].query("status")["drains"] == [], 20, "the end of its drain")
+    succeeded(cluster.join("n2", cluster.invite()))
+    cluster["n2"].start()
+    cluster.wait_until_calm()
+
+
+def test_two_voters_need_both_or_an_operators_word(members):
+    cluster = members(count=2)
+    texts = [cluster.text + f"balancer: {{stop_timeout: {seconds}s}}\n" for seconds in (7, 8)]
+    cluster.lan.partition([cluster["n1"].host], [cluster["n2"].host])
+    wait_until(lambda: all("--allow-missing" in cluster.apply(texts[0], "--check", on=name).stderr for name in ("n1", "n2")), 20, "refusals")
+    for name, text in zip(("n1", "n2"), texts, strict=True):
+        succeeded(cluster.apply(text, "--allow-missing", on=name))
+    cluster.lan.heal()
+    wait_until(lambda: "version_conflict" in cluster.codes("n2"), 30, "the conflict")
+    assert cluster["n2"].afloat("apply").returncode == 3
+    succeeded(cluster["n2"].afloat("apply", "--force", "--watch", "0"))
+    assert cluster.have(texts[1])
+    cluster["n2"].stop()
+    wait_until(lambda: "member_dead" in cluster.codes("n1"), 10, "the death of n2")
+    assert cluster["n1"].afloat("key", "rotate").returncode == 3
+    done = cluster["n1"].host.run("sh", "-c", f"{cluster['n1'].programs}/afloat members remove n2 --socket {cluster['n1'].socket}",
+                                  input="no\n", check=False)
+    assert done.returncode == 3 and "n2 never starts again" in done.stderr
+    succeeded(cluster["n1"].afloat("members", "remove", "n2", "--yes-it-never-starts-again"))
+    cluster.wait_until_calm()
+
+
+def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
+    cluster = members()
+    cluster["n3"].stop()
+    done = cluster["n1"].afloat("key", "rotate")
+    assert done.returncode == 5 and "n3: " in done.stderr, done.stderr
+    new_key = cluster.file("n2", "cluster.key").read_text()
+    cluster["n3"].start()
+    succeeded(cluster["n2"].afloat("key", "rotate"))
+    assert cluster.file("n3", "cluster.key").read_text() == new_key and cluster.have(cluster.text)
+    cluster.wait_until_calm()

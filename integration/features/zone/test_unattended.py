@@ -1,0 +1,96 @@
+"""Servers without an operator: late cores, new installations, machines that vanish, and their own reboots."""
+
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from lab import wait_until
+from lab.zone import QUICK_CHECK, Application, ask, pool, refused, succeeded
+
+ZONE = {"pools": {"app": pool(), "all": f"{{servers: {{members: {{label: app, core: yes}}, port: 8080}}, check: {QUICK_CHECK}}}"}}
+
+
+def test_a_join_waits_for_the_core_and_can_start_drained(zone):
+    invitation, server = zone.invite("app"), zone.server()
+    server.host.run("ip", "route", "add", "unreachable", "192.0.2.8/29")
+    with ThreadPoolExecutor() as threads:
+        joining = threads.submit(server.join, [*invitation, "--wait", "30s", "--drained"])
+        time.sleep(1)
+        server.host.run("ip", "route", "del", "unreachable", "192.0.2.8/29")
+        done = joining.result()
+    assert done.returncode == 0 and "waiting: cannot join" in done.stderr, done.stderr
+    server.start()
+    zone.wait_for_state(server.name, "drained")
+    succeeded(server.afloat("undrain"))
+    zone.wait_for_answers([server])
+
+
+def test_a_pool_takes_the_members_beside_a_label(zone):
+    (server,) = zone.add(1)
+    application = Application(zone["n2"].host)
+    zone.wait_for_answers([server, zone["n2"]], port=81)
+    succeeded(zone["n1"].afloat("drain", "n2"))
+    zone.wait_for_answers([server], port=81)
+    succeeded(zone["n1"].afloat("undrain", "n2"))
+    zone.wait_for_answers([server, zone["n2"]], port=81)
+    application.stop()
+
+
+def test_a_new_installation_replaces_an_unreachable_server_once(zone):
+    (old,) = zone.add(1)
+    invitation, new = zone.invite(options=["--replace", old.name]), zone.server()
+    assert "still reachable" in refused(new.join(invitation, old.name))
+    old.kill()
+    succeeded(new.join([*invitation, "--wait", "20s"], old.name))
+    row = zone.rows()[old.name]
+    assert (row["address"], row["labels"]) == (new.host.address, ["app"])
+    assert "another server is called" in refused(zone.server().join(invitation, old.name))
+    old.start()
+    wait_until(lambda: not old.key_file.exists(), 20, "the end of the old key")
+
+
+def test_a_server_queues_for_its_reboot_and_returns_when_it_is_healthy(zone):
+    first, second, _ = zone.add(3)
+    succeeded(first.afloat("drain"))
+    assert second.afloat("drain", "--queue", "--queue-timeout", "0s").returncode == 3
+    with ThreadPoolExecutor() as threads:
+        draining = threads.submit(second.afloat, "drain", "--queue", "--until-healthy")
+        time.sleep(1)
+        succeeded(first.afloat("undrain"))
+        assert "waiting: " in draining.result().stderr and draining.result().returncode == 0
+    second.stop()
+    second.application.stop()
+    boot = Path(second.directory, "boot_id")
+    boot.write_text(f"{uuid.uuid4()}\n")
+    second.start("unshare", "--mount", "sh", "-ec", f'mount --bind {boot} /proc/sys/kernel/random/boot_id; exec "$@"', "sh")
+    wait_until(lambda: not ask(zone["n1"], "drains")[0]["until_reboot"], 20, "the reboot")
+    time.sleep(2)
+    assert ask(zone["n1"], "drains")[0]["until_healthy"]
+    second.application.start()
+    zone.wait_for_state(second.name, "alive")
+
+
+def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
+    servers = zone.add(4)
+    zone.reload(cluster={"forget_after": "5s"})
+    for server in servers[:2]:
+        server.kill()
+    time.sleep(8)
+    assert len(zone.rows()) == 4
+    servers[1].start()
+    zone.wait_for_state(servers[1].name, "alive")
+    time.sleep(2)
+    assert len(zone.rows()) == 4, "the time starts anew after an outage"
+    zone.wait_for_state(servers[0].name, None)
+    assert set(zone.rows()) == {server.name for server in servers[1:]}
+    zone.reload()
+
+
+def test_a_reload_refuses_a_busy_port_for_servers(zone):
+    with zone["n1"].host.socket() as taken:
+        taken.bind(("0.0.0.0", 7177))
+        taken.listen()
+        zone["n1"].write(zone.configuration(cluster={"zone_port": 7177}))
+        assert ":7177" in refused(zone["n1"].afloat("reload"))
+    zone.reload()

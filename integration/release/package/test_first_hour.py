@@ -1,0 +1,66 @@
+"""The tutorial's commands on three fresh machines with the package, and the first hour of a database."""
+
+import json
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from lab import Backend, Machine, pki, wait_until
+from lab.package import dependencies
+from support import ROOT
+
+FIVE_COMMANDS_SECONDS = 60
+
+
+def shell(machine, command):
+    return machine.run("bash", "-eo", "pipefail", "-c", command, timeout=120).stdout
+
+
+def test_the_tutorial_works_as_written(machines):
+    nodes = {machine.name: machine for machine in machines(3)}
+    client = nodes["n1"].host.lan.client
+    for machine in nodes.values():
+        Backend(machine.host).start()
+    certificates = nodes["n1"].path("/etc/afloat/certificates")
+    certificates.mkdir()
+    pki.self_signed("example.org").write(certificates / "site.pem")
+    began, count, invitation = time.monotonic(), 0, ""
+    for kind, block in re.findall(r"```(console|yaml)\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(), re.DOTALL):
+        if kind == "yaml":
+            nodes["n1"].path("/etc/afloat/afloat.yaml").write_text(block)
+        for name, command in re.findall(r"^(n\d)# (.*)$", block if kind == "console" else "", re.MULTILINE):
+            if "apt install" in command:
+                continue
+            printed = shell(nodes[name], invitation if "member-…" in command else command)
+            invitation = printed if "afloat invite" in command else invitation
+            count += 1
+            if count == 5:
+                assert client.run("curl", "-s", "-m", "5", "http://192.0.2.100/").stdout.strip() in nodes
+                print(f"five commands and a first response took {time.monotonic() - began:.1f} s")
+                assert time.monotonic() - began < FIVE_COMMANDS_SECONDS
+                assert len(json.loads(shell(nodes["n3"], "afloat members --json"))) == 3
+            if command == "afloat apply":
+                assert client.run("curl", "-sk", "-m", "5", "https://192.0.2.100/").stdout.strip() in nodes
+                assert client.run("curl", "-sk", "-m", "5", "https://192.0.2.13:7780/healthz").returncode == 0
+                assert json.loads(shell(nodes["n3"], "afloat status --json"))["alerts"]
+    assert "exists" in shell(nodes["n1"], "afloat init --vip 192.0.2.100 --app 8080")
+    assert nodes["n1"].run("afloat", "init", "--vip", "192.0.2.101", "--app", "8080", check=False).returncode == 3
+    shell(nodes["n2"], "afloat key rotate && afloat members remove n3")
+    wait_until(lambda: nodes["n3"].run("systemctl", "is-active", "afloat", check=False).stdout == "inactive\n", 20, "the end of n3")
+
+
+def test_the_third_join_starts_the_database(stage, package):
+    def boot(host):
+        machine = Machine(host, [*dependencies(package), "postgresql-15"]).boot()
+        machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
+        machine.run("apt-get", "install", "-y", "/root/afloat.deb")
+        return machine
+
+    with ThreadPoolExecutor() as pool:
+        first, second, witness = pool.map(boot, stage.lan(nodes=3).nodes)
+    shell(first, "runuser -u postgres -- psql -c 'create table kept as select 7 as number'")
+    shell(first, "afloat init --vip 192.0.2.101 --postgresql")
+    shell(second, shell(first, "afloat invite --member"))
+    shell(witness, shell(first, "afloat invite --member --witness"))
+    wait_until(lambda: second.run("afloat", "status", check=False).stdout.startswith("OK"), 90, "a leader and its replica", every=1)
+    assert shell(second, "runuser -u postgres -- psql -Atc 'select number, pg_is_in_recovery() from kept'") == "7|t\n"
