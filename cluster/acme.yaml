@@ -1,4 +1,4 @@
-# HTTPS with certificates that renew themselves. One node orders, and every node gets the result. See docs/guides/https.md.
+# HTTPS with automatic certificates. One node orders each certificate, and every node receives it. See docs/guides/https.md.
 
 cluster:
   name: zone-a
@@ -20,7 +20,7 @@ listeners:
       certificates: acme           # this accepts the authority's terms of service
       acme:
         contact: admin@example.org
-        names: [example.org, www.example.org]            # DNS must lead each of them to the VIP
+        names: [example.org, www.example.org]            # each name must resolve to the VIP
         directory: https://acme.example.org/directory    # remove this line for Let's Encrypt
 
 pools:

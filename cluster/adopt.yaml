@@ -5,7 +5,7 @@ cluster:
   name: zone-a
   interface: eth0
   key: file:cluster.key
-  adopt: keepalived                # remove this line once there is no need for a way back
+  adopt: keepalived                # remove this line once you will not go back to keepalived
   members:                         # every node on which keepalived runs
     n1: 192.0.2.11
     n2: 192.0.2.12
@@ -14,7 +14,7 @@ vips:
   web: {addresses: [192.0.2.100/24], prefer: [n1, n2]}    # one VIP for each vrrp_instance
 
 listeners:
-  web: {bind: ["*:80"], pool: app}   # opens after the adoption, once HAProxy has left the port
+  web: {bind: ["*:80"], pool: app}   # opens after the adoption, once HAProxy has released the port
 
 pools:
   app:

@@ -1,9 +1,9 @@
-# Alerts by mail and chat: one message per event for the whole cluster. `afloat alerts test` tries the receivers.
+# Alerts by mail and chat: the whole cluster sends one message per event. `afloat alerts test` tests the receivers.
 
 cluster:
   name: zone-a
-  interface: eth0                  # heartbeats go out here, and the VIP lives here
-  key: file:cluster.key            # made once: (umask 077; afloat keygen > cluster.key), then copied to every node
+  interface: eth0                  # carries the heartbeats and the VIP
+  key: file:cluster.key            # the same on all nodes; `afloat init` or `afloat keygen` generates it
   members:
     n1: 192.0.2.11
     n2: 192.0.2.12
@@ -21,11 +21,11 @@ pools:
     check: {http: /healthz}
 
 alerts:
-  - mail: ops@example.org          # gets every kind
+  - mail: ops@example.org          # gets every kind of alert
     from: afloat@example.org
-    smtp: mail.example.org         # without this key, the machine's sendmail takes the mail
+    smtp: mail.example.org         # without this key, Afloat hands the mail to the local sendmail
   - name: chat
-    webhook: file:chat.url         # the URL of an incoming webhook of Slack or Mattermost; mode 0600
+    webhook: file:chat.url         # a file with mode 0600 that contains a Slack or Mattermost webhook URL
     on: [critical, no_quorum, member_gone]
   - webhook: http://192.0.2.9:9093/api/v2/alerts
     format: alertmanager           # or teams, discord, google_chat, pagerduty, ntfy

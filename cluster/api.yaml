@@ -11,6 +11,6 @@ vips:
 
 api:
   listen: member:7780              # 127.0.0.1:7780 needs no tls
-  token: file:api.token            # made once: (umask 077; afloat keygen > api.token), then copied to every node
+  token: file:api.token            # `afloat apply` generates a new token file and sends it to all members
   tls: {certificates: /etc/afloat/api-certificates}
   metrics: open                    # Prometheus needs no token

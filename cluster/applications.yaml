@@ -1,4 +1,4 @@
-# Applications with habits of their own: a session cookie, a mail dialogue, a range of ports.
+# Applications with special needs: their own session cookie, a mail dialogue as the health check, and a port range.
 # docs/reference/pools.md explains each key.
 log:
   access: {to: "syslog://192.0.2.9:514"}
@@ -17,7 +17,7 @@ pools:
   mail:
     servers: {s1: 192.0.2.21:25, s2: 192.0.2.22:25}
     check: {tcp: [{expect: "220"}, {send: "HELO x\r\n"}, {expect: "250"}, {send: "QUIT\r\n"}]}
-    on_down: reset      # clients connect again instead of waiting on a dead server
+    on_down: reset      # clients reconnect instead of waiting for a dead server
   ftp:
     servers: {s1: 192.0.2.21:21, s2: 192.0.2.22:21}
     affinity: source

@@ -1,25 +1,25 @@
-# Who gets a request: every algorithm, every affinity, what is kept from servers and what from clients.
-# docs/reference/balancing.md and the pages beside it say how each works. Values that are defaults say so.
+# How a server is chosen: every algorithm and kind of affinity, and the limits that protect servers and the balancer.
+# See docs/reference/balancing.md and docs/reference/connections.md. Default values are marked.
 
 listeners:
   shop:
     bind: ["*:80"]
-    pool: blue                         # `afloat switch shop/default green` sends all of it to the other one, and back
+    pool: blue                         # `afloat switch shop/default green` sends this traffic to the green pool
     served_by_header: X-Served-By      # default: no
     forwarded:
       style: forwarded                 # x-forwarded (default), forwarded, both, none
-      trust: [198.51.100.0/24, "2001:db8:1::/48"]    # default: nobody; whose fields are kept, and appended to
+      trust: [198.51.100.0/24, "2001:db8:1::/48"]    # default: none; proxies whose forwarded headers are kept
     timeouts:
       request_head: 10s                # default
-      idle: 60s                        # default: between two requests, and for a client that takes nothing of its answer
-      client_body: 30s                 # default: for each KiB of a body
-      tunnel: 1h                       # default: of upgraded connections, without a byte in either direction
-    keepalive: 60s                     # default: a client that is silent for so long is asked whether it is there
+      idle: 60s                        # default: between two requests, and for a client that stops reading its response
+      client_body: 30s                 # default: for each KiB of a request body
+      tunnel: 1h                       # default: for an upgraded connection without traffic in either direction
+    keepalive: 60s                     # default: idle time before TCP keepalive probes go to a client
     limits:
       connections: 20000               # default, on each node
-      head_size: 16KiB                 # default; more is 431
-      headers: 100                     # default; more is 431
-      body_size: 50MiB                 # default: none; more is 413
+      head_size: 16KiB                 # default; larger headers get 431
+      headers: 100                     # default; more headers get 431
+      body_size: 50MiB                 # default: none; a larger body gets 413
     routes:
       - {name: search, match: {path_prefix: /search}, pool: search}
       - {name: pictures, match: {path_prefix: /pictures}, pool: pictures}
@@ -29,32 +29,32 @@ listeners:
   mail:
     bind: ["*:25"]
     mode: tcp
-    routes:                            # without `pool:` whoever no route takes is reset
+    routes:                            # the listener has no `pool:`, so clients that match no route are reset
       - {name: strangers, match: {not: {source: 203.0.113.0/24}}, pool: mail}
-    timeouts: {tunnel: 10m}            # in mode tcp: of each connection
+    timeouts: {tunnel: 10m}            # in mode tcp, the idle timeout of each connection
     limits: {connections: 5000, connections_per_source: 20}     # default: 20000, none
 
 pools:
   blue:
     balance: round_robin               # default
     affinity:
-      cookie:                          # pools that one site uses side by side need names of their own
+      cookie:                          # each pool of one website needs its own cookie name
         name: BLUE                     # default: AFLOAT
-        max_age: 24h                   # default: none, until the browser ends; not renewed
-        secure: yes                    # default: no; for sites behind a proxy that speaks TLS: sent over https only
-        same_site: lax                 # default: nothing is said; strict, lax, none (with secure only)
-    sticky_grace: 2m                   # default 30s: so long do clients with its cookie stay with a server that is drained
+        max_age: 24h                   # default: none, so it lasts until the browser closes; never renewed
+        secure: yes                    # default: no; sent over HTTPS only, as behind a proxy that terminates TLS
+        same_site: lax                 # default: not set; strict, lax or none (none requires secure)
+    sticky_grace: 2m                   # default 30s: how long clients with a cookie stay on a drained server
     slow_start: 1m                     # default 0s
     servers:
       b1: {address: 192.0.2.21:8080, weight: 100}               # default
-      b2: {address: 192.0.2.22:8080, weight: 200}               # twice as strong
-      b3: {address: 192.0.2.23:8080, max_connections: 50}       # default: none; others wait in the queue
-      spare: {address: 192.0.2.24:8080, backup: yes}            # only while no other is up
+      b2: {address: 192.0.2.22:8080, weight: 200}               # gets twice as much traffic as b1
+      b3: {address: 192.0.2.23:8080, max_connections: 50}       # default: none; further requests wait in the queue
+      spare: {address: 192.0.2.24:8080, backup: yes}            # used only while no other server is up
     queue: {size: 1000, timeout: 5s}   # default
     passive: {failures: 5, within: 10s, eject: 30s, at_most: 50%}    # default
     retry: {attempts: 2, timeout: yes, status: [502, 503], methods: safe, budget: 10%}
     timeouts: {connect: 3s, response: 60s, idle: 60s}           # default
-    keepalive: 60s                     # default: the same of servers
+    keepalive: 60s                     # default: idle time before TCP keepalive probes go to a server
   green:
     balance: random_two
     affinity: {cookie: {name: GREEN}}
@@ -62,7 +62,7 @@ pools:
   search:
     balance: least_connections
     servers: {s1: 192.0.2.41:8080, s2: 192.0.2.42:8080}
-    passive: none                      # what live requests meet takes no server out
+    passive: none                      # failed requests never eject a server
     retry: {attempts: 0}
   pictures:
     balance: {hash: uri}
@@ -71,12 +71,12 @@ pools:
     balance: {hash: {header: X-Tile}}
     servers: {t1: 192.0.2.61:8080, t2: 192.0.2.62:8080}
   reports:
-    balance: {hash: {cookie: SID}}     # a cookie of the application's own
+    balance: {hash: {cookie: SID}}     # hashes the application's own cookie
     servers: {r1: 192.0.2.71:8080, r2: 192.0.2.72:8080}
   mail:
-    affinity: source                   # the hash of the source decides, whatever `balance` says
+    affinity: source                   # hashes the client's address, regardless of `balance`
     servers:
-      m1: {address: 192.0.2.81:25, proxy_protocol: v1}          # both are told who the client is
+      m1: {address: 192.0.2.81:25, proxy_protocol: v1}          # both servers get the client's address
       m2: {address: 192.0.2.82:25, proxy_protocol: v2}
 
 log:

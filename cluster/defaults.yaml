@@ -13,7 +13,7 @@ defaults:
 listeners:
   web: {bind: ["*:80"], pool: app}
   reports: {bind: ["*:8080"], pool: reports}
-  db: {bind: ["*:5432"], mode: tcp, pool: db}    # skips the defaults that need HTTP, and so does its pool
+  db: {bind: ["*:5432"], mode: tcp, pool: db}    # this listener and its pool skip the defaults that need HTTP
 
 pools:
   app:
@@ -24,4 +24,4 @@ pools:
     affinity: ~                                  # back to the built-in default
   db:
     servers: {s1: 192.0.2.24:5432}
-    check: tcp                                   # still every second
+    check: tcp                                   # the default interval of one second still applies

@@ -1,6 +1,6 @@
-# One machine that balances, without a cluster: no election, no virtual IP, everything else works.
+# A standalone balancer: one machine without a cluster. It has no election and no VIP, but everything else works.
 
-node: edge                         # what answers and Via call this node; default: the host's name
+node: edge                         # this node's name in responses and in Via; default: the host name
 
 listeners:
   web:

@@ -1,10 +1,10 @@
-# The shortest useful file: three nodes, one virtual IP, the application on every node. The same file goes to every node.
-# Everything that is not said has a default; `afloat check minimal.yaml` shows what comes out.
+# The shortest useful file: three nodes, one virtual IP, and the application on every node. All nodes use the same file.
+# Every omitted key has a default; `afloat check minimal.yaml` shows the result.
 
 cluster:
   name: zone-a
-  interface: eth0                  # heartbeats go out here, and the VIP lives here
-  key: file:cluster.key            # made once: (umask 077; afloat keygen > cluster.key), then copied to every node
+  interface: eth0                  # carries the heartbeats and the VIP
+  key: file:cluster.key            # the same on all nodes; `afloat init` or `afloat keygen` generates it
   members:
     n1: 192.0.2.11
     n2: 192.0.2.12

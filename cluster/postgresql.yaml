@@ -4,28 +4,28 @@ cluster:
   name: zone-a
   interface: eth0
   key: file:cluster.key
-  profile: lan                       # for guests that stand still now and then: vm
+  profile: lan                       # use vm for virtual machines that sometimes pause
   members:
     n1: 192.0.2.11
     n2: 192.0.2.12
     n3: {address: 192.0.2.13, role: witness}
 
 vips:
-  db: {addresses: [192.0.2.101/24]}  # clients connect here; it follows the leader
+  db: {addresses: [192.0.2.101/24]}  # clients connect to this VIP, which follows the leader
 
 services:
   db:
     kind: postgresql
     vip: db
-    ports: [5432]                    # clients reach them on the leader only
+    ports: [5432]                    # clients can reach these ports only on the leader
     prefer: [n1, n2]
     postgresql:
       cluster: 15/main               # as pg_lsclusters lists it
       synchronous: 1                 # replicas that have each write before it is acknowledged
-      strict: no                     # yes: commits wait rather than go on with one copy
+      strict: no                     # with yes, commits wait while no synchronous replica is available
       settings: {max_connections: 300}
       hba: ["host all all 192.0.2.0/24 scram-sha-256"]
-      members: {n2: {promote: yes}}  # no: a replica that never leads
+      members: {n2: {promote: yes}}  # with no, this replica never becomes the leader
 
 listeners:
   reads: {bind: ["*:6433"], mode: tcp, pool: reads}

@@ -1,4 +1,4 @@
-# A VIP that never has two holders, also in a partition: two servers and a witness, which votes and holds nothing. See
+# A VIP that never has two holders, even in a partition. It uses two servers and a witness, which votes but holds no VIP. See
 # docs/reference/quorum.md.
 
 cluster:
@@ -14,6 +14,6 @@ cluster:
 vips:
   db:
     addresses: [192.0.2.101/24]
-    quorum: majority                 # the default, none, gives each side of a partition a holder
-    lease: 120ms                     # default of the profile: at least three heartbeats, a second at most
+    quorum: majority                 # with the default, none, each side of a partition has a holder
+    lease: 120ms                     # the profile's default; from three heartbeats up to one second
     prefer: [n1, n2]

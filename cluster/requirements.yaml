@@ -1,5 +1,5 @@
-# A VIP that follows what its node can do: the balancer serves, enough servers are up, the uplink works, a program runs. A
-# node on which something is missing gives the VIP to one that has everything; docs/reference/vips.md says how each is judged.
+# A VIP with requirements: the balancer runs, enough servers are up, the uplink works, and a program runs.
+# A node that fails a requirement hands the VIP to a node that meets them all. See docs/reference/vips.md.
 
 cluster:
   name: zone-a
@@ -11,19 +11,19 @@ vips:
   web:
     addresses: [192.0.2.100/24]
     prefer: [n1, n2]
-    failback: 5m                   # back to n1 when it has had everything for five minutes
+    failback: 5m                   # returns to n1 once n1 has met all requirements for five minutes
     requires:
-      - balancer                   # written out here, since a list of one's own replaces the default
-      - {pool: app, at_least: 2}   # as many servers must take clients, as this node sees them
-      - {interface: eth1}          # up, with carrier
-      - script: /usr/local/bin/uplink-works       # exit status 0 is good; the last line that it prints is shown
+      - balancer                   # the default; list it too, because your list replaces the default
+      - {pool: app, at_least: 2}   # at least two servers must accept clients, by this node's checks
+      - {interface: eth1}          # the interface must be up and have a link
+      - script: /usr/local/bin/uplink-works       # exit status 0 passes; its last line of output is shown
         every: 2s                  # default
-        timeout: 1s                # default; what takes longer is killed with all that it started, and counts as bad
-        rise: 2                    # default: so many good results in a row bring the node back
-        fall: 3                    # default: so many bad ones take it out
-      - {process: nginx}           # a process of that name runs
-      - {file: /run/app/ready, strict: yes}       # strict: rather no holder at all than one without it
-    on_change: /usr/local/bin/vip-changed         # run when this node gains or loses the VIP
+        timeout: 1s                # default; a slower script fails, and is killed with all its child processes
+        rise: 2                    # default: consecutive successes that make the node eligible again
+        fall: 3                    # default: consecutive failures that make the node ineligible
+      - {process: nginx}           # a process of this name must be running
+      - {file: /run/app/ready, strict: yes}       # strict: if no node has the file, the VIP has no holder
+    on_change: /usr/local/bin/vip-changed         # runs when this node gains or loses the VIP
 
 listeners:
   web: {bind: ["*:80"], pool: app}

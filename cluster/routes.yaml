@@ -1,23 +1,23 @@
-# One listener for a whole site: the first route whose match holds takes a request. Within a match everything has to hold;
-# of a list one entry is enough. Paths are compared as servers understand them: decoded, without "//", "." and "..".
+# One listener for a whole website. The first matching route handles a request. All conditions of a match must be true, but one
+# entry of a list is enough. Paths are compared after decoding, and after resolving "//", "." and "..".
 
 listeners:
   web:
     bind:
       - "*:80"
-      - {address: "*:8081", proxy_protocol: yes}    # only for a proxy before us that speaks the PROXY protocol
-    pool: app                                # what no route takes; without it that is 404
+      - {address: "*:8081", proxy_protocol: yes}    # only for a proxy in front of Afloat that sends the PROXY protocol
+    pool: app                                # for requests that match no route; without a pool they get 404
     routes:
-      - name: ping                           # for statistics; otherwise web/0, web/1, …
+      - name: ping                           # appears in statistics; unnamed routes are web/0, web/1, …
         match: {path: /ping}
         respond: {body: "pong\n"}
-      - name: bare-domain                    # {host}, {uri}, {path}, {query}, {scheme}, {port}
+      - name: bare-domain                    # a redirect can use {host}, {uri}, {path}, {query}, {scheme}, {port}
         match: {host: example.org}
         redirect: {to: "https://www.{host}{uri}", status: 301}
-      - name: no-admin-from-outside          # `not`: unless all of this holds
+      - name: no-admin-from-outside          # `not` excludes requests that meet all its conditions
         match: {path_prefix: /admin, not: {source: [192.0.2.0/24, 198.51.100.7/32]}}
         respond: {status: 403, body: "only from inside\n"}
-      - name: sign-in                        # 429 beyond 5 at once or 1 each 10 s from one client
+      - name: sign-in                        # each client gets a burst of 5, then 1 every 10 s; further requests get 429
         match: {path: /login, method: POST}
         pool: app
         rate_limit: {per: source, requests: 6, every: 1m, burst: 5}
@@ -47,4 +47,4 @@ pools:
   pictures: {servers: {i1: "192.0.2.51:8080"}}
 
 log:
-  access: {to: stdout, format: combined}    # a line for each request when it is over; docs/reference/logs.md
+  access: {to: stdout, format: combined}    # one line for each finished request; see docs/reference/logs.md

@@ -1,4 +1,4 @@
-# Two lone servers at two places. Both run this file, and only `dns.site` differs. docs/guides/sites.md has the steps.
+# Two standalone balancers at two sites. Both use this file, and only `dns.site` differs. See docs/guides/sites.md.
 
 sites:
   berlin: 203.0.113.10
@@ -6,9 +6,9 @@ sites:
 
 dns:
   site: berlin                     # in a cluster this defaults to cluster.name
-  zone: ha.example.com             # `afloat dns setup` prints the records that delegate it
+  zone: ha.example.com             # `afloat dns setup` prints the records that delegate this DNS zone
   key: file:sites.key              # from `afloat keygen`, the same on all sites
-  when_split: serve                # majority, with witness: ADDRESS, never has two active sites
+  when_split: serve                # to rule out two active sites, use majority and add witness: ADDRESS
   names:
     www:                           # www.example.com is a CNAME of www.ha.example.com
       prefer: [berlin, helsinki]

@@ -1,22 +1,22 @@
-# Clients without cookies (API clients, old browsers, caches): rendezvous hashing of the source address gives every node
-# the same answer without a shared table, and only a lost server's clients move.
+# Affinity for clients without cookies (API clients, old browsers, caches). With rendezvous hashing of the client's address, all
+# nodes choose the same server without a shared table. When a server fails, only its own clients move.
 
 cluster:
   name: zone-b
   interface: bond0
-  key: [file:new.key, file:old.key]           # keys are being exchanged: the first signs, both are accepted
-  group: 239.255.70.77:7076                   # a second cluster on the same network: a group of its own keeps it quiet
+  key: [file:new.key, file:old.key]           # during a key rotation: the first key signs, and both are accepted
+  group: 239.255.70.77:7076                   # give a second cluster on the same network its own multicast group
   members:
     edge-1: 198.51.100.11
     edge-2: 198.51.100.12
-    watch: {address: 198.51.100.13, role: witness}    # helps to tell who is alive, holds no VIP and runs no server
+    watch: {address: 198.51.100.13, role: witness}    # helps to detect failures; holds no VIP and runs no server
 
 vips:
   api:
-    addresses: [198.51.100.100/24, 198.51.100.101/24]   # they move together
-    failback: 5m                                        # back to the preferred node when it has been well for so long
+    addresses: [198.51.100.100/24, 198.51.100.101/24]   # these addresses move together
+    failback: 5m                                        # returns once the preferred node has been eligible this long
     prefer: [edge-1, edge-2]
-    requires: [{balancer: yes, strict: yes}]            # rather no holder than one without a balancer
+    requires: [{balancer: yes, strict: yes}]            # if no node has a working balancer, the VIP has no holder
 
 listeners:
   api:

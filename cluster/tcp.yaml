@@ -1,4 +1,4 @@
-# TCP balanced without a look inside: here mail and a database's replicas, each on a virtual IP of its own.
+# Plain TCP balancing for mail servers and database replicas, each on its own virtual IP.
 
 cluster:
   name: zone-a
@@ -15,18 +15,18 @@ vips:
 
 listeners:
   smtp:
-    bind: ["192.0.2.25:25"]        # a VIP's address: every node listens on it before the VIP is there
+    bind: ["192.0.2.25:25"]        # a VIP's address; every node listens on it even without holding the VIP
     mode: tcp
     pool: mail
   postgres:
     bind: ["192.0.2.54:5432"]
     mode: tcp
     pool: replicas
-    timeouts: {tunnel: 8h}         # default 1h: a connection on which nothing has moved for so long is reset
+    timeouts: {tunnel: 8h}         # default 1h: a connection that is idle for this long is reset
 
 pools:
   mail:
-    affinity: source               # a client's address decides, the same server on every node
+    affinity: source               # a client's address selects the same server on every node
     servers:
       m1: 192.0.2.31:25
       m2: 192.0.2.32:25
@@ -34,7 +34,7 @@ pools:
   replicas:
     balance: least_connections
     servers: {members: true, port: 5432}
-    check: tcp                     # default: a connection succeeds
+    check: tcp                     # default: passes if a connection succeeds
 
 log:
-  access: {to: syslog, format: hap}    # a line for each connection when it is closed, in HAProxy's format
+  access: {to: syslog, format: hap}    # one line for each closed connection, in HAProxy's format

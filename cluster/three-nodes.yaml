@@ -1,14 +1,14 @@
-# Three nodes in front of three web servers, with everything spelled out that one usually wants to tune. Values that are
-# defaults say so.
+# Three nodes in front of three web servers, with the most commonly tuned settings spelled out.
+# Default values are marked.
 
 cluster:
   name: zone-a
   interface: eth0
-  key: file:cluster.key            # mode 0600 or stricter; a list of two while keys are exchanged: [file:new.key, file:old.key]
+  key: file:cluster.key            # mode 0600 or stricter; during a key rotation, a list: [file:new.key, file:old.key]
   heartbeat: 10ms                  # default; 1ms … 10s
-  dead_after: 3                    # default: a node is dead after so many heartbeats without any sign of life
-  max_draining: 1                  # default: so many nodes may be drained at once
-  alone_after: 5s                  # default: a node that hears nobody after its start waits so long before it takes a VIP
+  dead_after: 3                    # default: a node counts as dead after this many missed heartbeats
+  max_draining: 1                  # default: how many nodes may be drained at once
+  alone_after: 5s                  # default: a starting node that reaches no other waits this long before it takes a VIP
   members:
     n1: 192.0.2.11
     n2: 192.0.2.12
@@ -17,24 +17,24 @@ cluster:
 vips:
   web:
     addresses: [192.0.2.100/24]
-    prefer: [n1, n2]               # n1 if it can, else n2, else whoever is left; the default `spread` divides many VIPs
+    prefer: [n1, n2]               # n1 first, then n2, then any other node; the default, `spread`, distributes the VIPs
     failback: never                # default: a VIP that works stays where it is; also at_once, or a time such as 5m
     requires: [balancer]           # default with listeners: a node whose balancer is down hands the VIP over
-    announce: 60s                  # default: refresh of the neighbours' ARP caches
+    announce: 60s                  # default: how often the holder refreshes the neighbours' ARP caches
   second:
     addresses: [192.0.2.101/24]
     prefer: [n2, n1]
 
 balancer:
   threads: auto                    # default: one per core
-  drain_timeout: 10m               # default, of `afloat drain`
-  stop_timeout: 5s                 # default: what is in flight when the agent is stopped has this long
+  drain_timeout: 10m               # default: the deadline of `afloat drain`
+  stop_timeout: 5s                 # default: how long requests in flight may take when the agent stops
 
 listeners:
   web:
-    bind: ["*:80"]                 # also answers on the VIPs
+    bind: ["*:80"]                 # also listens on the VIPs
     pool: app
-    served_by_header: X-Served-By  # answers say which node and server they came from
+    served_by_header: X-Served-By  # responses name the node and the server that handled them
     forwarded: {style: x-forwarded, trust: [198.51.100.0/24]}
     timeouts: {request_head: 10s, idle: 60s, client_body: 30s, tunnel: 1h}
     limits: {connections: 20000, head_size: 16KiB, headers: 100, body_size: 100MiB}
@@ -42,8 +42,8 @@ listeners:
 pools:
   app:
     balance: least_connections
-    affinity: {cookie: {name: AFLOAT}}        # a client stays with its server, also when the VIP moves to another node
-    sticky_grace: 30s                         # so long do clients with a cookie stay with a server that is drained
+    affinity: {cookie: {name: AFLOAT}}        # a client stays with its server, even when the VIP moves to another node
+    sticky_grace: 30s                         # how long clients with a cookie stay on a drained server
     servers:
       s1: 192.0.2.21:8080
       s2: 192.0.2.22:8080

@@ -1,5 +1,5 @@
-# TLS with certificates from files: towards clients, towards servers, and passed through by name.
-# Every node needs the files. The agent watches them, so a renewal needs no reload.
+# TLS with certificates from files: to clients, to servers, and passed through by server name.
+# Every node needs the files; `afloat apply` sends those under /etc/afloat. The agent watches them, so a renewal needs no reload.
 # See docs/reference/certificates.md and docs/reference/tls.md.
 
 cluster:
@@ -16,7 +16,7 @@ vips:
 
 listeners:
   web:
-    bind: ["*:80", "*:443"]        # port 443 speaks TLS, and port 80 redirects to it
+    bind: ["*:80", "*:443"]        # port 443 uses TLS, and port 80 redirects to it
     pool: app
     tls:
       certificates: /etc/afloat/certificates     # or /etc/letsencrypt/live, or a list of files
@@ -28,11 +28,11 @@ listeners:
       ports: [8443]
       min_version: 1.3
       certificates: [/etc/ssl/certs/api.crt, /etc/ssl/private/api.key]
-      client_ca: partners.pem      # relative to this file's folder
+      client_ca: partners.pem      # relative to this file's directory
       client_crl: partners.crl
   passed:
     bind: ["*:9443"]
-    mode: tcp                      # the servers end TLS themselves
+    mode: tcp                      # the servers terminate TLS themselves
     routes:
       - {match: {sni: vault.example.org}, pool: vault}
 
@@ -41,7 +41,7 @@ pools:
     tls: {name: app.example.org, ca: internal-ca.pem}      # for all servers of the pool, and for their checks
     servers:
       a1: 192.0.2.21:8443
-      a2: {address: 192.0.2.22:8443, tls: {certificate: balancer.pem}}     # this one also wants a certificate
+      a2: {address: 192.0.2.22:8443, tls: {certificate: balancer.pem}}     # this server requires a client certificate
       a3: {address: 192.0.2.23:8080, tls: no}
     check: {http: /healthz}
   vault:

@@ -1,7 +1,7 @@
-# Units of systemd that run on one node at a time: an NFS server with its VIP, and a scheduler without one.
+# systemd units that run on one node at a time: an NFS server with a VIP, and a scheduler without one.
 # See docs/guides/services.md.
-# Storage that several nodes can write to needs a reservation of its own. Afloat starts the units, so nothing else may at boot:
-# systemctl disable nfs-server scheduler, and noauto for the file system in /etc/fstab.
+# Shared storage needs its own reservation against a second writer. Only Afloat may start these units, so turn them off at boot:
+# run `systemctl disable nfs-server scheduler`, and mark the file system noauto in /etc/fstab.
 
 cluster:
   name: zone-a
@@ -25,4 +25,4 @@ services:
   jobs:
     kind: unit
     units: [scheduler]
-    failover: manual                 # only the node that ran it last starts it by itself; afloat move jobs n2
+    failover: manual                 # starts automatically only on its last node; move it with `afloat move jobs n2`

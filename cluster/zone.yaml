@@ -4,12 +4,12 @@
 cluster:
   name: zone-a
   interface: eth0
-  key: file:cluster.key            # only the core has it
+  key: file:cluster.key            # only the core members have this key
   zone_port: 7077                  # servers connect to this TCP port of each core member
-  max_draining:                    # by label: how many may be drained at once
+  max_draining:                    # for each label, how many nodes may be drained at once
     app: 10%                       # rounded down, but at least one
     cache: 2
-    core: 1                        # the members below, and servers with none of these labels
+    core: 1                        # covers the members below, and servers with none of these labels
   members:
     n1: 192.0.2.11
     n2: 192.0.2.12
@@ -25,7 +25,7 @@ listeners:
 pools:
   app:
     servers: {members: {label: app}, port: 8080}
-    check: {http: /healthz}        # the check decides, also while a server's agent is silent
+    check: {http: /healthz}        # a server that passes gets clients, even while its agent is unreachable
   cache:
     servers: {members: {label: cache}, port: 6081}
     balance: {hash: uri}
