@@ -17,7 +17,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove run
+.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -68,6 +68,12 @@ lint: packages-for-lint  ## style of Swift, Python and shell sources
 
 format:  ## format the Swift sources in place
 	$(SWIFT) format -i -r Sources Tests Package.swift
+
+reference: packages-for-runner build  ## generate docs/reference/commands.md from the help, and the JSON Schema from configuration.md
+	$(RELEASE)/afloat --experimental-dump-help | $(PYTHON) packaging/commands_page.py > .build/commands.md
+	$(PYTHON) packaging/schema.py < docs/reference/configuration.md > .build/afloat.schema.json
+	mv .build/commands.md docs/reference/
+	mv .build/afloat.schema.json packaging/
 
 demo: packages-for-demo build  ## three nodes, three backends, one client, real faults; KEEP=1 leaves the cluster up
 	@KEEP=$(KEEP) $(PYTHON) cluster/lab/demo.py

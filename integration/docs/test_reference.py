@@ -136,11 +136,12 @@ def test_a_default_that_is_spelled_out_changes_nothing(stage, afloat):
             return False
         if file != in_force:
             agent.write(yaml.safe_dump(file))
-            done = agent.afloat("reload")
+            # The variant with a label leaves its pool empty.
+            done = agent.afloat("reload", "--force")
             assert done.returncode == 0, done.stderr
             in_force = file
         agent.write(yaml.safe_dump(spelled).replace(WRONG, ROWS[path]["default"].split("`")[1]))
-        return (agent.query("reload", "--check") or {}).get("changes") == []
+        return (agent.query("reload", "--check", "--force") or {}).get("changes") == []
 
     agent.start()
     try:

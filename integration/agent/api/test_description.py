@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from agent.api.api_client import DESCRIPTION_TEXT, OPERATIONS, PORT, TOKEN, over_socket, over_tls
-from lab import wait_until
+from lab import pki, wait_until
 from lab.zone import Server, succeeded
 from support.python_tools import environment
 
@@ -83,6 +83,21 @@ def test_the_answers_of_the_zone_and_of_the_socket_are_described(cluster):
     root.ok("/v1/config/rollback", {"number": 1})
     api.ok("/v1/forget", {"names": [server.name]})
     server.stop()
+
+
+def test_the_answers_of_apply_are_described(cluster, afloat):
+    root, key = over_socket(cluster["n1"]), afloat("keygen").stdout
+    for route in ("apply", "config/rollback/all", "members/invite", "key/rotate"):
+        assert root.ask(f"/v1/{route}", {}).status == 409, route
+    for agent in cluster.agents:
+        pki.replace(Path(agent.directory, "apply.key"), key.encode(), 0o600)
+        agent.write(Path(agent.configuration).read_text().replace("cluster:\n", "cluster:\n  apply: yes\n", 1))
+        succeeded(agent.afloat("reload"))
+    # Only a check: the members have different certificates under one name.
+    wait_until(lambda: root.ok("/v1/apply", {"check": True})["outcome"] == "checked", 20, "a check on all members", every=0.5)
+    assert root.ok("/v1/config/versions") == []
+    assert root.ok("/v1/members/invite", {"witness": True})["invitation"]
+    assert root.ask("/v1/members/remove", {"name": "n9", "check": True}).status == 404
 
 
 def test_schemathesis_finds_nothing(cluster, tmp_path):

@@ -121,6 +121,14 @@ def test_a_renewed_certificate_is_served_and_a_broken_one_is_not(agent):
     assert [row["listener"] for row in api.ok("/v1/certificates")] == ["(api)"]
 
 
+def test_only_automatic_certificates_have_an_authority(agent, afloat):
+    api = over_socket(agent)
+    assert api.ask("/v1/certificates/authority").status == 404
+    pki.replace(Path(agent.directory, "authority.key"), afloat("keygen").stdout.encode(), 0o600)
+    succeeded(reload(agent, f"{LOOPBACK}, tls: auto"))
+    assert api.ok("/v1/certificates/authority")["pem"].startswith("-----BEGIN CERTIFICATE-----")
+
+
 @pytest.mark.parametrize("way", [over_loopback, over_socket])
 def test_a_stream_is_live_and_resumes_after_a_restart(agent, way):
     api = way(agent)

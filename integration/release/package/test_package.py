@@ -4,6 +4,7 @@ import json
 import subprocess
 
 from lab import executables
+from support import ROOT
 
 
 def run(*command, **options):
@@ -13,6 +14,11 @@ def run(*command, **options):
 def test_lintian_finds_no_error_and_the_package_is_small(package):
     run("lintian", "--allow-root", "--fail-on", "error", package)
     assert int(run("dpkg-deb", "--field", package, "Installed-Size")) * 1024 <= 100e6
+
+
+def test_it_ships_the_schema_for_editors(package, tmp_path):
+    run("dpkg-deb", "--extract", package, tmp_path)
+    assert (tmp_path / "usr/share/afloat/afloat.schema.json").read_text() == (ROOT / "packaging/afloat.schema.json").read_text()
 
 
 def test_every_command_has_a_manual_page_and_completions(package, tmp_path):

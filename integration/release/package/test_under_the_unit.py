@@ -8,7 +8,13 @@ from lab.package import dependencies
 FILE = "/etc/afloat/afloat.yaml"
 SITE = 'listeners: {web: {bind: ["*:80"], %s: [{match: {path: /}, respond: {body: %s}}]}}\n'
 CLUSTER = """
-cluster: {name: lab, interface: eth0, key: "file:cluster.key", profile: vm, members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}}
+cluster:
+  name: lab
+  interface: eth0
+  key: file:cluster.key
+  profile: vm
+  apply: yes
+  members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}
 vips:
   web: {addresses: [192.0.2.100/24], prefer: [n1], on_change: /usr/local/bin/mounts}
   held: {addresses: [192.0.2.101/24], requires: [{script: /usr/local/bin/writes}]}
@@ -33,7 +39,7 @@ COMMANDS = [
     "status", "members", "vips", "services", "pools", "listeners", "certificates", "explain vip web", "alerts test", "top --once",
     "events", "drain n2", "undrain n2 --rebalance", "move web n3", "pause job", "resume job", "server app/s1 drain",
     "server app/s1 ready", "switch page next", "reload", "reload --all", "config list", "config show", "invite --label app", "check",
-    "keygen", "version", "agent --check", "import --help",
+    "keygen", "version", "agent --check", "import --help", "init --help", "apply --watch 1s", "invite --member", "key rotate",
 ]
 ELSEWHERE = {"join", "leave", "forget", "label", "adopt", "service", "recover", "dns", "help"}
 
@@ -90,12 +96,13 @@ def test_a_file_with_errors_keeps_no_agent_down_and_rollback_writes_the_file(mac
 
 def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
     everyone = [Machine(host, [*dependencies(package), "ufw"]).boot() for host in stage.lan(nodes=3).nodes]
-    own, key = everyone[0], None
+    own, keys = everyone[0], {}
     for machine in everyone:
         machine.path("/root/afloat.deb").write_bytes(package.read_bytes())
         machine.run("dpkg", "-i", "/root/afloat.deb")
-        key = key or machine.run("afloat", "keygen").stdout
-        machine.run("sh", "-c", "umask 077; cat > /etc/afloat/cluster.key", stdin=key)
+        keys = keys or {name: machine.run("afloat", "keygen").stdout for name in ("cluster.key", "apply.key")}
+        for name, key in keys.items():
+            machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=key)
         for name, text in HOOKS.items():
             machine.run("install", "-m", "755", "/dev/stdin", f"/usr/local/bin/{name}", stdin=f"#!/bin/sh\n{text}\n")
         machine.path(FILE).write_text(CLUSTER)
