@@ -25,14 +25,14 @@ def next_package():
 
 @pytest.fixture
 def machines(stage, package):
-    """Boots machines that have what the package depends on, all at once, with the package's file in /root."""
+    """Boots machines that have what the package depends on and `packages`, all at once, with the package's file in /root."""
     needed = dependencies(package)
 
-    def start(count=1, install=True, **options):
+    def start(count=1, install=True, packages=(), **options):
         lan = stage.lan(nodes=count, **options)
 
         def boot(host):
-            machine = Machine(host, needed).boot()
+            machine = Machine(host, [*needed, *packages]).boot()
             (machine.path("/root") / "afloat.deb").write_bytes(package.read_bytes())
             if install:
                 machine.run("apt-get", "install", "-y", "/root/afloat.deb")
