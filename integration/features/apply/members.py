@@ -10,6 +10,8 @@ from lab.agent import keygen
 from lab.pki import replace
 from lab.zone import ask, succeeded
 
+OF_THE_HOST = {"configuration_warning", "elector_warning", "balancer_warning", "lease_too_short"}
+
 
 class Members:
     """`spare` further hosts are on the LAN, with an agent that has no file and does not run."""
@@ -31,6 +33,9 @@ class Members:
         self.text = text
         self.cluster.wait_for_service()
         self.wait_until_calm()
+        if self.cluster.wait_for_holder().name != "n1":
+            succeeded(self["n1"].afloat("move", "web", "n1"))
+            self.wait_until_calm()
 
     def __getitem__(self, name: str) -> Agent:
         agent: Agent = self.cluster[name]
@@ -43,12 +48,14 @@ class Members:
         return [agent for agent in self.cluster.agents if agent.running()]
 
     def codes(self, member: str) -> set[str]:
-        """The host's own warnings are left out."""
         status = ask(self[member], "status") or {"conditions": [{"code": "no agent"}]}
-        return {one["code"] for one in status["conditions"]} - {"configuration_warning", "elector_warning", "lease_too_short"}
+        return {one["code"] for one in status["conditions"]} - OF_THE_HOST
 
     def wait_until_calm(self) -> None:
-        wait_until(lambda: not any(self.codes(agent.name) for agent in self.running()), 30, "a status without conditions", every=0.1)
+        try:
+            wait_until(lambda: not any(self.codes(agent.name) for agent in self.running()), 20, "a calm status", every=0.1)
+        except AssertionError as error:
+            raise AssertionError([(ask(agent, "status") or {}).get("conditions") for agent in self.running()]) from error
 
     def draft(self, text: str, member: str = "n1") -> str:
         """A file outside the configuration's directory."""

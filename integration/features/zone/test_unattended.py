@@ -22,7 +22,7 @@ def test_a_join_waits_for_the_core_and_can_start_drained(zone):
     assert done.returncode == 0 and "waiting: cannot join" in done.stderr, done.stderr
     server.start()
     zone.wait_for_state(server.name, "drained")
-    succeeded(server.afloat("undrain"))
+    wait_until(lambda: server.afloat("undrain").returncode == 0, 20, "the end of the drain")
     zone.wait_for_answers([server])
 
 

@@ -30,8 +30,8 @@ package struct Bundle: Codable, Equatable, Sendable {
   package var directoryModes: [String: UInt32] = [:]
   /// An earlier version's file is removed if it has one of these names, or lies below one, and is not in `files`.
   package var owned: [String] = []
-  /// The hash of the configuration file that the author's member ran before. No member takes that file for a hand edit.
-  package var replaces: UInt64?
+  /// The hashes of the last configuration files that authors' members ran. No member takes one of those for a hand edit.
+  package var replaces: [UInt64] = []
 
   package init(main: File) { self.main = main }
 

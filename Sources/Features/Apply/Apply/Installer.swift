@@ -82,7 +82,9 @@ package struct Installer<Disk: InstallerDisk> {
       guard let before = change.before, before.bytes != change.after?.bytes else { continue }
       let isMain = change.name == disk.mainName
       if before.bytes == (isMain ? installed?.main : installed?.files[change.name])?.bytes { continue }
-      if isMain, StableHash.hash(before.bytes) == bundle.replaces { continue }
+      if isMain, bundle.replaces.contains(StableHash.hash(before.bytes)) { continue }
+      // A rotation moves the old key to another name.
+      if !isMain, bundle.files.values.contains(where: { $0.bytes == before.bytes }) { continue }
       kept.append(try keep(before, as: "\(Bundle.editedDirectory)/\(version.serial)/\(change.name)"))
     }
     try disk.writeJournal(nil)

@@ -82,9 +82,10 @@ struct ApplyOrders: ClusterReading, Sendable {
     var (bundle, warnings) = try collect(
       draft, after, known: before.namedFiles(in: running.bytes, file: place.directory.file))
     bundle.files[ApplyKeys.publicName] = keys.publicFile
-    bundle.replaces = before.digest
+
     if let problem = bundle.problem { throw Refusal(.invalid, problem) }
     let (installed, node) = (place.store.installed, await driver.node)
+    bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
     if node.isSettled, running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
       installed?.files == bundle.files
     {
