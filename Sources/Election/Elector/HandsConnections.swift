@@ -121,7 +121,7 @@ extension Hands {
       try netlink.add(
         InterfaceAddress(interface: link.index, prefix: prefix, isOurs: true, noPrefixRoute: true),
         lifetime: AddressLifetimes.span)
-    } catch { reporter.warn("connections may not outlive a handover: \(error)") }
+    } catch { reporter.warn("open connections might break when the VIP moves: \(error)") }
   }
 
   /// One look for all that are kept. The kernel's list may be long, and the hands are a real-time thread: they spend at most

@@ -9,7 +9,7 @@ import Testing
     arguments: [
       ("{on: [critical]}", "exactly one of"), ("https://h.example/SECRET", "exactly one of"),
       ("{mail: a@b, on: [vip_move]}", "did you mean \"vip_moved\""), ("{mail: -oQ}", "not a mail address"),
-      ("{mail: [a@b, a@b]}", "twice"), ("{run: page}", "not a path"), ("{run: /a, from: a@b}", "no effect"),
+      ("{mail: [a@b, a@b]}", "twice"), ("{run: page}", "not an absolute path"), ("{run: /a, from: a@b}", "no effect"),
       ("{webhook: h.example/SECRET}", "not a URL"), ("{webhook:https://h.example/SECRET}", "afloat.yaml:6"),
       ("webhook: “https://h.example/SECRET”", "afloat.yaml:6"),
       ("{mail: a@b, smtp: {server: h, user: u, password: SECRET}}", "must be file:PATH"),

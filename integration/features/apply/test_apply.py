@@ -79,7 +79,7 @@ def test_a_new_vip_passes_on_two_members(members):
     cluster.wait_until_calm()
 
 
-def test_a_broken_certificate_goes_back_on_its_author_too_and_rides_along_with_nothing(members):
+def test_a_broken_certificate_stays_with_its_author_and_rides_along_with_nothing(members):
     cluster = members(count=2)
     certificate = cluster.file("n1", "site.pem")
     pki.self_signed("example.org").write(certificate)
@@ -89,8 +89,20 @@ def test_a_broken_certificate_goes_back_on_its_author_too_and_rides_along_with_n
     assert "has changed since the last apply" in refused(cluster["n1"].afloat("key", "rotate"))
     done = cluster["n1"].afloat("apply", "--watch", "4s")
     assert done.returncode == 4, done.stdout + done.stderr
-    assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good, good]
-    assert [path.read_text() for path in cluster.file("n1", "edited").glob("*/site.pem")] == [good[:200]]
+    assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good[:200], good]
+    assert "certificates stay on this member" in done.stderr
+
+
+def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
+    cluster = members(count=2)
+    page = cluster.file("n1", "503.html")
+    page.write_text("first")
+    text = cluster.text.replace("pool: app}", "pool: app, error_pages: {503: 503.html}}")
+    succeeded(cluster.apply(text))
+    page.write_text("second")
+    assert cluster.apply(text.replace(":8080", ":8081")).returncode == 4
+    assert [cluster.file(name, "503.html").read_text() for name in ("n1", "n2")] == ["first", "first"]
+    assert [path.read_text() for path in cluster.file("n1", "edited").glob("*/503.html")] == ["second"]
 
 
 def test_refusals_change_nothing(members):

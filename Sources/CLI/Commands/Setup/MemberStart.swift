@@ -54,7 +54,7 @@ struct MemberStart {
     Terminal.write(connection.json ? try JSONLine.text(report) : text)
     if runs, others.isEmpty {
       throw CommandFailure(
-        "this member gets no heartbeats from the others (afloat doctor checks the network and the firewall)")
+        "this member is not connected to the others (afloat doctor checks the network and the firewall)")
     }
   }
 
@@ -62,12 +62,23 @@ struct MemberStart {
     let deadline = Clock.monotonic + Self.startTime
     repeat {
       let status = try connection.client().get(Endpoints.status)
-      report.members = status.members.filter { [.alive, .draining, .drained].contains($0.state) }.map(\.name)
+      report.members = (status.connectedMembers + [status.node]).sorted()
       report.missing = status.reasons
       let dead = status.members.filter { $0.state == .dead }.map { Condition.Subject.node($0.name) }
       let isStarting = status.conditions.contains { Self.passing.contains($0.code) && !dead.contains($0.subject) }
       if report.members.count > 1, !isStarting { return }
       Terminal.pause(.milliseconds(100))
     } while Clock.monotonic < deadline
+  }
+}
+
+extension APIStatus {
+  /// The other members whose heartbeats arrive and whose agents accept this one. A removed member still gets their multicasts.
+  var connectedMembers: [String] {
+    members.filter {
+      !$0.isSelf && ![.dead, .starting].contains($0.state)
+        && conditions.first(.agentUnreachable, of: .node($0.name)) == nil
+    }
+    .map(\.name)
   }
 }

@@ -75,7 +75,7 @@ struct JoinCommand: ParsableCommand {
     var order = JoinOrder(core: [], invitation: invitation, name: name, stateDirectory: local.stateDirectory)
     (order.coreNames, order.isDrained) = (CoreAddresses.names(core), drained)
     order.configurationFile = config ?? LocalNode.usualConfiguration
-    order.hasPeers = local.agent?.members.contains { !$0.isSelf && ![.dead, .starting].contains($0.state) } ?? false
+    order.hasPeers = local.agent?.connectedMembers.isEmpty == false
     if invitation.hasPrefix(JoinOrder.memberPrefix) {
       if drained { throw ValidationError("--drained is for servers, and this invitation is for a member") }
       let start = try MemberStart(order, local, connection)

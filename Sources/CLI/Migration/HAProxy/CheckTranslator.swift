@@ -196,7 +196,7 @@ struct CheckTranslator {
       }
     }
     if !path.hasPrefix("/") || path.contains(" ") || !method.isToken {
-      option.note(.incomplete, "A check needs a method and a path, so it sends OPTIONS /.")
+      option.note(.incomplete, "The import cannot use this method or path, so the check sends OPTIONS /.")
       (method, path) = ("OPTIONS", "/")
     }
     if check["host"] == nil {

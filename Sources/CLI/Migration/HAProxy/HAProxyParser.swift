@@ -46,7 +46,7 @@ struct HAProxyParser {
         }
       } else {
         throw TranslationFault(
-          place, "this line is in no section of HAProxy or keepalived", "name haproxy.cfg or keepalived.conf")
+          place, "this line is in no section of HAProxy or keepalived", "is this a haproxy.cfg or a keepalived.conf?")
       }
     }
     if !branches.isEmpty { throw TranslationFault(place, "an .if has no end", "add .endif") }

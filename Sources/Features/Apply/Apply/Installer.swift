@@ -43,7 +43,8 @@ package struct Installer<Disk: InstallerDisk> {
 
   /// Journals the edits that the operator has made in place and now applies, so that `undo` takes them back too.
   /// Returns the names under which it would keep them.
-  package func adoptEdits(_ bundle: Bundle, _ version: Version, running: Bundle.File, installed: Bundle?) throws
+  package func adoptEdits(_ bundle: Bundle, _ version: Version, running: Bundle.File, installed: [String: Bundle.File])
+    throws
     -> [String]
   {
     let tag = "undone-\(version.id.prefix(8))"
@@ -53,8 +54,9 @@ package struct Installer<Disk: InstallerDisk> {
         .init(name: disk.mainName, before: running, after: bundle.main, keptAs: "\(disk.mainName).\(tag)")
       ]
     }
-    for (name, file) in (installed?.files ?? [:]).sorted(by: { $0.key < $1.key }) {
-      let present = try disk.read(name)
+    for (name, file) in installed.sorted(by: { $0.key < $1.key }) {
+      // A file that cannot be read, such as a link, is not in the bundle.
+      guard case .success(let present) = Result(catching: { try disk.read(name) }) else { continue }
       guard present?.bytes != file.bytes, present?.bytes == bundle.files[name]?.bytes else { continue }
       journal.changes.append(
         .init(name: name, before: file, after: present, keptAs: "\(Bundle.editedDirectory)/\(tag)/\(name)"))
@@ -68,7 +70,7 @@ package struct Installer<Disk: InstallerDisk> {
     var files: [String: Bundle.File?] = bundle.files
     for (name, file) in installed?.files ?? [:]
     where bundle.files[name] == nil && bundle.owned.contains(where: { name == $0 || name.hasPrefix($0 + "/") }) {
-      if try disk.read(name)?.bytes == file.bytes { files.updateValue(nil, forKey: name) }
+      if (try? disk.read(name))?.bytes == file.bytes { files.updateValue(nil, forKey: name) }
     }
     files[disk.mainName] = bundle.main
     try write(files, of: bundle)

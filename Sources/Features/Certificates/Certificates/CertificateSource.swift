@@ -99,7 +99,8 @@ struct CertificateSource: Equatable, Sendable {
     }
     if listed.allSatisfy({ $0.hasPrefix(".") }) {
       gaps[folder] = Gap(
-        fault: .init("\(folder) has become empty", "mount it again, or put any file into it to confirm the removal"))
+        fault: .init(
+          "\(folder) has become empty", "mount it again; if you removed its certificates, put any file into it"))
     }
     // Editors, Kubernetes and version control keep hidden entries of their own.
     var names = Set(listed.filter { !$0.hasPrefix(".") || hasKnownEnding($0) })

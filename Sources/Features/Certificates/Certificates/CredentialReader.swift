@@ -53,7 +53,9 @@ final class CredentialReader {
     let hasKey = !file.keys.isEmpty || !source.keyPaths.isEmpty
     guard let leaf = leaves.first ?? (hasKey ? all.first { !Self.issues($0, in: all) } : nil) else { return nil }
     guard leaves.count <= 1, all.count <= Self.maximumChainLength else {
-      throw .init("\(path) holds more than one certificate with its chain", "give each certificate a file of its own")
+      throw .init(
+        "\(path) holds more than one certificate with its chain",
+        "give each server certificate a file of its own, with its intermediates")
     }
     // An authority whose key lies beside it is not served, so that this key never reaches the balancer.
     if leaf.facts.onlyIssues || leaf.facts.isAuthority && source.isNamedLikeAuthority { return nil }

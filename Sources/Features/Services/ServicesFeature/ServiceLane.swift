@@ -375,7 +375,9 @@ final class ServiceLane: @unchecked Sendable {
       name, of: node, isOpen: wish.openIn != 0 && wish.openIn == lease, diskError: diskFault,
       hookError: startFault?.reason,
       checkError: hookFault)
-    let unfenced = wantsLease && !around.isFenced(name) ? "its ports are not behind the kernel gate" : nil
+    let unfenced =
+      wantsLease && !around.isFenced(name)
+      ? "its ports are not behind the kernel gate, so a hung leader would not be fenced" : nil
     if let unfenced { view.reason += (view.reason.isEmpty ? "" : "; ") + unfenced }
     view.problems = [diskFault, unfenced, watermarks.error.map { "the leader's position cannot be stored: \($0)" }]
       .compactMap(\.self)

@@ -47,7 +47,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"
     case .moved:
       "the registry has another address for this server; the new address is accepted once the old one is unreachable"
-    case .tooFast: "this server asks for too many changes (20 at once, then one every 5 s)"
+    case .tooFast: "this server asks for too many changes, such as drains (the limit is 20 at once, then one every 5 s)"
     case .tooManyJoins: "this address has joined too often (20 times at once, then once in 10 minutes)"
     case .unsound: "the details that this server reports about itself are too long or not printable"
     }

@@ -28,6 +28,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   let worker: ApplyWorker
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
   private var proposer: CheckedContinuation<ApplyOutcome, Never>?
+  private var isProposing = false
   private var verified: [Version] = []
   /// Members whose last message had a signature of another key.
   private var strangers: Set<NodeName> = []
@@ -76,8 +77,21 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   // MARK: Events
 
-  func propose(_ version: Version, _ terms: ApplyTerms) async -> ApplyOutcome {
-    guard proposer == nil else { return ApplyOutcome(refusal: "another apply is under way, from \(plan.node)") }
+  /// The operator's edits in place share the fate of the version. `kept` names their copies after an undo.
+  func propose(_ version: Version, _ terms: ApplyTerms, _ bundle: Bundle, running: FileContents) async throws
+    -> (outcome: ApplyOutcome, kept: [String])
+  {
+    guard !isProposing else { return (ApplyOutcome(refusal: "another apply is under way, from \(plan.node)"), []) }
+    isProposing = true
+    defer { isProposing = false }
+    guard !terms.isCheck, version.watch > .zero else { return (await propose(version, terms), []) }
+    let kept = try await worker.adoptEdits(bundle, version, running: running)
+    let outcome = await propose(version, terms)
+    try await worker.settleEdits(undoing: [.undone, .unknown].contains(outcome.kind))
+    return (outcome, kept)
+  }
+
+  private func propose(_ version: Version, _ terms: ApplyTerms) async -> ApplyOutcome {
     tick()
     return await withCheckedContinuation { continuation in
       proposer = continuation

@@ -40,7 +40,12 @@ actor ApplyWorker: ClusterReading {
 
   /// Comes before this member proposes a version with a trial. Returns the names under which an undo keeps the edits.
   func adoptEdits(_ bundle: Bundle, _ version: Version, running: FileContents) throws -> [String] {
-    try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: place.store.installed)
+    let files = place.store.installed?.files ?? [:]
+    let named = place.board.configuration.namedFiles(in: running.bytes, file: place.directory.file)
+    // A renewed certificate or a replaced key has been in use since it was written, and its earlier content may be void.
+    let live = named.secrets.union(named.certificates).compactMap(place.directory.name)
+    let others = files.filter { name, file in !file.isPEM && !live.contains { name == $0 || name.hasPrefix($0 + "/") } }
+    return try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: others)
   }
 
   /// A holder may never have tried the version that failed, so its edits go back here. After a refusal they stay.

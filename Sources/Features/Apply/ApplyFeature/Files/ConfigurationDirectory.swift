@@ -92,7 +92,7 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
       if let present = try FolderFacts.look(place)?.mode {
         // A key may rely on its directory's mode.
         let tighter = present & ((directoryModes[directory] ?? 0o777) | 0o7700)
-        if tighter != present { try Files.changeMode(place, to: tighter) }
+        if tighter != present, file.isPEM { try Files.changeMode(place, to: tighter) }
         continue
       }
       try Files.makeDirectories(place, mode: 0o700)
@@ -106,6 +106,11 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
     }
   }
 
+  /// Edits of the configuration file that a failed trial has taken back.
+  var undoneEdits: [String] {
+    ((try? Files.names(in: root)) ?? []).filter { $0.hasPrefix(mainName + ".undone-") }.sorted().map { "\(root)/\($0)" }
+  }
+
   /// The directories that hold replaced hand edits.
   var keptEdits: [String] {
     let kept = "\(root)/\(Bundle.editedDirectory)"
@@ -116,5 +121,7 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
 extension Bundle.File {
   init(_ contents: FileContents) { self.init(bytes: contents.bytes, mode: contents.mode & 0o777) }
 
+  /// It holds certificates or a private key.
+  var isPEM: Bool { bytes.indices.contains { bytes[$0...].starts(with: "-----BEGIN ".utf8) } }
   var contents: FileContents { FileContents(bytes: bytes, mode: mode) }
 }

@@ -90,7 +90,11 @@ struct ApplyOrders: ClusterReading, Sendable {
       installed?.files == bundle.files
     {
       let serial = node.record.committed?.serial ?? 0
-      return APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
+      var answer = APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
+      answer.warnings = place.directory.undoneEdits.suffix(3).map {
+        "\($0) holds an edit that was undone (apply it again, or delete it)"
+      }
+      return answer
     }
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
@@ -103,10 +107,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
     var terms = draft.terms
     terms.isStaged = !Self.movesAddresses(from: before, to: after)
-    let hasTrial = !terms.isCheck && version.watch > .zero
-    let kept = hasTrial ? try await driver.worker.adoptEdits(bundle, version, running: running) : []
-    let outcome = await driver.propose(version, terms)
-    if hasTrial { try await driver.worker.settleEdits(undoing: [.undone, .unknown].contains(outcome.kind)) }
+    let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running)
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
     report.addFiles(from: installed, to: bundle)
@@ -133,10 +134,12 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard base == record.committed?.serial ?? 0 else {
       throw Refusal(.unavailable, "another version was committed meanwhile", advice: "try again")
     }
-    guard let installed,
-      let name = bundle.files.filter({ draft.files[$0.key] == nil && installed.files[$0.key]?.bytes != $0.value.bytes })
-        .keys.min()
-    else { return }
+    guard let installed else { return }
+    let deleted = installed.files.keys.filter { name in bundle.owned.contains { name.hasPrefix($0 + "/") } }
+    let changed = (Array(bundle.files.keys) + deleted).filter {
+      draft.files[$0] == nil && installed.files[$0]?.bytes != bundle.files[$0]?.bytes
+    }
+    guard let name = changed.min() else { return }
     throw Refusal(
       .conflict, "\(name) on \(plan.node) has changed since the last apply", advice: "run afloat apply there first")
   }
