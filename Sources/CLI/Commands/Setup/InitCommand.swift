@@ -133,7 +133,7 @@ struct InitCommand: ParsableCommand {
 
   private func awaitHolder(_ file: FirstFile) throws {
     let deadline = Clock.monotonic + Self.holderTime
-    var status = try connection.client().get(Endpoints.status)
+    var status = try connection.client().statusOfStartedAgent()
     while status.vips.contains(where: { $0.holder == nil })
       || status.conditions.contains(where: { [.poolStarting, .processStarting].contains($0.code) }),
       Clock.monotonic < deadline

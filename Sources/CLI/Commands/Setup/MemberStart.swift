@@ -61,7 +61,7 @@ struct MemberStart {
   private func watch(_ report: inout Report) throws {
     let deadline = Clock.monotonic + Self.startTime
     repeat {
-      let status = try connection.client().get(Endpoints.status)
+      let status = try connection.client().statusOfStartedAgent()
       report.members = (status.connectedMembers + [status.node]).sorted()
       report.missing = status.reasons
       let dead = status.members.filter { $0.state == .dead }.map { Condition.Subject.node($0.name) }
