@@ -2,7 +2,7 @@
 """CPU time, throughput and latency of proxying: afloat-balancer, HAProxy and nginx, turn by turn.
 
     bench_http.py [--rounds 5] [--seconds 3] [--connections 4 32 256 2000] [--scenario NAME …] [--threads 1] [--no-nginx]
-                  [--beside HAPROXY] [--older DIR] [--only NAME …] [--rate N] [--congestion bbr] [--json FILE] [--list]
+                  [--beside HAPROXY] [--nginx PATH] [--older DIR] [--only NAME …] [--rate N] [--congestion bbr] [--json FILE] [--list]
 
 Each proxy runs with one thread, pinned to core 0; wrk (one thread) and the nginx backends run on core 1; everything is on
 the loopback of a namespace of its own. With `--threads 2` nothing is pinned. The CPU time is the scheduler's own (sum of
@@ -170,7 +170,7 @@ class Stage(ProxyStage):
         if "shuttle" in needs and self.threads == 1:
             self.proxies["shuttle"] = self.start_proxy("shuttle", self.compile("shuttle"), "8800", *BACKEND_PORTS), 8800
         if not options.no_nginx:
-            self.proxies["nginx"] = self.start_nginx(8003), 8003
+            self.proxies["nginx"] = self.start_nginx(8003, program=options.nginx), 8003
         self._afloat("afloat", 8001, 8011, 8021, needs)
         if options.older:
             self._afloat("older", 8601, 8611, 8621, needs, os.path.abspath(options.older))
@@ -290,6 +290,7 @@ def main():
     parser.add_argument("--scenario", nargs="+", choices=list(SCENARIOS), default=list(SCENARIOS))
     parser.add_argument("--threads", type=int, default=1, choices=[1, 2])
     parser.add_argument("--no-nginx", action="store_true")
+    parser.add_argument("--nginx", metavar="PATH", default="/usr/sbin/nginx", help="the nginx to compare with; the backends stay Debian's")
     parser.add_argument("--beside", metavar="HAPROXY", help="another HAProxy in the same rounds")
     parser.add_argument("--older", metavar="DIR", help="another build of Afloat in the same rounds")
     parser.add_argument("--only", nargs="+", choices=["older", "haproxy", "newer", "nginx", "shuttle"], help="compare with these alone")
@@ -314,7 +315,7 @@ def main():
         options.connections = sorted({min(count, most) for count in options.connections})
     sweep()
     programs = [HAPROXY_PROGRAM, *([options.beside] if options.beside else [])]
-    version, nginx = " and ".join(map(version_of, programs)), version_of("/usr/sbin/nginx")
+    version, nginx = " and ".join(map(version_of, programs)), version_of(options.nginx)
     place = "pinned to core 0, wrk and the backends on core 1" if options.threads == 1 else "nothing pinned"
     load = f"h2load at {options.rate} requests/s," if options.rate else "wrk"
     print(f"{version}, {nginx}; {load} {options.seconds} s a run, {options.rounds} interleaved rounds; "

@@ -126,11 +126,11 @@ class ProxyStage:
     def start_haproxy(self, name: str, configuration: str, program: str = HAPROXY_PROGRAM) -> int:
         return self.start_proxy(name, program, "-db", "-f", self.write(f"{name}.cfg", configuration))
 
-    def start_nginx(self, port: int, pem: str | None = None, http2: bool = False) -> int:
+    def start_nginx(self, port: int, pem: str | None = None, http2: bool = False, program: str = "/usr/sbin/nginx") -> int:
         tls = f" ssl; ssl_protocols TLSv1.2 TLSv1.3; ssl_certificate {pem}; ssl_certificate_key {pem}" if pem else ""
         listen = f"listen 127.0.0.1:{port} backlog=4096{' http2' if http2 else ''}{tls};"
         text = NGINX.format(dir=self.host.directory, port=port, listen=listen)
-        return self.start_proxy("proxy", "/usr/sbin/nginx", "-p", self.host.directory, "-c", self.write(f"proxy-{port}.conf", text))
+        return self.start_proxy("proxy", program, "-p", self.host.directory, "-c", self.write(f"proxy-{port}.conf", text))
 
     def start_afloat(self, configuration: str, programs: str | None = None, **values: object) -> int:
         """Starts an agent, from the folder `programs` if one is named, and returns its balancer's process id."""
