@@ -249,7 +249,7 @@ def test_nodes_are_reloaded_one_after_another_and_no_vip_moves(stage):
         wait_until(lambda: len({member["configuration"] for member in cluster.agents[0].query("members")}) == 1, 5,
                    "one configuration on all")
         # And away again, while heartbeats become slower on one node after another.
-        slower = text.replace("heartbeat: 10ms", "heartbeat: 20ms", 1)
+        slower = text.replace("heartbeat: 100ms", "heartbeat: 120ms", 1)
         assert slower != text
         for agent in cluster.agents:
             agent.write(slower)

@@ -29,7 +29,8 @@ def closed(agent):
 @pytest.mark.parametrize("vip", [", vip: web", ""], ids=["at the VIP", "at the member"])
 def test_a_port_that_the_leaders_firewall_closes_is_critical_on_every_node(stage, vip):
     run = "check: /bin/true, promote: /bin/true, demote: /bin/true, every: 200ms, demote_timeout: 1s"
-    cluster = stage.cluster(heartbeat="100ms", extra=["services:", f"  job: {{run: {{{run}}}, ports: [5672, 5673, 5674]{vip}}}"])
+    cluster = stage.cluster(cluster={"profile": "vm"},
+                            extra=["services:", f"  job: {{run: {{{run}}}, ports: [5672, 5673, 5674]{vip}}}"])
     first = wait_until(lambda: leader(cluster), 20, "a leader")
     first.host.run("nft", "-f", "-", input=FIREWALL)
     first.host.start(sys.executable, "-c", LISTEN)

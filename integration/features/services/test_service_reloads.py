@@ -31,7 +31,8 @@ def cluster(stage, tmp_path):
     program.chmod(0o755)
     run = ", ".join(f"{hook}: {program}" for hook in ("check", "promote", "demote"))
     service = f"  job: {{run: {{{run}, every: 200ms, timeout: 30s, demote_timeout: 10s}}, ports: [5672]}}"
-    made = stage.cluster(heartbeat="100ms", extra=["services:", service])
+    made = stage.cluster(cluster={"profile": "vm"},
+                         extra=["services:", service])
     wait_until(lambda: leader(made) and len(successors(leader(made))) == 2, 20, "a leader with two standbys")
     yield made
     (tmp_path / "go").touch()
