@@ -45,7 +45,7 @@ def test_two_voters_need_both_or_an_operators_word(members):
     cluster = members(count=2)
     texts = [cluster.text + f"balancer: {{stop_timeout: {seconds}s}}\n" for seconds in (7, 8)]
     cluster.lan.partition([cluster["n1"].host], [cluster["n2"].host])
-    wait_until(lambda: all("--allow-missing" in cluster.apply(texts[0], "--check", on=name).stderr for name in ("n1", "n2")), 20, "refusals")
+    wait_until(lambda: all("--allow-missing" in cluster.apply(texts[0], "--check", on=name).stderr for name in ("n1", "n2")), 20, "refusal")
     for name, text in zip(("n1", "n2"), texts, strict=True):
         succeeded(cluster.apply(text, "--allow-missing", on=name))
     cluster.lan.heal()

@@ -98,7 +98,7 @@ def test_a_name_without_an_address_keeps_nobody_from_starting(stage):
     checked = [head for head in stage.servers[0].heads if head.get("user-agent") == "afloat-check"]
     assert checked[0].get("host") == "app.example:8080"
     events = lone.agent.afloat("events").stdout
-    assert UNKNOWN in events and f"app.example is {stage.one}" in events
+    assert UNKNOWN in events and f"app.example resolves to {stage.one}" in events
 
 
 def test_at_once_on_a_reload(stage):

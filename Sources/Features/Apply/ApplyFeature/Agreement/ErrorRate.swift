@@ -45,7 +45,8 @@ package struct ErrorRate: Sendable {
   private let start: Count
   private let share: Double
 
-  package init(from first: Count, to second: Count) {  // One second can miss a low, steady rate, which the balancer's whole life shows.
+  package init(from first: Count, to second: Count) {
+    // One second can miss a low, steady rate, which the balancer's whole life shows.
     (start, share) = (
       second, max(second.since(first).share, min(second.since(Count(nil)).share, Self.highestUsualShare))
     )
