@@ -96,3 +96,7 @@ def test_the_program_has_the_messages_that_troubleshooting_quotes():
     messages = re.findall(r"(?m)^\| `(.+?)`", PAGES["docs/guides/troubleshooting.md"])
     assert messages
     assert [message for message in messages if message not in source] == []
+
+
+def test_no_page_has_the_markers_of_a_merge_conflict():
+    assert [page for page, text in PAGES.items() if re.search(r"(?m)^(<{7}|>{7}) ", text)] == []
