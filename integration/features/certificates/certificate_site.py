@@ -46,7 +46,7 @@ class Site:
         return wait_until(lambda: self.agent.query("status"), 30, "an answer of the agent")
 
     def wait_for_warning(self, words: str) -> None:
-        wait_until(lambda: words in str(self.status()["warnings"]), 30, f"a warning with {words!r}", every=0.2)
+        wait_until(lambda: words in " ".join(map(str, self.status()["warnings"])), 30, f"a warning with {words!r}", every=0.2)
 
     def reload(self, text: str, *options: str) -> Any:
         self.status()

@@ -11,6 +11,15 @@ from lab.zone import QUICK_CHECK, Application, ask, pool, refused, succeeded
 ZONE = {"pools": {"app": pool(), "all": f"{{servers: {{members: {{label: app, core: yes}}, port: 8080}}, check: {QUICK_CHECK}}}"}}
 
 
+def test_a_reload_refuses_a_busy_port_for_servers(zone):
+    with zone["n1"].host.socket() as taken:
+        taken.bind(("0.0.0.0", 7177))
+        taken.listen()
+        zone["n1"].write(zone.configuration(cluster={"zone_port": 7177}))
+        assert ":7177" in refused(zone["n1"].afloat("reload"))
+    zone.reload()
+
+
 def test_a_join_waits_for_the_core_and_can_start_drained(zone):
     invitation, server = zone.invite("app"), zone.server()
     server.host.run("ip", "route", "add", "unreachable", "192.0.2.8/29")
@@ -84,13 +93,4 @@ def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     assert len(zone.rows()) == 4, "the time starts anew after an outage"
     zone.wait_for_state(servers[0].name, None)
     assert set(zone.rows()) == {server.name for server in servers[1:]}
-    zone.reload()
-
-
-def test_a_reload_refuses_a_busy_port_for_servers(zone):
-    with zone["n1"].host.socket() as taken:
-        taken.bind(("0.0.0.0", 7177))
-        taken.listen()
-        zone["n1"].write(zone.configuration(cluster={"zone_port": 7177}))
-        assert ":7177" in refused(zone["n1"].afloat("reload"))
     zone.reload()

@@ -12,7 +12,7 @@ cluster:
   name: lab
   interface: eth0
   key: file:cluster.key
-  profile: lan
+  profile: vm
   members:
     MEMBERS
 vips:
