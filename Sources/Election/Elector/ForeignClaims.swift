@@ -16,6 +16,11 @@ struct ForeignClaims: Sendable {
   /// Shorter than `shownFor`, so that a lasting duplicate stays in `status`.
   static let probeInterval = TimeSpan.seconds(12)
 
+  /// Clients may follow the duplicate until it is gone, so its end is looked for this often.
+  static let disputedProbeInterval = TimeSpan.seconds(1)
+  /// A duplicate that has not responded to the probes for this long is gone.
+  static let goneAfter = TimeSpan.seconds(3)
+
   private(set) var claimant = MACAddress(0)
   /// The member that it is, if it is one.
   var member: MemberIndex?
@@ -24,6 +29,7 @@ struct ForeignClaims: Sendable {
   private var probedAt: Instant?
   /// Since the last defence.
   private var count = 0
+  private var isDisputed = false
 
   /// A claim. What to do about it now: nil is nothing, else how many claims since the last defence this one stands for.
   mutating func note(_ sender: MACAddress, now: Instant) -> Int? {
@@ -31,6 +37,7 @@ struct ForeignClaims: Sendable {
     claimant = sender
     seenAt = now
     count += 1
+    isDisputed = true
     if let defendedAt, now < defendedAt + Self.defendInterval { return nil }
     defer { count = 0 }
     defendedAt = now
@@ -39,8 +46,18 @@ struct ForeignClaims: Sendable {
 
   /// Whether a probe is due. It then counts as sent.
   mutating func takeProbe(heldSince: Instant, now: Instant) -> Bool {
-    guard now >= max(heldSince, probedAt ?? heldSince) + Self.probeInterval else { return false }
+    let interval = isDisputed ? Self.disputedProbeInterval : Self.probeInterval
+    guard now >= max(heldSince, probedAt ?? heldSince) + interval else { return false }
     probedAt = now
+    return true
+  }
+
+  /// True once after the duplicate has fallen silent. Clients that have followed it then need an announcement.
+  mutating func takeEnd(isProbed: Bool, now: Instant) -> Bool {
+    guard isDisputed, let seenAt, now >= seenAt + (isProbed ? Self.goneAfter : Self.defendInterval) else {
+      return false
+    }
+    isDisputed = false
     return true
   }
 

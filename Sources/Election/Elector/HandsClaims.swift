@@ -27,9 +27,11 @@ extension Hands {
   /// Linux neither announces nor defends an IPv4 address, so a duplicate shows only when it is asked for.
   func probeForDuplicates(now: Instant) {
     for slot in held.indices {
-      guard let addresses = held[slot], let since = acquiringSince[slot],
-        claims[slot].takeProbe(heldSince: since, now: now)
-      else { continue }
+      guard let addresses = held[slot], let since = acquiringSince[slot] else { continue }
+      if claims[slot].takeEnd(isProbed: addresses.allSatisfy { $0.prefix.address.family == .v4 }, now: now) {
+        announce(VIPIndex(slot))
+      }
+      guard claims[slot].takeProbe(heldSince: since, now: now) else { continue }
       for address in addresses {
         guard let value = address.prefix.address.v4Value,
           let link = interfaces.links.first(where: { $0.index == address.interface }), link.hardwareAddress != 0

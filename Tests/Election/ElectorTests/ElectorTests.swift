@@ -201,6 +201,8 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     let next = claims.note(stranger, now: start + ForeignClaims.defendInterval)
     #expect(next == 4)
     #expect(claims.isShown(now: start + .seconds(39)) && !claims.isShown(now: start + .seconds(40)))
+    let ends = [12, 13, 14].map { claims.takeEnd(isProbed: true, now: start + .seconds($0)) }
+    #expect(ends == [false, true, false])
   }
 
   @Test("a VIP of IPv6 gets no route of its own where the interface's own address makes it already")

@@ -289,7 +289,7 @@ def test_a_stranger_with_our_address_is_told_of_and_answered_within_bounds(stage
     lan.client.run("python3", "-c", CLAIM, VIP, "50")
     electors["n1"].wait_for(lambda elector: [one for one in elector.events("warning") if "claimed" in one["cause"]])
     electors["n1"].wait_for(lambda elector: elector.vip().get("claimedBy") == "02:00:5e:00:53:99")
-    pump_all(electors, 1)
+    pump_all(electors, 6)
     capture.terminate()
     capture.wait(5)
     said = [event for event in electors["n1"].events("warning") if "claimed" in event["cause"]]
@@ -297,7 +297,7 @@ def test_a_stranger_with_our_address_is_told_of_and_answered_within_bounds(stage
         ("web", f"{VIP} is claimed by 02:00:5e:00:53:99 too: announced again")]
     with open(os.path.join(lan.nodes[1].directory, "arp.log"), encoding="utf-8") as log:
         ours = [line for line in log if lan.nodes[0].mac() in line.split(">")[0] and f"tell {VIP}" in line]
-    assert len(ours) == 1, "one announcement (its request) for a hundred claims\n" + "".join(ours)
+    assert len(ours) == 2, "one announcement (its request) for a hundred claims, and one after their end\n" + "".join(ours)
     assert electors["n1"].holds("web")
 
 
