@@ -25,6 +25,9 @@ struct ApplyCommand: ParsableCommand {
 
   func run() throws {
     var request = try options.request()
+    if let file, file == "-" || ["/dev/std", "/dev/fd/"].contains(where: file.hasPrefix) {
+      throw ChangeStatus.invalid.failure("the agent reads the file itself, so it cannot be a pipe (save it first)")
+    }
     do throws(SystemError) { if let file { request.file = try Files.resolved(file) } } catch {
       throw ChangeStatus.invalid.failure("\(error)")
     }

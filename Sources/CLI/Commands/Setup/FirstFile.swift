@@ -63,6 +63,7 @@ package struct FirstFile {
         pools:
           app:
             servers: {members: yes, port: \(port)}    # your application, on each member
+            timeouts: {connect: 500ms}             # after this, a request tries another member's application
             # check: {http: /healthz}              # without it, a server is healthy if it accepts connections
         """
     case .postgresql(let cluster, let port):

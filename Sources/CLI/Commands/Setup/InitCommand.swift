@@ -93,6 +93,11 @@ struct InitCommand: ParsableCommand {
     guard !Files.exists(local.keyPath) else {
       throw ChangeStatus.refused.failure("this machine is a server of a zone (run afloat leave first)")
     }
+    if !Files.exists(config), let owner = AddressProbe.owner(of: file.vip.address, on: file.interface) {
+      throw ChangeStatus.refused.failure(
+        "the machine \(owner) has \(file.vip.address) (choose a free address, or join its cluster by afloat invite --member)"
+      )
+    }
     do throws(SystemError) {
       guard let present = try Files.readIfThere(config, limit: Configuration.maximumByteCount) else {
         try Files.makeDirectories(LoadedConfiguration.resolve(".", besides: config), mode: 0o755)
