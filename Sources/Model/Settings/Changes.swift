@@ -139,10 +139,16 @@ enum Changes {
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "local_addresses" { return differences("address", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
+    if path == "proxy_binds" { return ["the addresses with proxy_protocol change"] }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]
     }
     let mirrors = (Mirror(reflecting: before), Mirror(reflecting: after))
+    if let old = mirrors.0.children.first?.label, let new = mirrors.1.children.first?.label, old != new,
+      mirrors.0.displayStyle == .enum, !isWrittenOut(before)
+    {
+      return ["\(path) \(snakeCase(old)) → \(snakeCase(new))"]
+    }
     if isWrittenOut(before) || mirrors.0.displayStyle != .struct || mirrors.1.displayStyle != .struct {
       guard max(left.count, right.count) <= longestValue else { return ["\(path) changes"] }
       return ["\(path) \(left) → \(right)"]
@@ -166,6 +172,7 @@ enum Changes {
       return "[" + mirror.children.map { words($0.value) }.joined(separator: ", ") + "]"
     }
     let text = "\(value)"
+    if mirror.displayStyle == .enum, mirror.children.isEmpty, !isWrittenOut(value) { return snakeCase(text) }
     return text.isEmpty ? "none" : text
   }
 

@@ -5,6 +5,14 @@ internal import Control
 
 /// What cannot change while the agent runs.
 enum ReloadObstacles {
+  /// Members that differ in these keys do not hear each other, so each group would hold the VIPs.
+  static func restart(from plan: SupervisorPlan, to next: SupervisorPlan) -> String {
+    guard let before = plan.elector, let after = next.elector, before.members.count > 1,
+      (before.clusterName, before.transport, before.group) != (after.clusterName, after.transport, after.group)
+    else { return "this needs a restart of the agent, one node at a time" }
+    return "this needs a restart of all agents together: stop them all before you start one, or two nodes hold each VIP"
+  }
+
   /// In words, and `next` made such that the rest can be taken over.
   static func between(_ plan: SupervisorPlan, _ next: inout SupervisorPlan, threadsChange: Bool) -> [String] {
     var found: [String] = []

@@ -183,7 +183,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
       if !configuration.listeners.isEmpty { next.balancer?.pools = configuration.pools }
       var reload = Reload(loaded, path: path, before: board.configuration, configuration: configuration, plan: next)
       reload.needsRestart = !obstacles.isEmpty
-      let restart = "\(obstacles.joined(separator: "; ")): this needs a restart of the agent, one node at a time"
+      let restart = "\(obstacles.joined(separator: "; ")): \(ReloadObstacles.restart(from: plan, to: next))"
       return (reload, obstacles.isEmpty ? nil : Refusal(.conflict, restart))
     }
   }
