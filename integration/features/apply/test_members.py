@@ -1,5 +1,6 @@
 """Members come by invitation and go by one command, and the cluster's key changes only when all can follow."""
 
+import pytest
 from lab import wait_until
 from lab.zone import refused, succeeded
 
@@ -35,6 +36,7 @@ def test_a_member_and_a_witness_join_and_leave(members):
     assert lap["requests"] and not lap["failed"], lap
     assert not any(cluster.file("n2", name).exists() for name in ("afloat.yaml", "cluster.key", "apply.key"))
     assert cluster["n1"].afloat("members", "remove", "n9").returncode == 2
+    assert "was removed after it used this invitation" in refused(cluster.join("n2", invitation))
     wait_until(lambda: cluster["n1"].query("status")["drains"] == [], 20, "the end of its drain")
     succeeded(cluster.join("n2", cluster.invite()))
     cluster["n2"].start()
@@ -73,3 +75,29 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     succeeded(cluster["n2"].afloat("key", "rotate"))
     assert cluster.file("n3", "cluster.key").read_text() == new_key and cluster.have(cluster.text)
     cluster.wait_until_calm()
+
+
+def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
+    cluster = members(count=4)
+    succeeded(cluster.apply(cluster.text.replace("prefer: [n1]", "prefer: [n1, n4]"), "--watch", "0"))
+    cluster["n3"].stop()
+    assert cluster["n1"].afloat("key", "rotate").returncode == 5
+    known = cluster.file("n4", "cluster.key").read_text()
+    cluster["n3"].start()
+    cluster.wait_until_calm()
+    cluster["n4"].stop()
+    wait_until(lambda: "member_dead" in cluster.codes("n1"), 10, "the death of n4")
+    wait_until(lambda: cluster["n1"].afloat("members", "remove", "n4").returncode == 0, 20, "the removal")
+    assert "prefer: [n1]" in cluster.file("n2").read_text()
+    succeeded(cluster["n1"].afloat("key", "rotate"))
+    assert cluster.file("n2", "cluster.key").read_text() != known and not cluster.file("n2", "cluster.key.previous").exists()
+
+
+@pytest.mark.parametrize("address", ["192.0.2.77/24", "2001:db8::77/64"])
+def test_init_refuses_an_address_that_another_machine_has(members, address):
+    cluster = members(count=1, spare=1)
+    cluster["n2"].host.run("ip", "address", "replace", "2001:db8::12/64", "dev", "eth0", "nodad")
+    cluster.lan.client.run("ip", "address", "add", address, "dev", "eth0", *(["nodad"] if ":" in address else []))
+    done = cluster["n2"].afloat("init", "--vip", address.split("/")[0], "--app", "8080", "--config", str(cluster.file("n2")))
+    assert done.returncode == 3 and cluster.lan.client.mac() in done.stderr, done.stdout + done.stderr
+    assert not cluster.file("n2").exists()

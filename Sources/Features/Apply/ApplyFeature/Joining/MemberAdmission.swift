@@ -18,6 +18,8 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let by: String?
     /// Only this machine may use the invitation again.
     var usedBy: MemberConfiguration?
+    /// The cluster has listed that machine, so its absence means a removal.
+    var hasAdmitted = false
   }
 
   private static let lifetime = TimeSpan.seconds(600)
@@ -58,6 +60,14 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     open.withLock { $0.first { Clock.monotonic < $0.until && $0.invitation.identity.utf8.elementsEqual(identity) } }
   }
 
+  private func update(_ one: Open, _ change: (inout Open) -> Void) {
+    open.withLock { all in
+      if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) {
+        change(&all[index])
+      }
+    }
+  }
+
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown {
       for await guest in self.guests.stream {
@@ -96,6 +106,11 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
         .conflict, "\(first.name) has used this invitation", advice: "afloat invite --member makes one for each machine"
       )
     }
+    if one.hasAdmitted, !plan.cluster.members.contains(where: { $0.name == name }) {
+      throw Refusal(
+        .conflict, "\(name) was removed after it used this invitation", advice: "afloat invite --member makes a new one"
+      )
+    }
     let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
     let (configuration, directory) = (try orders.parse(draft.main.bytes), orders.place.directory)
     let named = configuration.namedFiles(in: draft.main.bytes, file: directory.file)
@@ -104,16 +119,13 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     }
     try line.send(.offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame))
     guard case .ready = try await next(line) else { throw Refusal(.conflict, "the joining machine has given up") }
-    open.withLock { all in
-      if let index = all.firstIndex(where: { $0.invitation.identity == one.invitation.identity }) {
-        all[index].usedBy = member
-      }
-    }
+    update(one) { $0.usedBy = member }
     // The newcomer's elector must not start before the running members list it.
     let answer = try await orders.submit(draft, agent)
     guard [.applied, .unchanged].contains(answer.outcome), let version = orders.place.store.entries.last?.version else {
       throw Refusal(.unavailable, answer.message, lines: answer.problems)
     }
+    update(one) { $0.hasAdmitted = true }
     for index in 0..<BundleStore.Piece.maximumCount {
       guard let piece = orders.place.store.piece(index, of: version.content) else { break }
       try line.send(.piece(piece))

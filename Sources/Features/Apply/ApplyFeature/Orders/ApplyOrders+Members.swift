@@ -70,20 +70,18 @@ extension ApplyOrders {
       guard known == member, known.name != plan.node, !place.reachable.contains(known.name) else {
         throw Refusal(
           .conflict, "the cluster has a \(known.role.rawValue) called \(known.name), at \(known.address)",
-          advice: "give this machine another host name, or run afloat members remove \(known.name) first")
+          advice: "choose another name with --node NAME, or run afloat members remove \(known.name) first")
       }
       if interfaces != common.memberInterfaces[member.name] ?? common.interfaces {
         editor.replace(member.name.text, in: ["cluster", "members"], by: " " + value)
-        draft.watch = .zero
       }
       draft.terms.allowsMissing = true
     } else {
       editor.append(member.name.text, value, to: ["cluster", "members"])
       if common.voterNames.count == 2 { editor.activateWaitingLines() }
-      draft.watch = .zero
     }
     try expect(common.members.filter { $0.name != member.name } + [member], in: editor)
-    draft.main.bytes = editor.bytes
+    (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
     return draft
   }
 
@@ -126,6 +124,7 @@ extension ApplyOrders {
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
+    dropPreferences(for: member.name, of: try parse(draft.main.bytes), in: &editor)
     try expect(members.filter { $0 != member }, in: editor)
     (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
     (draft.terms.isCheck, draft.terms.allowsMissing) = (
@@ -133,16 +132,51 @@ extension ApplyOrders {
     )
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
-      answer.warnings.append("\(member.name) was unreachable and keeps its keys: wipe it, or run afloat key rotate")
-
+      answer.warnings.append(
+        "\(member.name) was unreachable, so it keeps its file and keys, and may take the VIPs if it starts again "
+          + "(wipe it before it returns to the network, and run afloat key rotate)")
     }
     return answer
   }
 
+  private func dropPreferences(
+    for name: NodeName, of configuration: Configuration, in editor: inout ConfigurationEditor
+  ) {
+    let lists =
+      configuration.vips.map { (["vips", $0.name], $0.prefer) }
+      + configuration.services.map { (["services", $0.name], $0.prefer) }
+    for case (let parent, let prefer?) in lists where prefer.contains(name) {
+      let rest = prefer.filter { $0 != name }.map(\.text)
+      if rest.isEmpty {
+        for key in ["prefer", "failback"] { editor.remove(key, from: parent) }
+      } else {
+        editor.replace("prefer", in: parent, by: " [\(rest.joined(separator: ", "))]")
+      }
+    }
+  }
+
   // MARK: The key
 
-  /// The first version adds the new key, and the second drops the old one once nobody needs it.
   func rotateKey(_ request: APIKeyRotation, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    // The key of an unfinished rotation is no secret from a member that has left since.
+    let repeats = plan.cluster.keys.count > 1 && isKeyKnownToFormerMember
+    var answer = try await rotateOnce(request, agent)
+    if repeats, answer.outcome == .applied { answer = try await rotateOnce(request, agent) }
+    answer.override = nil
+    return answer
+  }
+
+  private var isKeyKnownToFormerMember: Bool {
+    let members = Set(plan.cluster.members.map(\.name))
+    return place.store.entries.filter { !members.isSuperset(of: $0.version.members) }.contains { entry in
+      place.store.bundle(entry.version.content)?.files.values.contains {
+        ClusterKey.parse($0.bytes) == plan.cluster.keys.first
+      } ?? true
+    }
+  }
+
+  /// The first version adds the new key, and the second drops the old one once nobody needs it.
+  private func rotateOnce(_ request: APIKeyRotation, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     if plan.cluster.keys.count == 1 {
       var draft = try await commonDraft(by: request.by, agent)
       guard let name = place.keyNames(of: try parse(draft.main.bytes)).first ?? nil,
