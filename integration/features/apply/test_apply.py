@@ -179,3 +179,79 @@ def test_an_agent_that_dies_in_a_trial_starts_with_the_old_version_whole(members
     cluster["n2"].start()
     cluster.wait_until_calm()
     assert cluster.have(cluster.text) and not cluster.file("n3", "503.html").exists()
+
+
+def with_https(text):
+    return text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: certs}}\npools:')
+
+
+def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
+    cluster = members(count=2)
+    files = [cluster.file(name, "certs/site.pem") for name in ("n1", "n2")]
+
+    def renew(path):
+        pki.self_signed("example.org").write(path)
+        return path.read_text()
+
+    def have():
+        return [path.read_text() for path in files]
+
+    files[0].parent.mkdir()
+    first = renew(files[0])
+    text = with_https(cluster.text)
+    succeeded(cluster.apply(text, "--watch", "0"))
+    own = renew(files[1])
+    assert "n2: certs/site.pem differs from the cluster's, and stays" in cluster.apply(tuned(text)).stderr
+    assert have() == [first, own]
+    second = renew(files[0])
+    succeeded(cluster.apply(text, "--watch", "0"))
+    assert "keeps today's certificates" in cluster["n2"].afloat("config", "rollback", "--all", "--watch", "0").stderr
+    assert cluster.have(tuned(text)) and have() == [second, second]
+    # A version that has changed only a certificate can be rolled back.
+    renew(files[0])
+    succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
+    succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
+    assert have() == [second, second]
+    # An ACME client replaces the file by a link into its own directory.
+    elsewhere = cluster.file("n1").parent.parent / "live.pem"
+    renew(elsewhere)
+    files[0].unlink()
+    files[0].symlink_to(elsewhere)
+    assert "symbolic link" in cluster.apply(text, "--watch", "0").stderr
+    assert cluster.have(text) and files[1].read_text() == second
+
+
+def test_the_same_file_again_restores_what_a_member_has_lost(members):
+    cluster = members(count=2)
+    cluster.file("n1", "503.html").write_text("sorry")
+    text = cluster.text.replace("pool: app}", "pool: app, error_pages: {503: 503.html}}")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    cluster.file("n2", "503.html").unlink()
+    assert "n2: file 503.html differs from the cluster's, and is restored" in succeeded(cluster.apply(text))
+    assert cluster.file("n2", "503.html").read_text() == "sorry"
+    assert "nothing changes" in succeeded(cluster.apply(text))
+
+
+def test_a_file_that_turns_all_clients_away_is_undone(members):
+    cluster = members(count=2)
+    cases = [("pool: app}", "routes: [{match: {host: wwww.example.org}, pool: app}]}", "has refused"),
+             ('"*:80"', '{address: "*:80", proxy_protocol: yes}', "has refused"),
+             ("*:80", "*:81", "no longer arrive"),
+             ("192.0.2.100/24", "192.0.2.110/24", "no longer arrive")]
+    for old, new, words in cases:
+        # A connection that is open already keeps its port and its protocol.
+        clients = cluster.lan.client.start("curl", "-s", "-m", "1", "-H", "Connection: close", "--rate", "50/s",
+                                           "http://192.0.2.100/?[1-3000]", log="curl.log")
+        done = cluster.apply(cluster.text.replace(old, new), "--watch", "3s")
+        clients.terminate()
+        assert (done.returncode, words in done.stderr) == (4, True), done.stdout + done.stderr
+        assert cluster.have(cluster.text)
+        cluster.wait_until_calm()
+
+
+def test_changes_that_need_a_restart_are_checked_and_explained(members):
+    cluster = members(count=2)
+    done = cluster.apply(cluster.text.replace("n2: 192.0.2.12", "n2: 192.0.2.21"), "--watch", "0")
+    assert "n2: this machine does not have the address 192.0.2.21" in refused(done)
+    assert "stop them all before you start one" in cluster.apply(cluster.text.replace("name: lab", "name: other"), "--check").stderr
+    assert "cannot be a pipe" in refused(cluster["n1"].afloat("apply", "/dev/stdin"))

@@ -30,10 +30,18 @@ package struct Bundle: Codable, Equatable, Sendable {
   package var directoryModes: [String: UInt32] = [:]
   /// An earlier version's file is removed if it has one of these names, or lies below one, and is not in `files`.
   package var owned: [String] = []
+  /// These names are symbolic links on the author's member. The other members keep what they have there.
+  package var links: [String]?
   /// The hashes of the last configuration files that authors' members ran. No member takes one of those for a hand edit.
   package var replaces: [UInt64] = []
 
   package init(main: File) { self.main = main }
+
+  /// True if a member removes its earlier version's file of this name.
+  package func removes(_ name: String) -> Bool {
+    func covers(_ place: String) -> Bool { name == place || name.hasPrefix(place + "/") }
+    return files[name] == nil && owned.contains(where: covers) && links?.contains(where: covers) != true
+  }
 
   package static func isValid(name: String) -> Bool {
     let parts = name.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).map(Array.init)

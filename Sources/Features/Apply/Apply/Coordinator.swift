@@ -203,7 +203,7 @@ struct Coordinator: Sendable {
     let problems = members.flatMap { member -> [String] in
       if case .failed(let lines)? = responses[member]?.result { return lines.map { "\(member): \($0)" } }
       guard now >= heardAt[member, default: now] + Self.silence else { return [] }
-      let needs = " (it needs this release, cluster.apply: yes, and the same apply key)"
+      let needs = " (it needs this release, cluster.apply: yes, the same apply key, and free disk space)"
       return ["\(member): it does not respond\(stage == .promising ? needs : "")"]
     }
     // Each member's own errors are worth a short wait.

@@ -69,7 +69,7 @@ package struct Installer<Disk: InstallerDisk> {
   package func install(_ bundle: Bundle, over installed: Bundle?) throws {
     var files: [String: Bundle.File?] = bundle.files
     for (name, file) in installed?.files ?? [:]
-    where bundle.files[name] == nil && bundle.owned.contains(where: { name == $0 || name.hasPrefix($0 + "/") }) {
+    where bundle.removes(name) {
       if (try? disk.read(name))?.bytes == file.bytes { files.updateValue(nil, forKey: name) }
     }
     files[disk.mainName] = bundle.main

@@ -16,6 +16,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   enum Command: Codable, Sendable {
     case bundlePiece(content: String, index: Int)
+    /// The response is true if files of the installed version are missing or edited.
+    case hasDrifted
   }
 
   /// Further versions replace the oldest, which is then verified again.
@@ -128,6 +130,11 @@ actor ApplyDriver: AgentPart, ClusterReading {
           throw Refusal(.notFound, "there is no such bundle")
         }
         return try ChannelAnswer(encoding: piece)
+      })
+    }
+    if case (.hasDrifted, let reply)? = event.command(Command.self) {
+      return reply.send(after: { [place] in
+        try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).drifted)?.isEmpty == false)
       })
     }
     guard case .apply(let message)? = event.message(Message.self) else { return }

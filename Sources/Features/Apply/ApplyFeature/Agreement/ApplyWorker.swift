@@ -62,13 +62,13 @@ actor ApplyWorker: ClusterReading {
         defer { place.store.tidy(keeping: record) }
         return .checked(try await check(try await fetch(version), version, terms, isBehind: record.isBehind, agent))
       case .startTrial(let version, let isCommitted):
-        return try await startTrial(try await fetch(version), version, isCommitted: isCommitted, agent)
+        return try await startTrial(keepingRenewed(try await fetch(version)), version, isCommitted: isCommitted, agent)
       case .judge:
         var judged = watch
         defer { watch = judged }
         return await judged?.judge(agent) ?? .done
       case .revert: return try await revert(agent)
-      case .install(let version): return try await install(try await fetch(version), version, agent)
+      case .install(let version): return try await install(keepingRenewed(try await fetch(version)), version, agent)
       }
     } catch {
       // A running trial keeps its files until its revert.
@@ -127,8 +127,15 @@ actor ApplyWorker: ClusterReading {
         .conflict, "its members, keys, quorum or services differ from the new file's, and a trial cannot undo that",
         advice: "compare the files; --watch 0 replaces this one without a trial")
     }
+    if !terms.isForced { try checkAddresses(in: bundle) }
+    let local = LocalFiles(place)
+    let renewed = local.renewed(beside: bundle)
+    let restored = local.drifted(from: bundle).map { "file \($0) differs from the cluster's, and is restored" }
+    let kept = renewed.keys.sorted().map {
+      "\($0) differs from the cluster's, and stays (delete it to get the cluster's)"
+    }
     var reload = ReloadTerms(.check, isForced: terms.isForced)
-    for (name, file) in bundle.files {
+    for (name, file) in bundle.files.merging(renewed, uniquingKeysWith: { $1 }) {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
       {
         reload.files[path] = file.contents
@@ -140,12 +147,31 @@ actor ApplyWorker: ClusterReading {
     try installer.undo()
     guard case .needsRestart(let refusal) = outcome else {
       let answer = try outcome.answer()
-      return ApplyFindings(changes: answer.changes.fittingFrame, warnings: answer.warnings.fittingFrame)
+      return ApplyFindings(
+        changes: (answer.changes + restored).fittingFrame, warnings: (answer.warnings + kept).fittingFrame)
     }
     guard terms.allowsRestart else {
       throw Refusal(.conflict, refusal.cause, advice: "a trial cannot test that; --watch 0 writes the file without one")
     }
-    return ApplyFindings(warnings: [refusal.cause].fittingFrame)
+    return ApplyFindings(changes: restored.fittingFrame, warnings: ([refusal.cause] + kept).fittingFrame)
+  }
+
+  /// The others would stop hearing this member at once, and its agent would not start again.
+  private func checkAddresses(in bundle: Bundle) throws {
+    let members = (try? Configuration.parse(bundle.main.bytes, file: place.directory.file))?.cluster?.members
+    let present =
+      NetlinkConnection.ownAddresses() + (plan.cluster.members.first { $0.name == plan.node }?.addresses ?? [])
+    guard
+      let missing = members?.first(where: { $0.name == plan.node })?.addresses.first(where: { !present.contains($0) })
+    else { return }
+    throw Refusal(
+      .conflict, "this machine does not have the address \(missing)", advice: "correct it, or override with --force")
+  }
+
+  private func keepingRenewed(_ bundle: Bundle) -> Bundle {
+    var local = bundle
+    local.files.merge(LocalFiles(place).renewed(beside: bundle)) { $1 }
+    return local
   }
 
   private func startTrial(_ bundle: Bundle, _ version: Version, isCommitted: Bool, _ agent: any RunningAgent)
@@ -160,7 +186,8 @@ actor ApplyWorker: ClusterReading {
       }
     }
     var next = await TrialWatch(
-      place, changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
+      place, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
+      changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
     try installer.prepareTrial(bundle)
     let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)

@@ -1,36 +1,45 @@
-// The share of clients that the balancer itself has failed, before a trial and during it.
+// The shares of clients that the balancer itself has failed or refused, before a trial and during it.
 
 package import Control
 
 package struct ErrorRate: Sendable {
+  fileprivate enum Kind: CaseIterable {
+    case failed, refused
+
+    /// The share must rise by this much. Scanners cause refusals at any time.
+    var margin: Double { self == .failed ? 0.02 : 0.25 }
+  }
+
   package struct Count: Sendable {
-    private static let causes = [
+    private static let failures = [
       "queue_full", "queue_late", "no_server", "sorry_site", "connect_failed", "connect_late", "server_closed",
-      "server_late",
-      "server_malformed", "server_handshake_failed", "server_without_streams", "no_revocation_list",
+      "server_late", "server_malformed", "server_handshake_failed", "server_without_streams", "no_revocation_list",
       "connection_limit",
+    ]
+    private static let handshakes = [
+      "handshake_failed", "certificate_refused", "certificate_missing", "no_certificate",
     ]
 
     /// By listener, since a trial may remove one.
-    fileprivate var listeners: [String: (total: UInt64, errors: UInt64)] = [:]
+    private var listeners: [String: (total: UInt64, errors: [Kind: UInt64])] = [:]
 
     package init(_ figures: BalancerFigures?) {
       for one in figures?.listeners ?? [] {
-        listeners[one.name] = (
-          max(one.requests, one.accepted), Self.causes.reduce(0) { $0 + one.endings[$1, default: 0] }
-        )
+        func sum(_ endings: [String]) -> UInt64 { endings.reduce(0) { $0 + one.endings[$1, default: 0] } }
+        let errors = [Kind.failed: sum(Self.failures), .refused: max(one.refused, sum(Self.handshakes))]
+        listeners[one.name] = (max(one.requests, one.accepted), errors)
       }
     }
 
     var total: UInt64 { listeners.values.reduce(0) { $0 + $1.total } }
 
-    fileprivate func since(_ earlier: Self) -> (errors: UInt64, share: Double) {
+    fileprivate func since(_ earlier: Self, _ kind: Kind) -> (errors: UInt64, share: Double) {
       var (total, errors): (UInt64, UInt64) = (0, 0)
-      for (name, now) in listeners {
-        let before =
-          earlier.listeners[name].flatMap { $0.total <= now.total && $0.errors <= now.errors ? $0 : nil } ?? (
-            total: 0, errors: 0
-          )
+      for (name, counted) in listeners {
+        let now = (total: counted.total, errors: counted.errors[kind] ?? 0)
+        var before = (total: earlier.listeners[name]?.total ?? 0, errors: earlier.listeners[name]?.errors[kind] ?? 0)
+        // The balancer has restarted.
+        if before.total > now.total || before.errors > now.errors { before = (0, 0) }
         (total, errors) = (total + now.total - before.total, errors + now.errors - before.errors)
       }
       return (errors, Double(errors) / Double(max(1, total, errors)))
@@ -39,23 +48,29 @@ package struct ErrorRate: Sendable {
 
   /// Fewer errors are no jump, whatever their share.
   private static let fewestErrors: UInt64 = 10
-  private static let margin = 0.02
   private static let highestUsualShare = 0.1
 
   private let start: Count
-  private let share: Double
+  private var shares: [Kind: Double] = [:]
 
   package init(from first: Count, to second: Count) {
-    // One second can miss a low, steady rate, which the balancer's whole life shows.
-    (start, share) = (
-      second, max(second.since(first).share, min(second.since(Count(nil)).share, Self.highestUsualShare))
-    )
+    start = second
+    for kind in Kind.allCases {
+      // One second can miss a low, steady rate, which the balancer's whole life shows.
+      shares[kind] = max(
+        second.since(first, kind).share, min(second.since(Count(nil), kind).share, Self.highestUsualShare))
+    }
   }
 
-  /// Nil unless the share has doubled, and has risen by more than the margin.
+  /// Nil unless a share has doubled, and has risen by more than its margin.
   package func jump(to count: Count) -> String? {
-    let (errors, now) = count.since(start)
-    guard errors >= Self.fewestErrors, now > 2 * share + Self.margin else { return nil }
-    return "the balancer has failed \(errors) clients, which is \(Int(now * 100))% against \(Int(share * 100))% before"
+    for kind in Kind.allCases {
+      let ((errors, now), share) = (count.since(start, kind), shares[kind] ?? 0)
+      guard errors >= Self.fewestErrors, now > 2 * share + kind.margin else { continue }
+      return
+        "the balancer has \(kind) \(errors) clients, which is \(Int(now * 100))% against \(Int(share * 100))% before "
+        + "(if you intend that, apply with --watch 0)"
+    }
+    return nil
   }
 }

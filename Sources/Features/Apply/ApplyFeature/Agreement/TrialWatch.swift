@@ -32,16 +32,26 @@ struct TrialWatch: Sendable {
   private let hadPeers: Bool
   private let vips: Set<String>
   private let errors: ErrorRate
+  private var clients: LostClients
   private var firstSeen: [Key: Instant] = [:]
 
   /// Takes a second on a node with clients. `changed` names the files that the trial replaces.
-  init(_ place: ApplyPlace, changed: [String], _ agent: any RunningAgent) async {
-    let first = ErrorRate.Count(try? await place.controls.figures())
-    if first.total > 0 { try? await Task.sleep(for: .seconds(1)) }
-    errors = ErrorRate(from: first, to: ErrorRate.Count(try? await place.controls.figures()))
+  init(_ place: ApplyPlace, trying next: Configuration?, changed: [String], _ agent: any RunningAgent) async {
+    let first = try? await place.controls.figures()
+    if ErrorRate.Count(first).total > 0 { try? await Task.sleep(for: .seconds(1)) }
+    let second = try? await place.controls.figures()
+    errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second))
+    let moved = next.map { Self.movedListeners(from: place.board.configuration, to: $0) }
+    clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     known = Set(agent.status(of: await agent.sources()).conditions.map(Key.init))
     vips = Set(place.board.configuration.vips.map(\.name))
     (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
+  }
+
+  private static func movedListeners(from before: Configuration, to after: Configuration) -> Set<String> {
+    func addresses(_ one: Configuration) -> Set<IPAddress> { Set(one.vips.flatMap(\.addresses).map(\.address)) }
+    let (losesVIP, binds) = (!addresses(before).isSubset(of: addresses(after)), Set(after.listeners.flatMap(\.bind)))
+    return Set(before.listeners.filter { losesVIP || !binds.isSuperset(of: $0.bind) }.map(\.name))
   }
 
   static func isStarting(_ agent: any RunningAgent) async -> Bool {
@@ -72,8 +82,12 @@ struct TrialWatch: Sendable {
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
     problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }
       .compactMap(\.fault)
-    problems += [problem, errors.jump(to: ErrorRate.Count(try? await place.controls.figures()))].compactMap(\.self)
+    let figures = try? await place.controls.figures()
+    problems += [problem, errors.jump(to: ErrorRate.Count(figures))].compactMap(\.self)
+    let arrivals = clients.judge(figures, now: now)
+    if case .lost(let message) = arrivals { problems.append(message) }
     guard problems.isEmpty else { return .failed(problems.fittingFrame) }
+    if case .quiet(let message) = arrivals { return .later(message) }
     return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? .done
   }
 }

@@ -29,6 +29,7 @@ struct BundleCollector {
   private mutating func add(_ name: String) throws {
     guard name != directory.mainName, bundle.files[name] == nil else { return }
     guard let path = directory.path(of: name) else {
+      bundle.links = (bundle.links ?? []) + [name]
       return warnings.append("\(name) is a symbolic link, so each member needs its own")
     }
     entryCount += 1

@@ -122,6 +122,8 @@ extension Bundle.File {
   init(_ contents: FileContents) { self.init(bytes: contents.bytes, mode: contents.mode & 0o777) }
 
   /// It holds certificates or a private key.
-  var isPEM: Bool { bytes.indices.contains { bytes[$0...].starts(with: "-----BEGIN ".utf8) } }
+  var isPEM: Bool { holds("-----BEGIN ") }
   var contents: FileContents { FileContents(bytes: bytes, mode: mode) }
+
+  func holds(_ text: String) -> Bool { bytes.indices.contains { bytes[$0...].starts(with: text.utf8) } }
 }

@@ -20,6 +20,7 @@ extension ApplyOrders {
       let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(
         place.directory.name)
       draft.files = files.filter { !(secrets + former).contains($0.key) }
+      keepCertificates(in: &draft, running: running.bytes, installed: installed)
       return draft
     }
     let entries = place.store.entries.reversed()
@@ -44,6 +45,20 @@ extension ApplyOrders {
       }
     }
     throw Refusal(.conflict, "there is no earlier configuration that differs in more than members and keys")
+  }
+
+  /// A renewal often rides along with another change, and the earlier certificate may have expired. So certificates go back only
+  /// if nothing else does.
+  private func keepCertificates(in draft: inout Draft, running: [UInt8], installed: Bundle?) {
+    let differing = draft.files.filter { name, file in (try? place.directory.read(name))?.bytes != file.bytes }
+    let replaced = differing.filter { name, file in file.isPEM && (try? place.directory.read(name)) != nil }.keys
+    let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
+    let isWholeChange =
+      isSameText && differing.values.allSatisfy(\.isPEM)
+      && replaced.allSatisfy { (try? place.directory.read($0))?.bytes == installed?.files[$0]?.bytes }
+    guard !replaced.isEmpty, !isWholeChange else { return }
+    for name in replaced { draft.files[name] = nil }
+    draft.warnings.append("the rollback keeps today's certificates: \(replaced.sorted().shortList)")
   }
 
   private func withPresentMembers(_ text: [UInt8], of running: [UInt8]) throws -> [UInt8] {

@@ -24,6 +24,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     /// Nil: the usual one, where a trial is possible.
     var watch: TimeSpan?
     var by: String?
+    var warnings: [String] = []
   }
 
   let place: ApplyPlace
@@ -87,7 +88,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     let (installed, node) = (place.store.installed, await driver.node)
     bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
     if node.isSettled, running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
-      installed?.files == bundle.files
+      installed?.files == bundle.files, await !(draft.base == nil ? hasDrifted() : false)
     {
       let serial = node.record.committed?.serial ?? 0
       var answer = APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
@@ -111,7 +112,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
     report.addFiles(from: installed, to: bundle)
-    report.answer.warnings += warnings
+    report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
     if draft.terms.isCheck {
       (report.answer.before, report.answer.after) = (
@@ -119,6 +120,15 @@ struct ApplyOrders: ClusterReading, Sendable {
       )
     }
     return report.answer
+  }
+
+  /// True if another member has lost or edited a file of the installed version.
+  private func hasDrifted() async -> Bool {
+    for peer in place.reachable {
+      let response = await peers.request(ApplyDriver.Command.hasDrifted, of: peer, timeout: .seconds(3))
+      if response?.decoded(as: Bool.self) == true { return true }
+    }
+    return false
   }
 
   /// A stale file must not retire a working member, and a join or a rotation must carry no other change along.
