@@ -35,9 +35,10 @@ class Area:
         return [*own, *self.unit]
 
     def test_files(self) -> list[str]:
-        """Its files of integration tests, as paths from the root."""
+        """Its files of integration tests, as paths from the root. A file that a proof names is left to that proof."""
         patterns = [entry if entry.endswith(".py") else f"{entry}/test_*.py" for entry in self.tests]
-        return [str(path.relative_to(ROOT)) for pattern in patterns for path in sorted((ROOT / "integration").glob(pattern))]
+        files = [str(path.relative_to(ROOT)) for pattern in patterns for path in sorted((ROOT / "integration").glob(pattern))]
+        return [file for file in files if not any(command.endswith(f" {file}") for command in self.proofs.values())]
 
     def claims(self, path: str) -> bool:
         """Whether the area names this path itself. A helper file of tests belongs to every area with tests in its directory."""

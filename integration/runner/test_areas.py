@@ -28,7 +28,8 @@ def test_every_file_belongs_to_an_area():
 
 def test_the_areas_hold_every_test_and_fuzzer():
     files = {str(path.relative_to(ROOT)) for path in (ROOT / "integration").rglob("test_*.py")}
-    assert {file for area in AREAS for file in area.test_files()} == files
+    proved = {command.split()[-1] for area in AREAS for command in area.proofs.values()}
+    assert {file for area in AREAS for file in area.test_files()} == files - proved
     assert {"TidyTests", *(target for area in AREAS for target in area.unit_targets())} == areas.targets("Tests")
     assert {target for area in AREAS for target in area.fuzzers} == set(output("fuzz/run", "--list").split())
 
