@@ -9,7 +9,6 @@ package enum AddressProbe {
   private static let roundTime = TimeSpan.milliseconds(200)
   /// A busy network may deliver other packets without end.
   private static let maximumReadCount = 256
-  private static let discardPort: UInt16 = 9
 
   /// The hardware address of the machine that has `address`. Nil if none responds, or if this process may not ask.
   package static func owner(of address: IPAddress, on interface: String) -> String? {
@@ -40,20 +39,24 @@ package enum AddressProbe {
     return nil
   }
 
-  /// An attempt to connect makes the kernel send the solicitation.
   private static func askNeighbours(_ address: IPAddress, _ link: NetworkLink, _ buffer: UnsafeMutableRawBufferPointer)
     throws -> MACAddress?
   {
+    let sender = try PacketSocket()
     let socket = try NeighbourSocket()
-    _ = try PeerSocket.connect(from: .anyV6, to: Endpoint(address: address, port: discardPort))
-    Terminal.pause(roundTime * Int64(roundCount))
-    for _ in 0..<maximumReadCount {
-      guard let message = socket.receive(buffer) else { break }
-      let claim = NeighbourClaim(
-        message: UnsafeRawBufferPointer(rebasing: buffer[..<min(message.byteCount, buffer.count)]),
-        source: message.source,
-        hopLimit: message.hopLimit)
-      if let claim, message.interface == link.index, claim.address == address { return claim.claimant }
+    let probe = UnsafeMutableRawBufferPointer(rebasing: buffer[..<NeighbourAdvertisement.byteCount])
+    for _ in 0..<roundCount {
+      NeighbourAdvertisement.encodeProbe(address: address, mac: MACAddress(link.hardwareAddress), into: probe)
+      try sender.send(UnsafeRawBufferPointer(probe), interface: link.index)
+      Terminal.pause(roundTime)
+      for _ in 0..<maximumReadCount {
+        guard let message = socket.receive(buffer) else { break }
+        let claim = NeighbourClaim(
+          message: UnsafeRawBufferPointer(rebasing: buffer[..<min(message.byteCount, buffer.count)]),
+          source: message.source,
+          hopLimit: message.hopLimit)
+        if let claim, message.interface == link.index, claim.address == address { return claim.claimant }
+      }
     }
     return nil
   }

@@ -133,7 +133,8 @@ package enum PowersLook {
           .realTime, .warning,
           "cannot get real-time scheduling in spite of CAP_SYS_NICE: this control group has no real-time budget; "
             + "on a busy host heartbeats come late",
-          "give it one (cpu.rt_runtime_us), or run the agent in the root control group of the cpu controller")
+          "give this control group a real-time budget (cpu.rt_runtime_us), or run the agent in the root control group of the cpu controller"
+        )
       }
       return Finding(
         .realTime, .warning,

@@ -97,7 +97,7 @@ package enum Stalls {
       let consequence =
         most >= detection
         ? "longer than peers wait for this node"
-        : "the worst delay is longer than a heartbeat, so peers would detect a failure of this node later"
+        : "the worst delay is longer than a heartbeat, so peers would need longer than configured to detect a failure of this node"
       return Finding(.scheduling, .warning, "\(measured): \(consequence) (\(against))", remedy)
     }
     return Finding(.scheduling, .ok, "\(measured) (\(against))")

@@ -42,6 +42,19 @@ package enum NeighbourAdvertisement {
     buffer.set(checksum(UnsafeRawBufferPointer(buffer)), at: 56)
   }
 
+  /// Writes a solicitation that asks whether the address is in use (RFC 4862 section 5.4.2). It has no source address, goes to the
+  /// address's own multicast group, and has the MAC as its nonce (RFC 7527).
+  package static func encodeProbe(address: IPAddress, mac: MACAddress, into buffer: UnsafeMutableRawBufferPointer) {
+    encode(address: address, mac: mac, into: buffer)
+    let group = address.low & 0xff_ffff
+    buffer.set(mac: MACAddress(0x3333_ff00_0000 | group), at: 0)
+    for offset in [22, 30] { buffer.set(UInt64(0), at: offset) }
+    buffer.set(0x1_ff00_0000 | group, at: 46)
+    buffer.set(UInt64(135) << 56, at: 54)
+    buffer.set(UInt16(14 << 8 | 1), at: 78)
+    buffer.set(checksum(UnsafeRawBufferPointer(buffer)), at: 56)
+  }
+
   /// Over the pseudo-header (RFC 8200 section 8.1: addresses, length 32, next header 58) and the message.
   private static func checksum(_ frame: UnsafeRawBufferPointer) -> UInt16 {
     var sum: UInt32 = 32 + 58

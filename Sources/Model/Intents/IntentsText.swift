@@ -67,7 +67,7 @@ extension Intents {
     guard words.count == 4 else { throw .malformed(line: number, why: "four words were expected") }
     let key = try IntentKey(String(words[0]))
     guard let counter = UInt64(words[1]), let author = NodeName(String(words[2])) else {
-      throw .malformed(line: number, why: "a counter and a node were expected")
+      throw .malformed(line: number, why: "the second word must be a number, and the third a node name")
     }
     let value = words[3] == "-" ? nil : try IntentValue(text: String(words[3]), key: key)
     return (key, IntentRegister(stamp: IntentStamp(counter: counter, author: author), value: value))

@@ -79,7 +79,8 @@ extension Reader {
       place.position,
       "\(place.path): a lease of \(Quantities.text(lease)) is too short for a heartbeat every "
         + Quantities.text(cluster.heartbeat),
-      "at least \(Self.heartbeatsPerLease) heartbeats, \(Quantities.text(shortest)); or choose a profile")
+      "set it to at least \(Quantities.text(shortest)), which is \(Self.heartbeatsPerLease) heartbeats, or choose a profile"
+    )
   }
 
   /// For services, which always need a majority.

@@ -48,7 +48,7 @@ private func file(
     #expect(
       errors(file("quorum: majority, lease: 50ms")) == [
         "afloat.yaml:8:62: vips.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(at least 3 heartbeats, 60ms; or choose a profile)"
+          + "(set it to at least 60ms, which is 3 heartbeats, or choose a profile)"
       ])
     #expect(errors(file("quorum: majority, lease: 2s")).count == 1)
   }

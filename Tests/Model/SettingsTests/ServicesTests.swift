@@ -154,7 +154,7 @@ private func file(_ services: String, vip: String = "", members: String = member
       (
         "db: {kind: postgresql, vip: db, lease: 50ms}",
         "10:42: services.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(at least 3 heartbeats, 60ms; or choose a profile)"
+          + "(set it to at least 60ms, which is 3 heartbeats, or choose a profile)"
       ),
     ]) func oneMistakeGivesOneError(_ services: String, _ expected: String)
   {

@@ -202,11 +202,14 @@ def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     succeeded(cluster.apply(text, "--watch", "0"))
     own = renew(files[1])
     assert "n2: certs/site.pem differs from the cluster's, and stays" in cluster.apply(tuned(text)).stderr
+    assert "n2: certs/site.pem differs" in cluster["n1"].afloat("apply").stderr
     assert have() == [first, own]
     second = renew(files[0])
     succeeded(cluster.apply(text, "--watch", "0"))
+    # A rollback sends nothing that was never applied.
+    own = renew(files[1])
     assert "keeps today's certificates" in cluster["n2"].afloat("config", "rollback", "--all", "--watch", "0").stderr
-    assert cluster.have(tuned(text)) and have() == [second, second]
+    assert cluster.have(tuned(text)) and have() == [second, own]
     # A version that has changed only a certificate can be rolled back.
     renew(files[0])
     succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
@@ -219,6 +222,19 @@ def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     files[0].symlink_to(elsewhere)
     assert "symbolic link" in cluster.apply(text, "--watch", "0").stderr
     assert cluster.have(text) and files[1].read_text() == second
+
+
+def test_a_trial_runs_without_the_files_that_the_version_removes(members):
+    cluster = members(count=2)
+    cluster.file("n1", "certs").mkdir()
+    for name in ("a", "b"):
+        pki.self_signed(f"{name}.example").write(cluster.file("n1", f"certs/{name}.pem"))
+    succeeded(cluster.apply(with_https(cluster.text), "--watch", "0"))
+    cluster.file("n1", "certs/b.pem").unlink()
+    done = cluster.apply(with_https(cluster.text).replace(":8080", ":8081"), "--watch", "10s")
+    assert done.returncode == 4 and cluster.file("n2", "certs/b.pem").exists(), done.stderr
+    assert "file certs/b.pem is removed" in succeeded(cluster.apply(with_https(cluster.text)))
+    assert not cluster.file("n2", "certs/b.pem").exists()
 
 
 def test_the_same_file_again_restores_what_a_member_has_lost(members):

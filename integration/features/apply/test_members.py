@@ -73,7 +73,8 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     new_key = cluster.file("n2", "cluster.key").read_text()
     cluster["n3"].start()
     succeeded(cluster["n2"].afloat("key", "rotate"))
-    assert cluster.file("n3", "cluster.key").read_text() == new_key and cluster.have(cluster.text)
+    assert cluster.file("n3", "cluster.key").read_text() == cluster.file("n1", "cluster.key").read_text() != new_key
+    assert cluster.have(cluster.text)
     cluster.wait_until_calm()
 
 
@@ -89,8 +90,12 @@ def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
     wait_until(lambda: "member_dead" in cluster.codes("n1"), 10, "the death of n4")
     wait_until(lambda: cluster["n1"].afloat("members", "remove", "n4").returncode == 0, 20, "the removal")
     assert "prefer: [n1]" in cluster.file("n2").read_text()
-    succeeded(cluster["n1"].afloat("key", "rotate"))
+    succeeded(cluster["n3"].afloat("key", "rotate"))
     assert cluster.file("n2", "cluster.key").read_text() != known and not cluster.file("n2", "cluster.key.previous").exists()
+    succeeded(cluster.apply(cluster.file("n1").read_text() + "balancer: {stop_timeout: 7s}\n", "--watch", "0"))
+    (number,) = [one["number"] for one in cluster["n1"].query("config", "list") if one.get("serial") == 1]
+    succeeded(cluster["n1"].afloat("config", "rollback", str(number), "--all", "--watch", "0"))
+    assert "n4" not in cluster.file("n2").read_text()
 
 
 @pytest.mark.parametrize("address", ["192.0.2.77/24", "2001:db8::77/64"])
@@ -98,6 +103,8 @@ def test_init_refuses_an_address_that_another_machine_has(members, address):
     cluster = members(count=1, spare=1)
     cluster["n2"].host.run("ip", "address", "replace", "2001:db8::12/64", "dev", "eth0", "nodad")
     cluster.lan.client.run("ip", "address", "add", address, "dev", "eth0", *(["nodad"] if ":" in address else []))
+    # The neighbour's entry that this leaves must not hide the machine.
+    cluster["n2"].host.run("ping", "-c1", "-W1", address.split("/")[0])
     done = cluster["n2"].afloat("init", "--vip", address.split("/")[0], "--app", "8080", "--config", str(cluster.file("n2")))
     assert done.returncode == 3 and cluster.lan.client.mac() in done.stderr, done.stdout + done.stderr
     assert not cluster.file("n2").exists()

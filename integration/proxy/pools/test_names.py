@@ -200,7 +200,8 @@ def test_the_hosts_file_may_name_the_node_itself(stage):
     stage.names.write("hosts", "127.0.1.1 app.example\n")
     own = SimpleNamespace(address="127.0.1.1", socket=stage.lan.nodes[0].socket)
     stage.servers.append(Server(own, plain(b"own")))
-    asked_until(stage(), b"own")
+    lone = stage()
+    wait_until(lambda: ask(lone)[1] == b"own", 10, "a response of the node's own server")
 
 
 def test_a_new_balancer_knows_the_addresses_of_the_one_before(stage):

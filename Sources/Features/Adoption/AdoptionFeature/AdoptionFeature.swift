@@ -47,7 +47,7 @@ extension Refusal {
   static var noAdoption: Refusal {
     Refusal(
       .conflict,
-      "this agent does not watch keepalived (write adopt: keepalived under cluster: on every member, and restart the agents)"
+      "this agent does not watch keepalived (on every member, add `adopt: keepalived` to the cluster section, and restart the agent)"
     )
   }
 }

@@ -38,8 +38,10 @@ package struct Installer<Disk: InstallerDisk> {
     try write(try bundle.files.filter { try disk.read($0.key) == nil }, of: bundle)
   }
 
-  /// Writes the named files. The configuration file itself is tried in memory.
-  package func prepareTrial(_ bundle: Bundle) throws { try write(bundle.files, of: bundle) }
+  /// Writes and removes the named files. The configuration file itself is tried in memory.
+  package func prepareTrial(_ bundle: Bundle, over installed: Bundle?) throws {
+    try write(namedFiles(of: bundle, over: installed), of: bundle)
+  }
 
   /// Journals the edits that the operator has made in place and now applies, so that `undo` takes them back too.
   /// Returns the names under which it would keep them.
@@ -67,13 +69,19 @@ package struct Installer<Disk: InstallerDisk> {
 
   /// Writes all files. `finish` or `undo` follows.
   package func install(_ bundle: Bundle, over installed: Bundle?) throws {
+    var files = namedFiles(of: bundle, over: installed)
+    files[disk.mainName] = bundle.main
+    try write(files, of: bundle)
+  }
+
+  /// Nil stands for a file that the bundle removes.
+  private func namedFiles(of bundle: Bundle, over installed: Bundle?) -> [String: Bundle.File?] {
     var files: [String: Bundle.File?] = bundle.files
     for (name, file) in installed?.files ?? [:]
     where bundle.removes(name) {
       if (try? disk.read(name))?.bytes == file.bytes { files.updateValue(nil, forKey: name) }
     }
-    files[disk.mainName] = bundle.main
-    try write(files, of: bundle)
+    return files
   }
 
   /// Keeps every replaced content that no version had, and closes the journal. Returns the names of the copies.

@@ -100,7 +100,8 @@ struct CertificateSource: Equatable, Sendable {
     if listed.allSatisfy({ $0.hasPrefix(".") }) {
       gaps[folder] = Gap(
         fault: .init(
-          "\(folder) has become empty", "mount it again; if you removed its certificates, put any file into it"))
+          "\(folder) has become empty",
+          "its previous certificates stay in use; mount it again, or put a visible file into it to drop them"))
     }
     // Editors, Kubernetes and version control keep hidden entries of their own.
     var names = Set(listed.filter { !$0.hasPrefix(".") || hasKnownEnding($0) })

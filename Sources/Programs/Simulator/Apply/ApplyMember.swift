@@ -122,7 +122,7 @@ struct ApplyMember {
       try installer.undo()
       return .checked(ApplyFindings())
     case .startTrial(_, let isCommitted) where !isCommitted || next.voters == accepted.voters:
-      try installer.prepareTrial(bundle)
+      try installer.prepareTrial(bundle, over: installed)
       tried = next
       return .done
     default:

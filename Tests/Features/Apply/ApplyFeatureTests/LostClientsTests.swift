@@ -6,10 +6,11 @@ import Primitives
 import Testing
 
 @Suite struct `The clients of a trial` {
-  func figures(_ counts: [String: UInt64]) -> BalancerFigures {
+  func figures(_ counts: [String: UInt64], requests: UInt64 = 0) -> BalancerFigures {
     let listeners = counts.map {
       ListenerFigures(
-        name: $0, connections: 0, accepted: 0, requests: $1, refused: 0, splicedBytes: 0, traffic: TrafficFigures(),
+        name: $0, connections: 0, accepted: $1, requests: requests, refused: 0, splicedBytes: 0,
+        traffic: TrafficFigures(),
         endings: [:])
     }
     return BalancerFigures(taken: 0, listeners: listeners)
@@ -19,7 +20,9 @@ import Testing
     let start = Instant(nanoseconds: 1_000_000_000)
     var clients = LostClients(
       from: figures(["web": 0, "mail": 0]), to: figures(["web": rate, "mail": rate]), moved: moved, now: start)
-    let verdicts = (1...5).map { clients.judge(figures(counts(UInt64($0))), now: start + .seconds($0)) }
+    let verdicts = (1...5).map {
+      clients.judge(figures(counts(UInt64($0)), requests: UInt64($0) * 1_000), now: start + .seconds($0))
+    }
     return if case .lost? = verdicts.last { true } else { false }
   }
 

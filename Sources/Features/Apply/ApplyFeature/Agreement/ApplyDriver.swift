@@ -16,8 +16,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   enum Command: Codable, Sendable {
     case bundlePiece(content: String, index: Int)
-    /// The response is true if files of the installed version are missing or edited.
-    case hasDrifted
+    /// The response has the findings for the installed version.
+    case localFiles
   }
 
   /// Further versions replace the oldest, which is then verified again.
@@ -132,9 +132,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
         return try ChannelAnswer(encoding: piece)
       })
     }
-    if case (.hasDrifted, let reply)? = event.command(Command.self) {
+    if case (.localFiles, let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
-        try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).drifted)?.isEmpty == false)
+        try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).findings) ?? ApplyFindings())
       })
     }
     guard case .apply(let message)? = event.message(Message.self) else { return }

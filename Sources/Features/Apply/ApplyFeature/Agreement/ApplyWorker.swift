@@ -129,11 +129,8 @@ actor ApplyWorker: ClusterReading {
     }
     if !terms.isForced { try checkAddresses(in: bundle) }
     let local = LocalFiles(place)
-    let renewed = local.renewed(beside: bundle)
-    let restored = local.drifted(from: bundle).map { "file \($0) differs from the cluster's, and is restored" }
-    let kept = renewed.keys.sorted().map {
-      "\($0) differs from the cluster's, and stays (delete it to get the cluster's)"
-    }
+    let (renewed, differences) = (local.renewed(beside: bundle), local.findings(for: bundle))
+    let (restored, kept) = (differences.changes, differences.warnings)
     var reload = ReloadTerms(.check, isForced: terms.isForced)
     for (name, file) in bundle.files.merging(renewed, uniquingKeysWith: { $1 }) {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
@@ -189,7 +186,7 @@ actor ApplyWorker: ClusterReading {
       place, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
-    try installer.prepareTrial(bundle)
+    try installer.prepareTrial(bundle, over: place.store.installed)
     let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)
     if case .needsRestart(let refusal) = outcome {
       guard isCommitted else { throw refusal }

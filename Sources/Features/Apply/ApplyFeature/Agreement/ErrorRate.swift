@@ -8,6 +8,8 @@ package struct ErrorRate: Sendable {
 
     /// The share must rise by this much. Scanners cause refusals at any time.
     var margin: Double { self == .failed ? 0.02 : 0.25 }
+    /// An earlier outage is no usual share of failures, but probes may be all that a standby ever sees.
+    var highestUsualShare: Double { self == .failed ? 0.1 : 1 }
   }
 
   package struct Count: Sendable {
@@ -48,25 +50,25 @@ package struct ErrorRate: Sendable {
 
   /// Fewer errors are no jump, whatever their share.
   private static let fewestErrors: UInt64 = 10
-  private static let highestUsualShare = 0.1
 
   private let start: Count
   private var shares: [Kind: Double] = [:]
 
-  package init(from first: Count, to second: Count) {
+  /// Refusals count only in a trial that can cause them.
+  package init(from first: Count, to second: Count, countsRefusals: Bool = false) {
     start = second
-    for kind in Kind.allCases {
+    for kind in Kind.allCases where kind == .failed || countsRefusals {
       // One second can miss a low, steady rate, which the balancer's whole life shows.
       shares[kind] = max(
-        second.since(first, kind).share, min(second.since(Count(nil), kind).share, Self.highestUsualShare))
+        second.since(first, kind).share, min(second.since(Count(nil), kind).share, kind.highestUsualShare))
     }
   }
 
   /// Nil unless a share has doubled, and has risen by more than its margin.
   package func jump(to count: Count) -> String? {
     for kind in Kind.allCases {
-      let ((errors, now), share) = (count.since(start, kind), shares[kind] ?? 0)
-      guard errors >= Self.fewestErrors, now > 2 * share + kind.margin else { continue }
+      let (errors, now) = count.since(start, kind)
+      guard let share = shares[kind], errors >= Self.fewestErrors, now > 2 * share + kind.margin else { continue }
       return
         "the balancer has \(kind) \(errors) clients, which is \(Int(now * 100))% against \(Int(share * 100))% before "
         + "(if you intend that, apply with --watch 0)"

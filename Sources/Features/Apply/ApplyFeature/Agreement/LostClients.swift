@@ -10,40 +10,54 @@ package struct LostClients: Sendable {
     case lost(String)
   }
 
-  /// A listener with fewer clients in the second before the trial may be quiet by chance.
-  private static let fewestClients: UInt64 = 5
+  /// Open connections keep a closed port's requests coming, and a wrong VIP also ends those. So each counts by itself.
+  private struct Counter: Hashable {
+    let listener: String
+    let countsRequests: Bool
+
+    /// With less than this in the second before the trial, a listener may be quiet by chance.
+    var busyRate: UInt64 { countsRequests ? 50 : 5 }
+  }
+
   private static let quietTime = TimeSpan.seconds(3)
   private static let usualPause = TimeSpan.milliseconds(700)
 
   private let known: Set<String>
-  /// By busy listener: its last count, and the time at which that changed.
-  private var busy: [String: (count: UInt64, at: Instant)] = [:]
+  /// By busy counter: its last value, and the time at which that changed.
+  private var busy: [Counter: (count: UInt64, at: Instant)] = [:]
 
   /// `moved` names the listeners that lose an address or port.
   package init(from first: BalancerFigures?, to second: BalancerFigures?, moved: Set<String>, now: Instant) {
     let before = Self.counts(first)
-    known = Set(before.keys)
-    for (name, count) in Self.counts(second)
-    where moved.contains(name) && count >= before[name, default: 0] + Self.fewestClients {
-      busy[name] = (count, now)
+    known = Set(before.keys.map(\.listener))
+    for (counter, count) in Self.counts(second)
+    where moved.contains(counter.listener) && count >= before[counter, default: 0] + counter.busyRate {
+      busy[counter] = (count, now)
     }
   }
 
-  private static func counts(_ figures: BalancerFigures?) -> [String: UInt64] {
-    Dictionary((figures?.listeners ?? []).map { ($0.name, $0.requests + $0.accepted) }, uniquingKeysWith: +)
+  private static func counts(_ figures: BalancerFigures?) -> [Counter: UInt64] {
+    var counts: [Counter: UInt64] = [:]
+    for one in figures?.listeners ?? [] {
+      counts[Counter(listener: one.name, countsRequests: false)] = one.accepted
+      counts[Counter(listener: one.name, countsRequests: true)] = one.requests
+    }
+    return counts
   }
 
   package mutating func judge(_ figures: BalancerFigures?, now: Instant) -> Verdict {
     let counts = Self.counts(figures)
-    // A new listener may have taken the clients over.
-    let ofNew = counts.filter { !known.contains($0.key) }.values.reduce(0, +)
-    for (name, last) in busy where counts[name, default: 0] + ofNew != last.count {
-      busy[name] = (counts[name, default: 0] + ofNew, now)
+    for (counter, last) in busy {
+      // A new listener may have taken the clients over.
+      let count = counts.filter { other, _ in
+        other == counter || other.countsRequests == counter.countsRequests && !known.contains(other.listener)
+      }.values.reduce(0, +)
+      if count != last.count { busy[counter] = (count, now) }
     }
-    guard let (name, last) = busy.min(by: { $0.value.at < $1.value.at }), now - last.at >= Self.usualPause else {
+    guard let (counter, last) = busy.min(by: { $0.value.at < $1.value.at }), now - last.at >= Self.usualPause else {
       return .arriving
     }
-    let message = "the clients of listener \(name) no longer arrive"
+    let message = "the clients of listener \(counter.listener) no longer arrive"
     return now - last.at < Self.quietTime
       ? .quiet(message) : .lost(message + " (if you intend that, apply with --watch 0)")
   }

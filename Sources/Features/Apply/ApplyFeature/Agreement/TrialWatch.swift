@@ -40,7 +40,8 @@ struct TrialWatch: Sendable {
     let first = try? await place.controls.figures()
     if ErrorRate.Count(first).total > 0 { try? await Task.sleep(for: .seconds(1)) }
     let second = try? await place.controls.figures()
-    errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second))
+    let mayRefuse = !changed.isEmpty || next?.listeners != place.board.configuration.listeners
+    errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
     let moved = next.map { Self.movedListeners(from: place.board.configuration, to: $0) }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     known = Set(agent.status(of: await agent.sources()).conditions.map(Key.init))
@@ -50,8 +51,11 @@ struct TrialWatch: Sendable {
 
   private static func movedListeners(from before: Configuration, to after: Configuration) -> Set<String> {
     func addresses(_ one: Configuration) -> Set<IPAddress> { Set(one.vips.flatMap(\.addresses).map(\.address)) }
-    let (losesVIP, binds) = (!addresses(before).isSubset(of: addresses(after)), Set(after.listeners.flatMap(\.bind)))
-    return Set(before.listeners.filter { losesVIP || !binds.isSuperset(of: $0.bind) }.map(\.name))
+    let (lost, binds) = (addresses(before).subtracting(addresses(after)), Set(after.listeners.flatMap(\.bind)))
+    func isLost(_ bind: Endpoint) -> Bool {
+      !binds.contains(bind) || lost.contains(bind.address) || bind.address.isUnspecified && !lost.isEmpty
+    }
+    return Set(before.listeners.filter { $0.bind.contains(where: isLost) }.map(\.name))
   }
 
   static func isStarting(_ agent: any RunningAgent) async -> Bool {

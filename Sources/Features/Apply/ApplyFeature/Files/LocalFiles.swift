@@ -3,6 +3,9 @@
 internal import Apply
 
 struct LocalFiles {
+  /// A certificate and its key with these names belong together through their directory.
+  private static let generalStems: Set<Substring> = ["fullchain", "cert", "certificate", "privkey", "key", "private"]
+
   private let directory: ConfigurationDirectory
   private let installed: [String: Bundle.File]
 
@@ -10,23 +13,37 @@ struct LocalFiles {
 
   /// Certificates that were renewed on this member, and that the bundle does not change. It would bring the older ones back.
   func renewed(beside bundle: Bundle) -> [String: Bundle.File] {
-    let unchanged = bundle.files.filter { $0.value.isPEM && installed[$0.key]?.bytes == $0.value.bytes }
-    let changesNone = unchanged.count == bundle.files.values.count(where: \.isPEM)
+    let all = bundle.files.filter(\.value.isPEM)
+    let changedPairs = Set(all.filter { installed[$0.key]?.bytes != $0.value.bytes }.keys.map(Self.pair))
     var renewed: [String: Bundle.File] = [:]
-    for (name, file) in unchanged {
+    for (name, file) in all where installed[name]?.bytes == file.bytes {
       guard let own = try? directory.read(name), own.bytes != file.bytes, own.holds("-----END ") else { continue }
       // A certificate and its key in separate files must come from the same source.
-      if changesNone || own.holds("CERTIFICATE-----") && own.holds("PRIVATE KEY-----") { renewed[name] = own }
+      if !changedPairs.contains(Self.pair(name)) || own.holds("CERTIFICATE-----") && own.holds("PRIVATE KEY-----") {
+        renewed[name] = own
+      }
     }
     return renewed
   }
 
-  /// The files that are missing or edited here, and that the bundle restores although it does not change them.
-  func drifted(from bundle: Bundle) -> [String] {
+  /// The same for the usual names of a certificate and its key.
+  private static func pair(_ name: String) -> String {
+    let parts = name.split(separator: "/")
+    let stem = parts.last?.prefix { !".-_".contains($0) } ?? ""
+    return generalStems.contains(stem) ? parts.dropLast().joined(separator: "/") + "/" : String(stem)
+  }
+
+  /// The files that differ here although the bundle does not change them. A change restores one, and a warning keeps one.
+  func findings(for bundle: Bundle) -> ApplyFindings {
     let renewed = renewed(beside: bundle)
-    return bundle.files.filter { name, file in
+    let restored = bundle.files.filter { name, file in
       installed[name]?.bytes == file.bytes && renewed[name] == nil && directory.path(of: name) != nil
         && (try? directory.read(name))?.bytes != file.bytes
-    }.keys.sorted()
+    }
+    return ApplyFindings(
+      changes: restored.keys.sorted().map { "file \($0) differs from the cluster's, and is restored" }.fittingFrame,
+      warnings: renewed.keys.sorted().map {
+        "\($0) differs from the cluster's, and stays (to replace it, delete it there and apply on another member)"
+      }.fittingFrame)
   }
 }

@@ -124,7 +124,7 @@ extension ApplyOrders {
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
-    dropPreferences(for: member.name, of: try parse(draft.main.bytes), in: &editor)
+    editor.dropPreferences(of: try parse(draft.main.bytes), except: members.filter { $0 != member })
     try expect(members.filter { $0 != member }, in: editor)
     (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
     (draft.terms.isCheck, draft.terms.allowsMissing) = (
@@ -139,40 +139,15 @@ extension ApplyOrders {
     return answer
   }
 
-  private func dropPreferences(
-    for name: NodeName, of configuration: Configuration, in editor: inout ConfigurationEditor
-  ) {
-    let lists =
-      configuration.vips.map { (["vips", $0.name], $0.prefer) }
-      + configuration.services.map { (["services", $0.name], $0.prefer) }
-    for case (let parent, let prefer?) in lists where prefer.contains(name) {
-      let rest = prefer.filter { $0 != name }.map(\.text)
-      if rest.isEmpty {
-        for key in ["prefer", "failback"] { editor.remove(key, from: parent) }
-      } else {
-        editor.replace("prefer", in: parent, by: " [\(rest.joined(separator: ", "))]")
-      }
-    }
-  }
-
   // MARK: The key
 
   func rotateKey(_ request: APIKeyRotation, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
-    // The key of an unfinished rotation is no secret from a member that has left since.
-    let repeats = plan.cluster.keys.count > 1 && isKeyKnownToFormerMember
+    // A member that was removed during an unfinished rotation knows that rotation's key.
+    let repeats = plan.cluster.keys.count > 1
     var answer = try await rotateOnce(request, agent)
     if repeats, answer.outcome == .applied { answer = try await rotateOnce(request, agent) }
     answer.override = nil
     return answer
-  }
-
-  private var isKeyKnownToFormerMember: Bool {
-    let members = Set(plan.cluster.members.map(\.name))
-    return place.store.entries.filter { !members.isSuperset(of: $0.version.members) }.contains { entry in
-      place.store.bundle(entry.version.content)?.files.values.contains {
-        ClusterKey.parse($0.bytes) == plan.cluster.keys.first
-      } ?? true
-    }
   }
 
   /// The first version adds the new key, and the second drops the old one once nobody needs it.

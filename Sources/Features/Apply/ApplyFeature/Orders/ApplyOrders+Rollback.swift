@@ -50,14 +50,11 @@ extension ApplyOrders {
   /// A renewal often rides along with another change, and the earlier certificate may have expired. So certificates go back only
   /// if nothing else does.
   private func keepCertificates(in draft: inout Draft, running: [UInt8], installed: Bundle?) {
-    let differing = draft.files.filter { name, file in (try? place.directory.read(name))?.bytes != file.bytes }
-    let replaced = differing.filter { name, file in file.isPEM && (try? place.directory.read(name)) != nil }.keys
+    let differing = draft.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes }
+    let replaced = differing.filter { $0.value.isPEM && installed?.files[$0.key] != nil }.keys
     let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
-    let isWholeChange =
-      isSameText && differing.values.allSatisfy(\.isPEM)
-      && replaced.allSatisfy { (try? place.directory.read($0))?.bytes == installed?.files[$0]?.bytes }
-    guard !replaced.isEmpty, !isWholeChange else { return }
-    for name in replaced { draft.files[name] = nil }
+    guard !replaced.isEmpty, !isSameText || !differing.values.allSatisfy(\.isPEM) else { return }
+    for name in replaced { draft.files[name] = installed?.files[name] }
     draft.warnings.append("the rollback keeps today's certificates: \(replaced.sorted().shortList)")
   }
 
@@ -75,6 +72,7 @@ extension ApplyOrders {
     for (key, isSame) in [("members", isAlike(old).members), ("key", isAlike(old).keys)] where !isSame {
       editor.replace(key, in: ["cluster"], by: present.value(of: key, in: ["cluster"]) ?? "")
     }
+    editor.dropPreferences(of: old, except: wanted.cluster?.members ?? [])
     if old.cluster?.apply != true {
       editor.remove("apply", from: ["cluster"])
       editor.append("apply", "yes", to: ["cluster"])

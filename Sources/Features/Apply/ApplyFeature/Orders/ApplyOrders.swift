@@ -88,13 +88,14 @@ struct ApplyOrders: ClusterReading, Sendable {
     let (installed, node) = (place.store.installed, await driver.node)
     bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
     if node.isSettled, running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
-      installed?.files == bundle.files, await !(draft.base == nil ? hasDrifted() : false)
+      installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : []
     {
       let serial = node.record.committed?.serial ?? 0
       var answer = APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
       answer.warnings = place.directory.undoneEdits.suffix(3).map {
         "\($0) holds an edit that was undone (apply it again, or delete it)"
       }
+      answer.warnings += kept
       return answer
     }
     try refuseSideEffects(
@@ -122,13 +123,15 @@ struct ApplyOrders: ClusterReading, Sendable {
     return report.answer
   }
 
-  /// True if another member has lost or edited a file of the installed version.
-  private func hasDrifted() async -> Bool {
-    for peer in place.reachable {
-      let response = await peers.request(ApplyDriver.Command.hasDrifted, of: peer, timeout: .seconds(3))
-      if response?.decoded(as: Bool.self) == true { return true }
+  /// The certificates that other members keep. Nil if a member has lost or edited a file that a new version would restore.
+  private func warningsUnlessDrifted() async -> [String]? {
+    var warnings: [String] = []
+    for peer in place.reachable.sorted() {
+      let response = await peers.request(ApplyDriver.Command.localFiles, of: peer, timeout: .seconds(3))
+      guard let findings = response?.decoded(as: ApplyFindings.self), findings.changes.isEmpty else { return nil }
+      warnings += findings.warnings.map { "\(peer): \($0)" }
     }
-    return false
+    return warnings
   }
 
   /// A stale file must not retire a working member, and a join or a rotation must carry no other change along.
