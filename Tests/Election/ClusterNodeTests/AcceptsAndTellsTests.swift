@@ -74,7 +74,7 @@ struct WireStories {
     bench.nodes[2]!.node.snapshot(into: &status, now: bench.now)
     #expect(status.vips[0].holder == bench.index(1))
     #expect(status.vips[0].cause == .holderDead(bench.index(0)))
-    #expect(status.vips[0].cause.words { "member \($0.value + 1)" } == "member 1 fell silent")
+    #expect(status.vips[0].cause.words { "member \($0.value + 1)" } == "member 1 became unreachable")
     #expect(status.members[bench.index(0).value].state == .dead)
     #expect(status.members[bench.index(1).value].state == .alive)
     #expect(status.members[bench.index(1).value].lossIn == 0)

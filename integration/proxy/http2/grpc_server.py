@@ -49,10 +49,11 @@ def spell(message: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
 def wait(message: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
     ended = threading.Event()
     context.add_callback(ended.set)
+    # After an early cancellation, gRPC does not resume this generator.
+    context.add_callback(lambda: print("cancelled", flush=True))
     if message:
         yield message
-    if ended.wait(60):
-        print("cancelled", flush=True)
+    ended.wait(60)
 
 
 def check(message: bytes, context: grpc.ServicerContext) -> bytes:
