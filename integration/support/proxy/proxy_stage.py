@@ -29,7 +29,7 @@ http {{
 }}
 """
 NGINX = """
-daemon off; master_process off; pid {dir}/proxy-{port}.pid; error_log {dir}/proxy.err crit;
+user nobody nogroup; daemon off; master_process off; pid {dir}/proxy-{port}.pid; error_log {dir}/proxy.err crit;
 events {{ worker_connections 16384; }}
 http {{
   access_log off; keepalive_requests 100000000; keepalive_timeout 600s;
