@@ -6,7 +6,9 @@ from pathlib import Path
 
 from features.adoption.keepalived_site import MAIL, WEB, WEB6, copies, instance, served, start_keepalived
 from lab import wait_until
+from lab.agent import keygen
 from lab.measure import Traffic
+from lab.pki import replace
 
 HAPROXY = "listen web\n mode http\n bind *:80\n timeout client 1s\n timeout server 5s\n timeout connect 5s\n server b {}\n"
 
@@ -129,3 +131,23 @@ def test_a_run_outlives_its_agent_and_a_failed_undoing_turns_back(stage):
         wait_until_ready(n2, "--undo")
         assert "n1: keepalived was started but is not running" in adopt(n2, "--undo", status=1)
     assert n2.holder() == "n1" and len(copies(n1.host, WEB)) == 1
+
+
+def test_apply_ends_the_adoption_on_all_members(stage):
+    cluster, _ = beside(stage, [instance(1, f"{WEB}/24", priority) for priority in (200, 50)], backends=1)
+    key = keygen().encode()
+    for agent in cluster.agents:
+        agent.write(cluster.configuration(cluster={"adopt": "keepalived", "apply": "yes"}))
+        replace(Path(agent.directory, "apply.key"), key, 0o600)
+    n1, n2 = cluster.start().agents
+    wait_until_ready(n2)
+    text = cluster.configuration(cluster={"apply": "yes"})
+    n2.write(text)
+    assert "cluster.adopt cannot be removed" in n2.afloat("apply").stderr
+    adopt(n2)
+    cluster.wait_for_service()
+    done = n2.afloat("apply", "--watch", "4s")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert Path(n1.directory, "afloat.yaml").read_text() == text
+    assert "does not watch" in adopt(n1, "--undo", status=2)
+    cluster.wait_for_service()
