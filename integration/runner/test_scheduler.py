@@ -98,7 +98,7 @@ def test_an_interruption_ends_the_running_jobs(tmp_path):
 
 
 @pytest.mark.parametrize("failures,again,flaky,status", [
-    (1, Result.PASSED, 1, 0), (6, Result.PASSED, 6, 0), (7, Result.PASSED, 0, 1), (1, Result.FAILED, 0, 1), (1, Result.SKIPPED, 0, 1)])
+    (1, Result.PASSED, 1, 0), (3, Result.PASSED, 3, 0), (4, Result.PASSED, 0, 1), (1, Result.FAILED, 0, 1), (1, Result.SKIPPED, 0, 1)])
 def test_a_few_failures_get_a_second_try_and_are_named(capsys, failures, again, flaky, status):
     outcomes = [Outcome(job("a"), [Case(f"test_{number}", Result.FAILED, is_repeatable=True) for number in range(failures)])]
     names = second_try.repeat_failures(outcomes, lambda jobs: [Outcome(jobs[0], [Case("test", again)])])
