@@ -23,6 +23,8 @@ package enum KeyPurpose: String, CaseIterable, Sendable {
   case versions = "afloat versions 1"
   /// The identity and the pre-shared key of a member's invitation, from its secret.
   case memberInvitation = "afloat member invitation 1"
+  /// The pre-shared key with which a member asks whether it was removed, from the public half of apply.key.
+  case removalNotice = "afloat removal notice 1"
   /// The seed of the authority of `api.tls: auto`, from authority.key.
   case apiAuthority = "afloat api authority 1"
 }

@@ -16,8 +16,8 @@ OF_THE_HOST = {"configuration_warning", "elector_warning", "balancer_warning", "
 class Members:
     """`spare` further hosts are on the LAN, with an agent that has no file and does not run."""
 
-    def __init__(self, stage: Any, count: int = 3, spare: int = 0, **options: Any) -> None:
-        self.cluster = stage.cluster(nodes=count + spare, backends=2, start=False, cluster={"apply": "yes"},
+    def __init__(self, stage: Any, count: int = 3, spare: int = 0, settings: dict[str, str] | None = None, **options: Any) -> None:
+        self.cluster = stage.cluster(nodes=count + spare, backends=2, start=False, cluster={"apply": "yes", **(settings or {})},
                                      vip_options={"prefer": "[n1]"}, **options)
         self.lan = self.cluster.lan
         text = "".join(line for line in self.cluster.configuration().splitlines(keepends=True)

@@ -37,7 +37,6 @@ def test_a_member_and_a_witness_join_and_leave(members):
     assert not any(cluster.file("n2", name).exists() for name in ("afloat.yaml", "cluster.key", "apply.key"))
     assert cluster["n1"].afloat("members", "remove", "n9").returncode == 2
     assert "was removed after it used this invitation" in refused(cluster.join("n2", invitation))
-    wait_until(lambda: cluster["n1"].query("status")["drains"] == [], 20, "the end of its drain")
     succeeded(cluster.join("n2", cluster.invite()))
     cluster["n2"].start()
     cluster.wait_until_calm()
@@ -108,3 +107,14 @@ def test_init_refuses_an_address_that_another_machine_has(members, address):
     done = cluster["n2"].afloat("init", "--vip", address.split("/")[0], "--app", "8080", "--config", str(cluster.file("n2")))
     assert done.returncode == 3 and cluster.lan.client.mac() in done.stderr, done.stdout + done.stderr
     assert not cluster.file("n2").exists()
+
+
+@pytest.mark.parametrize("protocol", ["tcp", "udp"])
+def test_a_machine_behind_a_firewall_joins_only_once_its_port_is_open(members, protocol):
+    cluster = members(count=1, spare=1)
+    host, invitation = cluster["n2"].host, cluster.invite()
+    host.run("nft", f"table inet wall {{ chain input {{ type filter hook input priority 0; {protocol} dport 7076 drop; }}; }}")
+    assert f"this machine at {protocol.upper()} 192.0.2.12:7076 (" in refused(cluster.join("n2", invitation))
+    assert cluster.have(cluster.text) and not cluster.file("n2").exists()
+    host.run("nft", "delete table inet wall")
+    succeeded(cluster.join("n2", invitation))

@@ -1,9 +1,11 @@
-// Invited machines that are no members yet. They use the channel's port, so a join needs no further rule in the firewall.
+// Machines that are not members yet, or not any more. They use the channel's port, so they need no further rule in the firewall.
+
+package import Primitives
 
 package protocol ChannelGuests: Sendable {
-  /// Without an open invitation, the channel closes the connections of strangers at once.
-  var areExpected: Bool { get }
-  /// The pre-shared key of an invitation. `identity` may be any bytes.
+  /// The channel closes the connections of unexpected strangers at once.
+  func expects(_ address: IPAddress) -> Bool
+  /// The pre-shared key of a guest. `identity` may be any bytes.
   func key(for identity: [UInt8]) -> [UInt8]?
   /// Comes on the channel's thread, and must not wait.
   func welcome(_ guest: ChannelGuest)

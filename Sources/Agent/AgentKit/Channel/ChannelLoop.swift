@@ -172,7 +172,7 @@ final class ChannelLoop {
         // Strangers are told nothing; a member's few connections are proved one by one.
         // Guests get half of the places, so that they cannot keep members out.
         let isMember = peers.values.contains { $0.address == address }
-        guard isMember || link.guests?.areExpected == true,
+        guard isMember || link.guests.contains(where: { $0.expects(address) }),
           unproved.count < Self.maximumUnprovedCount / (isMember ? 1 : 2),
           unproved.count(where: { $0.address == address }) < Self.maximumUnprovedPerAddress
         else { continue }
@@ -198,7 +198,7 @@ final class ChannelLoop {
   /// The key of an identity that somebody shows; nil for everybody whom we do not await at that address.
   private func key(for bytes: UnsafeBufferPointer<UInt8>, on connection: ChannelConnection) -> [UInt8]? {
     // A handshake may offer several identities, and proves the last one that got a key.
-    let guestKey = link.guests?.key(for: Array(bytes))
+    let guestKey = link.guests.compactMap { $0.key(for: Array(bytes)) }.first
     connection.guestIdentity = guestKey == nil ? nil : Array(bytes)
     if let guestKey { return guestKey }
     guard let identity = ChannelKeys.Identity(bytes), identity.listener == settings.node,
@@ -282,7 +282,7 @@ final class ChannelLoop {
   private func handOver(_ guest: ChannelGuest) {
     connections[guest.connection.token] = nil
     poller.remove(guest.connection.raw)
-    link.guests?.welcome(guest)
+    link.guests.first { $0.key(for: guest.identity) != nil }?.welcome(guest)
   }
 
   private func updateInterest(_ connection: ChannelConnection) {

@@ -72,7 +72,7 @@ package final class ClusterLink: Sendable {
     var faults: [NodeName: String] = [:]
     var listenFault: String?
     var peers: [NodeName] = []
-    var guests: (any ChannelGuests)?
+    var guests: [any ChannelGuests] = []
   }
 
   private let shared = Mutex(Shared())
@@ -122,8 +122,8 @@ package final class ClusterLink: Sendable {
 
   package var connected: Set<NodeName> { shared.withLock { $0.connected } }
 
-  package func admit(_ guests: any ChannelGuests) { shared.withLock { $0.guests = guests } }
-  var guests: (any ChannelGuests)? { shared.withLock { $0.guests } }
+  package func admit(_ guests: any ChannelGuests) { shared.withLock { $0.guests.append(guests) } }
+  var guests: [any ChannelGuests] { shared.withLock { $0.guests } }
 
   package var peers: [NodeName] { shared.withLock { $0.peers } }
 

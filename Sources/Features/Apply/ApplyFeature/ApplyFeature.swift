@@ -24,7 +24,9 @@ package enum ApplyFeature: JoiningFeature {
       let driver = ApplyDriver(place)
       let orders = ApplyOrders(place, driver)
       let admission = MemberAdmission(orders)
-      return [joint, driver, admission, ApplyRoutes(orders: orders, admission: admission)]
+      let notices = RemovalNotices(place, driver)
+      try await notices.refuseStartIfRemoved()
+      return [joint, driver, admission, notices, ApplyRoutes(orders: orders, admission: admission)]
     }
   }
 

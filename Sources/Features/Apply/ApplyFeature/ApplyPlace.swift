@@ -11,10 +11,12 @@ struct ApplyPlace: ClusterReading, Sendable {
   let board: ConfigurationBoard
   let directory: ConfigurationDirectory
   let store: BundleStore
+  let former: FormerMembers
 
   init(path: String, cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, board) = (cluster, context.board)
     directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
+    former = FormerMembers(stateDirectory: context.stateDirectory)
     store = BundleStore(stateDirectory: context.stateDirectory)
   }
 

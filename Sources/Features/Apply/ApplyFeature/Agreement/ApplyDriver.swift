@@ -8,6 +8,7 @@ internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
+internal import Synchronization
 
 actor ApplyDriver: AgentPart, ClusterReading {
   enum Message: Codable {
@@ -25,7 +26,10 @@ actor ApplyDriver: AgentPart, ClusterReading {
 
   private(set) var node: ApplyNode
   /// Nil while `cluster.apply` is off.
-  private var keys: Result<ApplyKeys, Refusal>?
+  private var keys: Result<ApplyKeys, Refusal>? {
+    didSet { sharedNoticeKey.withLock { [key = try? keys?.get().noticeKey] in $0 = key } }
+  }
+  private let sharedNoticeKey = Mutex<[UInt8]?>(nil)
   private let place: ApplyPlace
   let worker: ApplyWorker
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
@@ -41,6 +45,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
   private let recordProblem: Refusal?
 
   nonisolated var cluster: Cluster { place.cluster }
+
+  /// For the channel's thread, which must not wait for the disk.
+  nonisolated var noticeKey: [UInt8]? { sharedNoticeKey.withLock { $0 } }
 
   init(_ place: ApplyPlace) {
     let (file, name) = (place.store.recordFile, place.plan.node)

@@ -222,7 +222,11 @@ actor ApplyWorker: ClusterReading {
 
   private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result
   {
-    guard version.members.contains(plan.node) else { return try await retire(version) }
+    guard version.members.contains(plan.node) else {
+      try await retire(version)
+      return .installed
+    }
+    try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
     let installed = place.store.installed
@@ -249,26 +253,21 @@ actor ApplyWorker: ClusterReading {
     return .installed
   }
 
-  /// The cluster has removed this member. It discards the keys, and stops. Without a file, its unit does not start again.
-  private func retire(_ version: Version) async throws -> ApplyJob.Result {
-    let directory = place.directory
+  // MARK: This member's removal
+
+  func retire(_ version: Version) async throws {
     controls.record("member_removed", subject: plan.node.text, cause: "by \(version.author); this agent stops")
-    try await Task.sleep(for: .milliseconds(500))
-    if let main = try directory.read(directory.mainName) {
-      try directory.write(main, to: "\(directory.mainName).removed-\(version.serial)", directoryModes: [:])
-    }
-    let keys = place.keyNames(of: place.board.configuration).compactMap(\.self)
-    for name in [directory.mainName, Bundle.privateKeyName, ApplyKeys.publicName] + keys {
-      try directory.write(nil, to: name, directoryModes: [:])
-    }
+    // The coordinator waits for this member's confirmation.
+    if !place.reachable.isEmpty { try await Task.sleep(for: .milliseconds(500)) }
+    _ = try discardMembership(version)
+    Retirement.stopAgent()
+  }
+
+  /// Returns the new path of the configuration file.
+  func discardMembership(_ version: Version) throws -> String {
+    let kept = try Retirement(place: place).discardFiles(version)
     flags.withLock { $0.hasRetired = true }
     try? place.store.clear()
-    // The unit would start an agent again that ends by itself.
-    let stopped =
-      Sandbox.isInForce
-      ? try? Program.run(
-        "/bin/systemctl", arguments: ["--no-block", "stop", "afloat"], limit: 4_096, timeout: .seconds(15)) : nil
-    if stopped?.ending != .exited(0) { Host.stopSelf() }
-    return .installed
+    return kept
   }
 }

@@ -37,6 +37,9 @@ struct ApplyKeys: Sendable {
 
   var publicFile: Bundle.File { Bundle.File(bytes: Array((ClusterKey.line(publicKey) + "\n").utf8), mode: 0o644) }
 
+  /// It outlasts rotations of the cluster's key, and witnesses have it too.
+  var noticeKey: [UInt8] { KeyDerivation.derive(.removalNotice, from: publicKey, byteCount: 32) }
+
   func verifies(_ version: Version) -> Bool {
     Hexadecimal.bytes(version.signature).map {
       SigningKey.verify($0, of: Array(version.signedText.utf8), publicKey: publicKey)

@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import Apply
 internal import Control
+internal import Intents
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
@@ -52,7 +53,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   // MARK: The channel's guests
 
   func start(_ agent: any RunningAgent) { peers.link.admit(self) }
-  var areExpected: Bool { open.withLock { $0.contains { Clock.monotonic < $0.until } } }
+  func expects(_ address: IPAddress) -> Bool { open.withLock { $0.contains { Clock.monotonic < $0.until } } }
   func key(for identity: [UInt8]) -> [UInt8]? { find(identity)?.invitation.key }
   func welcome(_ guest: ChannelGuest) { guests.continuation.yield(guest) }
 
@@ -71,7 +72,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown {
       for await guest in self.guests.stream {
-        let line = JoinLine(guest.connection)
+        let line = GuestLine(guest.connection)
         do { try await self.admit(line, guest.identity, agent) } catch {
           let refusal = error as? Refusal
           let lines = ["\(error)"] + (refusal?.body.lines ?? []).fittingFrame
@@ -84,18 +85,18 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     }
   }
 
-  private func next(_ line: JoinLine) async throws -> JoinFrame {
+  private func next(_ line: GuestLine) async throws -> GuestFrame {
     let deadline = Clock.monotonic + Self.responseTime
     while Clock.monotonic < deadline {
       if let frame = try line.poll() { return frame }
-      try await Task.sleep(for: .milliseconds(JoinLine.pollInterval.milliseconds))
+      try await GuestLine.pause()
     }
     throw Refusal(.unavailable, "the joining machine does not respond")
   }
 
   // MARK: A join
 
-  private func admit(_ line: JoinLine, _ identity: [UInt8], _ agent: any RunningAgent) async throws {
+  private func admit(_ line: GuestLine, _ identity: [UInt8], _ agent: any RunningAgent) async throws {
     guard case .hello(let name, let networks) = try await next(line), let one = find(identity) else {
       throw Refusal(.conflict, "the invitation has expired", advice: "afloat invite --member makes a new one")
     }
@@ -117,8 +118,11 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let unsent = named.secrets.union(named.certificates).filter {
       Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
     }
-    try line.send(.offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame))
-    guard case .ready = try await next(line) else { throw Refusal(.conflict, "the joining machine has given up") }
+    let endpoints = member.addresses.map { Endpoint(address: $0, port: plan.cluster.group.port) }
+    try line.send(
+      .offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame, endpoints: endpoints))
+    try await awaitReady(line, probing: endpoints)
+    try await endDrain(ofNewMember: name)
     update(one) { $0.usedBy = member }
     // The newcomer's elector must not start before the running members list it.
     let answer = try await orders.submit(draft, agent)
@@ -139,6 +143,23 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
       "member_joined", subject: name.text, cause: "at \(member.address), invited by \(one.by ?? "an operator")")
   }
 
+  private func awaitReady(_ line: GuestLine, probing endpoints: [Endpoint]) async throws {
+    var frame = try await next(line)
+    if case .listening = frame {
+      try line.send(.probed(hasConnected: try await ReachTest.probe(endpoints, from: ownAddresses)))
+      frame = try await next(line)
+    }
+    guard case .ready = frame else { throw Refusal(.conflict, "the joining machine has cancelled the join") }
+  }
+
+  /// The drain of a removal outlasts it by some seconds, and a new member of that name must not inherit it.
+  private func endDrain(ofNewMember name: NodeName) async throws {
+    guard intents.drain(of: name) != nil, !plan.cluster.members.contains(where: { $0.name == name }) else { return }
+    try await cluster.overrides.update { [author = plan.node] in try $0.setDrain(nil, of: name, author: author) }
+  }
+
+  private var ownAddresses: [IPAddress] { plan.cluster.members.first { $0.name == plan.node }?.addresses ?? [] }
+
   /// The machine's interface and address on each network of the heartbeats.
   private func paths(to source: IPAddress, _ networks: [String: [AddressPrefix]]) throws -> [(
     interface: String, address: IPAddress
@@ -146,8 +167,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let all = networks.filter { NodeName.isValid($0.key) }.sorted { $0.key < $1.key }.flatMap { name, prefixes in
       prefixes.map { (name, $0) }
     }
-    let own = plan.cluster.members.first { $0.name == plan.node }?.addresses ?? []
-    return try own.enumerated().map { index, address in
+    return try ownAddresses.enumerated().map { index, address in
       guard let (name, prefix) = all.first(where: { index == 0 ? $0.1.address == source : $0.1.contains(address) })
       else {
         throw Refusal(

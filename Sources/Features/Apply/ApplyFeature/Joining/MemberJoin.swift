@@ -38,12 +38,12 @@ struct MemberJoin {
     ApplyFeature.repair(file: order.configurationFile, stateDirectory: order.stateDirectory)
     if let cluster = try joinedCluster(invitation) { return cluster }
     Host.ignoreBrokenPipes()
-    let line = JoinLine(try connect(to: endpoint, invitation))
+    let line = try connect(to: endpoint, invitation)
     try line.send(.hello(name: order.name, networks: NetlinkConnection.ownNetworks()))
     var bytes: [UInt8] = []
     for _ in 0..<BundleStore.Piece.maximumCount + 2 {
       switch try next(line) {
-      case .offer(let binds, let files):
+      case .offer(let binds, let files, let endpoints):
         if let missing = files.first(where: { $0.hasPrefix("/") && !Files.exists($0) }) {
           throw StartFailure(
             "cannot join: the cluster's file names \(missing), which this machine lacks (copy it here first)")
@@ -51,6 +51,7 @@ struct MemberJoin {
         for bind in binds where bind.address.isUnspecified {
           do { try ListeningSocket.checkIsFree(bind) } catch { throw StartFailure("cannot join: \(error.explained)") }
         }
+        if let endpoints, !endpoints.isEmpty { try testReach(of: endpoints, line) }
         try line.send(.ready)
       case .piece(let piece): bytes += piece.bytes
       case .welcome(let version, let key):
@@ -58,7 +59,7 @@ struct MemberJoin {
         return try install(bytes, version, key)
       case .refused(let message, let isFinal):
         throw isFinal ? StartFailure("cannot join: \(message)") : JoinPostponed("cannot join: \(message)")
-      case .hello, .ready: break
+      case .hello, .listening, .probed, .ready, .standing: break
       }
     }
     throw StartFailure("cannot join: the member sends too much")
@@ -83,40 +84,50 @@ struct MemberJoin {
     return cluster.name
   }
 
-  private func connect(to endpoint: Endpoint, _ invitation: MemberInvitation) throws -> ChannelConnection {
+  private func connect(to endpoint: Endpoint, _ invitation: MemberInvitation) throws -> GuestLine {
     let unreachable = "is the member up, and does the firewall let TCP to port \(endpoint.port) through?"
-    let connection: ChannelConnection
+    let line: GuestLine
     do {
-      let socket = try PeerSocket.connect(from: endpoint.address.family == .v4 ? .anyV4 : .anyV6, to: endpoint)
-      connection = ChannelConnection(
-        token: 0, descriptor: socket, address: endpoint.address, peer: nil, isDialer: true, now: Clock.monotonic)
+      line = try GuestLine(
+        from: endpoint.address.family == .v4 ? .anyV4 : .anyV6, to: endpoint, try ChannelTLS(),
+        identity: invitation.identity, key: invitation.key)
     } catch { throw JoinPostponed("cannot join: \(error)") }
-    connection.session = try ChannelSession(
-      try ChannelTLS(), descriptor: connection.raw, identity: invitation.identity, key: invitation.key)
-    while Clock.monotonic < connection.startedAt + Self.connectTime {
+    while Clock.monotonic < line.connection.startedAt + Self.connectTime {
       do {
-        if connection.phase != .connecting || PeerSocket.isDecided(connection.raw), try connection.advanceHandshake() {
-          return connection
-        }
-      } catch  where connection.phase == .connecting {
+        if try line.isEstablished() { return line }
+      } catch  where line.connection.phase == .connecting {
         throw JoinPostponed("cannot join: \(error) (\(unreachable))")
       } catch {
         throw StartFailure(
           "cannot join: \(endpoint.address) does not know this invitation (it lasts ten minutes, and only on the member that made it)"
         )
       }
-      Terminal.pause(JoinLine.pollInterval)
+      Terminal.pause(GuestLine.pollInterval)
     }
     throw JoinPostponed("cannot join: \(endpoint) does not respond (\(unreachable))")
   }
 
-  private func next(_ line: JoinLine) throws -> JoinFrame {
+  private func testReach(of endpoints: [Endpoint], _ line: GuestLine) throws {
+    let test: ReachTest
+    do { test = try ReachTest(listeningOn: endpoints) } catch { throw JoinPostponed("cannot join: \(error.explained)") }
+    try line.send(.listening)
+    let response = try next(line)
+    if case .refused(let message, _) = response { throw JoinPostponed("cannot join: \(message)") }
+    guard case .probed(let hasConnected) = response, case let closed = test.closedPorts(hasConnected: hasConnected),
+      !closed.isEmpty
+    else { return }
+    throw JoinPostponed(
+      "cannot join: \(line.connection.address) cannot reach this machine at \(closed.joined(separator: " and ")) "
+        + "(open TCP and UDP port \(endpoints[0].port) in the firewall for all members, and run the join again)")
+  }
+
+  private func next(_ line: GuestLine) throws -> GuestFrame {
     let deadline = Clock.monotonic + Self.responseTime
     while Clock.monotonic < deadline {
       do { if let frame = try line.poll() { return frame } } catch {
         throw JoinPostponed("the join was interrupted: \(error) (run it again)")
       }
-      Terminal.pause(JoinLine.pollInterval)
+      Terminal.pause(GuestLine.pollInterval)
     }
     throw JoinPostponed("the member does not respond any more (run the join again)")
   }

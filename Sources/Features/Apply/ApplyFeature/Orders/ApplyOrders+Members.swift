@@ -133,8 +133,8 @@ extension ApplyOrders {
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
-        "\(member.name) was unreachable, so it keeps its file and keys, and may take the VIPs if it starts again "
-          + "(wipe it before it returns to the network, and run afloat key rotate)")
+        "\(member.name) is unreachable, so it keeps the cluster's keys until it reaches a member again "
+          + "(if the machine is out of your control, replace the keys)")
     }
     return answer
   }

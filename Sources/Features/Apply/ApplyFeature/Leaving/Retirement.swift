@@ -1,0 +1,43 @@
+// The end of a removed member: it discards the cluster's secrets, and stops. Without a file, its unit does not start again.
+
+internal import AgentKit
+internal import Apply
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct Retirement {
+  let place: ApplyPlace
+
+  /// Returns the new path of the configuration file.
+  func discardFiles(_ version: Version) throws -> String {
+    let directory = place.directory
+    let kept = "\(directory.mainName).removed-\(version.serial)"
+    if let main = try directory.read(directory.mainName) { try directory.write(main, to: kept, directoryModes: [:]) }
+    let keys = place.keyNames(of: place.board.configuration).compactMap(\.self).filter { directory.path(of: $0) != nil }
+    for name in [directory.mainName, Bundle.privateKeyName, ApplyKeys.publicName] + keys + distributedSecrets {
+      try directory.write(nil, to: name, directoryModes: [:])
+    }
+    return "\(directory.root)/\(kept)"
+  }
+
+  /// Tokens and TLS keys as `apply` has sent them. A file that was changed here may be the only copy, so it stays.
+  private var distributedSecrets: [String] {
+    guard let bundle = place.store.installed else { return [] }
+    let named = place.board.configuration.namedFiles(in: bundle.main.bytes, file: place.directory.file)
+    let secrets = named.secrets.compactMap(place.directory.name)
+    return bundle.files.filter { name, file in
+      (secrets.contains(name) || file.holds("PRIVATE KEY-----"))
+        && (try? place.directory.read(name))?.bytes == file.bytes
+    }.keys.sorted()
+  }
+
+  /// The unit would restart an agent that exits by itself.
+  static func stopAgent() {
+    let stopped =
+      Sandbox.isInForce
+      ? try? Program.run(
+        "/bin/systemctl", arguments: ["--no-block", "stop", "afloat"], limit: 4_096, timeout: .seconds(15)) : nil
+    if stopped?.ending != .exited(0) { Host.stopSelf() }
+  }
+}
