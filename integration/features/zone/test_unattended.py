@@ -94,3 +94,16 @@ def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     zone.wait_for_state(servers[0].name, None)
     assert set(zone.rows()) == {server.name for server in servers[1:]}
     zone.reload()
+
+
+def test_one_of_two_servers_is_forgotten_unless_it_is_drained(zone):
+    first, second = zone.add(2)
+    zone.reload(cluster={"forget_after": "5s"})
+    succeeded(first.afloat("drain"))
+    first.kill()
+    time.sleep(10)
+    assert len(zone.rows()) == 2
+    succeeded(zone["n1"].afloat("undrain", first.name))
+    zone.wait_for_state(first.name, None)
+    assert set(zone.rows()) == {second.name}
+    zone.reload()

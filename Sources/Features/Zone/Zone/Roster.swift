@@ -50,8 +50,13 @@ package struct Roster: Sendable {
   /// The time starts anew after that, since servers return one by one.
   package func expired(after span: TimeSpan, now: Instant) -> [Serial] {
     let silent = servers.filter(\.value.isSilent)
-    return 2 * silent.count >= servers.count
+    return isOutage(unreachable: silent.count)
       ? [] : silent.filter { now - max($0.value.since, outageAt) >= span }.keys.sorted()
+  }
+
+  /// One unreachable server beside a reachable one is no outage.
+  private func isOutage(unreachable count: Int) -> Bool {
+    2 * count >= servers.count && (count, servers.count) != (1, 2)
   }
 
   mutating func add(_ serial: Serial, now: Instant) {
@@ -105,7 +110,7 @@ package struct Roster: Sendable {
     }
     for serial in fallen { servers[serial]?.state = .silent }
     mostAreSilent = 2 * (silentCount + fallen.count) > servers.count - out.count
-    if 2 * (silentCount + fallen.count + out.count) >= servers.count { outageAt = now }
+    if isOutage(unreachable: silentCount + fallen.count + out.count) { outageAt = now }
     if mostAreSilent { doubtUntil = now + Self.recovery }
     if now >= doubtUntil {
       for serial in overdue { servers[serial]?.state = .out }

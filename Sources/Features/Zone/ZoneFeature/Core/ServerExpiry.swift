@@ -3,6 +3,7 @@
 internal import APIModel
 internal import AgentKit
 internal import Control
+internal import Intents
 internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
@@ -56,7 +57,9 @@ final class ServerExpiry: AgentPart, ClusterReading {
           await peers.request(Command.tellExpired, of: peer, timeout: .seconds(2))?.decoded(as: [Serial].self) ?? [])
       }
       let register = orders.core.zone.register
-      var order = APIZoneOrder(names: serials.filter(register.counts).compactMap { register.records[$0]?.name.text })
+      // A drained server is in maintenance, and could not return without its record.
+      let records = serials.filter(register.counts).compactMap { register.records[$0] }.filter { $0.drain.value == nil }
+      var order = APIZoneOrder(names: records.map(\.name.text))
       order.by = "cluster.forget_after"
       if !order.names.isEmpty { _ = try? await orders.forget(order) }
     }
