@@ -290,7 +290,7 @@ let targets: [[Target]] = [
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
-      tests("ApplyFeatureTests", ["APIModel", "AgentKit", "ApplyFeature", "Control", "Primitives"]),
+      tests("ApplyFeatureTests", ["APIModel", "AgentKit", "Apply", "ApplyFeature", "Control", "Primitives"]),
     ]),
   layer(
     "CLI",

@@ -71,7 +71,7 @@ package struct ConfigurationEditor: Sendable {
     let isInFlow = text.dropFirst(offset(value.position)).first == "{"
     return value.pairs.reduce(into: [:]) { all, pair in
       let (key, indent) = (offset(pair.keyPosition), pair.keyPosition.column - 1)
-      guard let colon = text[key...].firstIndex(of: ":") else { return }
+      guard key >= indent, let colon = text[key...].firstIndex(of: ":") else { return }
       let end = end(ofValueAt: colon + 1, indent: isInFlow ? nil : indent)
       all[pair.key] = Entry(key: key, value: colon + 1..<end, indent: indent, isInFlow: isInFlow)
     }

@@ -25,6 +25,33 @@ import Testing
     try parse(text(editor)).cluster?.members.map(\.name.text)
   }
 
+  /// The caller compares the members, so the editor may give up on an odd text. It must not damage the rest.
+  @Test(arguments: layouts) func `changes nothing but the members in a mutated text`(_ layout: String) {
+    let pieces = [
+      " ", "\n", "\r", "\t", "#", " # é", "\"", "'", "{", "}", "[", ",", ":", "- ", "? ", "&a ", "|", "\u{85}",
+      "\u{2028}",
+    ]
+    var (random, editedCount) = (SeededRandom(seed: 1), 0)
+    for _ in 0..<300 {
+      var scalars = Array(layout.unicodeScalars)
+      for _ in 0...random.below(2) {
+        let place = Int(random.below(UInt64(scalars.count)))
+        scalars.replaceSubrange(
+          place..<place + Int(random.below(2)), with: pieces.randomElement(using: &random)!.unicodeScalars)
+      }
+      let mutated = String(String.UnicodeScalarView(scalars))
+      var editor = ConfigurationEditor(Array(mutated.utf8))
+      editor.append("n3", "192.0.2.13", to: ["cluster", "members"])
+      editor.remove("n1", from: ["cluster", "members"])
+      guard let before = try? parse(mutated), let after = try? parse(text(editor)),
+        after.cluster?.members.map(\.name.text) == ["n2", "n3"]
+      else { continue }
+      editedCount += 1
+      #expect(ChangeScope(from: before, to: after, keysDiffer: false).other == [], "\(mutated.debugDescription)")
+    }
+    #expect(editedCount > 0)
+  }
+
   @Test(arguments: layouts) func `gets and loses members and keys in every layout`(_ layout: String) throws {
     var editor = ConfigurationEditor(Array(layout.utf8))
     editor.append("n3", "{address: 192.0.2.13, role: witness}", to: ["cluster", "members"])
