@@ -54,6 +54,7 @@ extension Condition {
     case heartbeatPathLost = "heartbeat_path_lost"
     // Links
     case linkBroken = "link_broken"
+    case channelBroken = "channel_broken"
     // The file
     case configurationFallback = "configuration_fallback"
     case startWouldFail = "start_would_fail"
@@ -101,6 +102,7 @@ extension Condition {
     case zoneWarning = "zone_warning"
     case sitesWarning = "sites_warning"
     case certificateWarning = "certificate_warning"
+    case certificateNameLost = "certificate_name_lost"
     case acmeFailing = "acme_failing"
     case alertsFailing = "alerts_failing"
     case adoptionWarning = "adoption_warning"

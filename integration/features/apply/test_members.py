@@ -118,3 +118,13 @@ def test_a_machine_behind_a_firewall_joins_only_once_its_port_is_open(members, p
     assert cluster.have(cluster.text) and not cluster.file("n2").exists()
     host.run("nft", "delete table inet wall")
     succeeded(cluster.join("n2", invitation))
+
+
+def test_status_is_not_ok_while_a_firewall_separates_the_agents(members):
+    cluster = members(count=2)
+    host = cluster["n2"].host
+    host.run("nft", "table inet wall { chain input { type filter hook input priority 0; tcp dport 7076 reject with tcp reset; }; }")
+    wait_until(lambda: all("channel_broken" in cluster.codes(name) for name in ("n1", "n2")), 40, "the condition", every=0.5)
+    assert cluster["n2"].afloat("status").stdout.startswith("DEGRADED")
+    host.run("nft", "delete table inet wall")
+    cluster.wait_until_calm()

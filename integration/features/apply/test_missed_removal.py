@@ -24,9 +24,9 @@ def test_it_does_not_start_even_after_a_rotation_and_restarts_of_the_others(memb
         cluster[name].stop()
         cluster[name].start()
     cluster.wait_until_calm()
-    cluster["n3"].start(wait=False)
+    cluster["n3"].start()
     assert cluster["n3"].process.wait(20) == 2
-    assert "n3 was removed from the cluster" in cluster["n3"].log()
+    assert "n3 was removed from the cluster" in cluster["n3"].process.log()
     assert not any(cluster.file("n3", name).exists() for name in ("afloat.yaml", "cluster.key", "apply.key", "api.token"))
     succeeded(cluster.join("n3", cluster.invite()))
     cluster["n3"].start()

@@ -11,6 +11,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private let isFallback: @Sendable () -> Bool
   private var disputeBook = DisputeBook()
   private var networkBook = NetworkBook()
+  private var channelWatch = ChannelWatch()
   private var servingJudge = ServingJudge()
   private var toldObstacles: [String: ServingObstacle] = [:]
   /// The VIPs that this node has not served all along since its ports were found closed.
@@ -30,6 +31,9 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     noteDisputes(step.now)
     noteNetwork(step.now)
     let view = controls.view
+    let connected = peers.connected.union([plan.node])
+    let living = (view.elector?.members ?? []).filter { ![.dead, .starting].contains($0.state) }.map(\.name)
+    channelWatch.note(disconnected: living.filter { !connected.contains($0) }, now: step.now)
     var sights = NetworkSights(
       view.elector, pools: view.balancer?.pools ?? [], usesMulticast: plan.cluster.transport == .multicast)
     sights.add(listenerProbes)
@@ -48,6 +52,7 @@ actor NetworkMonitor: AgentPart, ClusterReading {
 
   func contribute(to sources: inout APISources) {
     sources.disputes = disputeBook.disputes
+    sources.conditions += channelWatch.conditions(port: plan.cluster.group.port, now: Clock.monotonic)
     sources.network = networkBook.faults
     sources.addressDifferences = addressDifferences()
   }

@@ -42,6 +42,7 @@ final class CertificateKeeper: AgentPart {
   /// Locked for as long as files are read, so only `queue` takes it.
   private let work: Mutex<Work>
   private let shown = Mutex(CertificateView())
+  private let lostNames = Mutex(LostNames())
   private let renewals = Mutex<[String: Renewal]>([:])
   private let context: FeatureContext
 
@@ -72,6 +73,7 @@ final class CertificateKeeper: AgentPart {
     (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
     sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }
     sources.warn(.certificateWarning, .certificates, view.warnings)
+    sources.warn(.certificateNameLost, .certificates, lostNames.withLock { $0.messages(now: Clock.monotonic) })
   }
 
   func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.certificates(sources.certificates) }
@@ -234,6 +236,8 @@ final class CertificateKeeper: AgentPart {
     }
     let view = CertificateView(survey)
     shown.withLock { $0 = view }
+    let served = view.rows.filter { $0.use == .listener }.map { ($0.file, $0.names) }
+    lostNames.withLock { $0.note(Dictionary(served, uniquingKeysWith: { $1 }), now: Clock.monotonic) }
   }
 
   private func record(_ kind: String, _ events: [(subject: String, cause: String)], _ level: Logger.Level) {

@@ -86,6 +86,9 @@ struct TrialWatch: Sendable {
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
     problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }
       .compactMap(\.fault)
+    problems += new.filter { $0.code == .certificateNameLost }.map {
+      $0.message + " (if you intend that, apply with --watch 0)"
+    }
     let figures = try? await place.controls.figures()
     problems += [problem, errors.jump(to: ErrorRate.Count(figures))].compactMap(\.self)
     let arrivals = clients.judge(figures, now: now)
