@@ -20,7 +20,7 @@ extension APIAdoption {
       guard vip.keepalived.isEmpty, isComplete, waiting.isEmpty else { return nil }
       return Condition(
         .critical, .keepalivedVIPUnheld, .vip(vip.name),
-        "VIP \(vip.name) has no holder: keepalived does not hold it, and Afloat only watches",
+        "VIP \(vip.name) has no holder: keepalived does not hold it, and Afloat has not adopted it yet",
         remedy: "afloat adopt keepalived")
     }
   }

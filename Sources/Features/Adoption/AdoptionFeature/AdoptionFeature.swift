@@ -47,7 +47,7 @@ extension Refusal {
   static var noAdoption: Refusal {
     Refusal(
       .conflict,
-      "this agent does not watch keepalived (on every member, add `adopt: keepalived` to the cluster section, and restart the agent)"
+      "this agent is not configured to adopt keepalived (on every member, add `adopt: keepalived` to the cluster section, and restart the agent)"
     )
   }
 }

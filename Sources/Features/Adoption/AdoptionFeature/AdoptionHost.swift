@@ -184,7 +184,7 @@ struct AdoptionHost {
     }
     if daemons.isEmpty, let name = held.keys.min() {
       report.losses.append(
-        "it has VIP \(name), but no keepalived process was found there (find the program that has set the address)")
+        "the node has VIP \(name), but no keepalived process was found (find the program that added the address)")
     }
     let links = try NetlinkConnection().links()
     for vip in vips {

@@ -25,7 +25,7 @@ actor AdoptionKeeper: AgentPart {
   private static let connectionsPatience = TimeSpan.seconds(10)
   /// A proxy that merely restarts keeps its ports.
   private static let portsFreeFor = TimeSpan.seconds(1)
-  private static let notBegun = "it has not begun this step"
+  private static let notBegun = "its agent has not started the current step"
 
   private let node: NodeName
   private let board: ConfigurationBoard
@@ -163,7 +163,7 @@ actor AdoptionKeeper: AgentPart {
       for vip in vips where vip.role == .holder {
         guard let home = order.homes[vip.name], home != node else { continue }
         _ = try await controls.move(APIMoveRequest(vip: vip.name, to: home.text))
-        return "VIP \(vip.name) moves to \(home)"
+        return "VIP \(vip.name) is moving to \(home)"
       }
       if own.waiting != nil, let kept = view.keptVIPs.min(), Clock.monotonic < waitingSince + Self.connectionsPatience {
         return "connections through VIP \(kept) are finishing"
@@ -195,7 +195,7 @@ actor AdoptionKeeper: AgentPart {
       return nil
     } catch {
       portsFreeSince = nil
-      return "\(error) (drain the node and stop the proxy that has the port)"
+      return "\(error) (drain the node and stop the proxy that is using the port)"
     }
   }
 

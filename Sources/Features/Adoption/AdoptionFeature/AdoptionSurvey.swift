@@ -53,16 +53,17 @@ package struct AdoptionSurvey: Sendable {
     shown.failures = order.failure.map { [$0] } ?? []
     for name in members {
       guard let report = reports[name] else {
-        shown.nodes.append(.init(name: name.text, keepalived: .unknown, notes: ["its agent does not report"]))
+        shown.nodes.append(.init(name: name.text, keepalived: .unknown, notes: ["its agent is not reporting"]))
         if !order.phase.isRest {
-          shown.waiting.append("\(name): its agent does not report (start it; --force continues if the machine is off)")
+          shown.waiting.append(
+            "\(name): its agent is not reporting (start it; --force continues if the machine is off)")
         }
         continue
       }
       var notes = report.unfit.map { "VIP \($0.key) has an unmet requirement: \($0.value)" }.sorted()
       if let cause = report.listenersWait { notes.append("the listeners are not open: \(cause)") }
       shown.nodes.append(.init(name: name.text, keepalived: report.keepalivedRuns ? .running : .stopped, notes: notes))
-      if let work = report.order == order ? report.waiting : "it has not begun this step" {
+      if let work = report.order == order ? report.waiting : "its agent has not started the current step" {
         shown.waiting.append("\(name): \(work)")
       }
       if let failure = report.failure { shown.failures.append("\(name): \(failure)") }
@@ -96,14 +97,15 @@ package struct AdoptionSurvey: Sendable {
     for vip in vips {
       guard let home = chosen ?? order.homes[vip.name], members.contains(home) else {
         found.doubts.append(
-          "keepalived held VIP \(vip.name) on no member, so it may stay without a holder (--to NODE names one)")
+          "no member held VIP \(vip.name) before the adoption, so the undo may leave it without a holder (choose one with --to NODE)"
+        )
         continue
       }
       found.homes[vip.name] = home
       if reports[home]?.canStartKeepalived == false {
         found.obstacles.append(
-          "\(home) did not stop a keepalived during the adoption, so it cannot start one for VIP \(vip.name) "
-            + "(--to NODE names another)"
+          "\(home) has no record of how keepalived was started, so the undo cannot restart it for VIP \(vip.name) "
+            + "(choose another node with --to NODE)"
         )
       }
     }
@@ -114,10 +116,10 @@ package struct AdoptionSurvey: Sendable {
   private func completed(_ preflight: Preflight) -> Preflight {
     var found = preflight
     found.obstacles += absent.map {
-      "\($0) does not report (start its agent, with this version and cluster.adopt; or remove it from the members)"
+      "\($0) is not reporting (start its agent, with this version and cluster.adopt; or remove it from the members)"
     }
     found.obstacles += unheard.filter { reports[$0] != nil }.map {
-      "heartbeats do not pass to and from \($0) (see afloat doctor)"
+      "heartbeats cannot be exchanged with \($0) (see afloat doctor)"
     }
     if Set(reports.values.map(\.vipsDigest)).count > 1 {
       found.obstacles.append(

@@ -32,10 +32,10 @@ package enum KeepalivedDuties {
         found.insert("keepalived's \(first) would be lost when keepalived stops (set that up by other means)")
       }
       if first == "notify_stop" {
-        found.insert("keepalived would run its notify_stop (make sure that this stops no service)")
+        found.insert("stopping keepalived runs its notify_stop script (check that it does not stop a service)")
       }
       if first == "notify" {
-        found.insert("keepalived would run its notify with STOP (make sure that this stops no service)")
+        found.insert("stopping keepalived runs its notify script with STOP (check that it does not stop a service)")
       }
       if first.hasPrefix("virtual_ipaddress") {
         isInAddresses = true
@@ -44,7 +44,7 @@ package enum KeepalivedDuties {
       if isInAddresses, let word = words.first, let address = IPAddress(word.prefix { $0 != "/" }),
         !adopted.contains(address)
       {
-        found.insert("keepalived's address \(address) is in no VIP (add it to vips)")
+        found.insert("keepalived's address \(address) is not part of any VIP (add it to vips)")
       }
       if line.contains("}") { isInAddresses = false }
     }

@@ -52,7 +52,7 @@ final class PlanShaper: AgentPart {
       return whole
     }
     guard order.phase.isRest else {
-      throw Refusal(.conflict, "the VIPs are passing between keepalived and Afloat (see afloat status)")
+      throw Refusal(.conflict, "a VIP handover between keepalived and Afloat is in progress (see afloat status)")
     }
     guard adopts || order.phase == .adopted else {
       throw Refusal(

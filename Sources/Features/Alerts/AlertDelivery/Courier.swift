@@ -19,7 +19,7 @@ package struct Courier: Sendable {
     package var fault: String? {
       switch self {
       case .delivered: nil
-      case .withdrawn: "withdrawn, since this node reaches a majority again"
+      case .withdrawn: "withdrawn, because this node has regained quorum"
       case .failed(let cause): cause
       }
     }
@@ -113,7 +113,9 @@ package struct Courier: Sendable {
       wholeInput: try MessageCoding.encode(job))
     let (ending, words) = try wait(
       for: ChildRun(child), receiver.timeout + .seconds(Int64(job.pauseSeconds) + 2), mayWithdraw: true)
-    guard ending == .exited(0) else { throw Fault(description: words ?? "the transfer ended with \(ending.words)") }
+    guard ending == .exited(0) else {
+      throw Fault(description: words ?? "the delivery process ended with \(ending.words)")
+    }
   }
 
   private func run(_ path: String, _ arguments: [String], _ variables: [String], input: String, _ timeout: TimeSpan)
@@ -153,6 +155,6 @@ package struct Courier: Sendable {
     // A child that hangs on a dead disk must not keep the other nodes from trying.
     child.kill(within: .seconds(5))
     if outcome == .left { throw Withdrawal() }
-    throw Fault(description: "no result within \(timeout.milliseconds / 1_000) s")
+    throw Fault(description: "delivery timed out after \(timeout.milliseconds / 1_000) s")
   }
 }

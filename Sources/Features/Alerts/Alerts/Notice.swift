@@ -95,7 +95,7 @@ package struct Notice: Equatable, Sendable {
     lines += rest.sorted { $0.key < $1.key }.map { "and \($1.count) more: \($0)" }
     if isFromMinority {
       lines.append(
-        "\(sender) reaches only \(reach.count) of \(reach.of) members. "
+        "\(sender) can reach only \(reach.count) of \(reach.of) members. "
           + "If it is partitioned, the other members send their own alerts too."
       )
     }

@@ -113,7 +113,9 @@ final class AlertKeeper: AgentPart {
     guard !chosen.isEmpty else {
       throw Refusal(.notFound, "there is no such receiver (receivers are \(all.map(\.name).joined(separator: ", ")))")
     }
-    guard !isTesting.exchange(true, ordering: .relaxed) else { throw Refusal(.conflict, "another test is under way") }
+    guard !isTesting.exchange(true, ordering: .relaxed) else {
+      throw Refusal(.conflict, "another alert test is in progress")
+    }
     defer { isTesting.store(false, ordering: .relaxed) }
     let notice = Notice.test(by: request.by, unixNanoseconds: Clock.unixNanoseconds)
     let attempts = chosen.map { receiver in
@@ -257,7 +259,7 @@ final class AlertKeeper: AgentPart {
   private func count(_ notice: Notice, _ receiver: Receiver, _ result: Courier.Result) {
     let fault = result.fault
     if result == .withdrawn {
-      return events.record("alert_withdrawn", subject: receiver.name, cause: "this node reaches a majority again")
+      return events.record("alert_withdrawn", subject: receiver.name, cause: "this node has regained quorum")
     }
     let tally = state.withLock { $0?.tallies[receiver.id] } ?? (sent: 0, failed: 0, fault: nil)
     let failed = fault == nil ? 0 : 1

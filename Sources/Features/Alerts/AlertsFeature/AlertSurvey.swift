@@ -127,7 +127,8 @@ package struct AlertSurvey {
       let seen = sources.view.elector?.members.first { $0.name.text == member.name }
       let hasOtherKey = seen?.refused?.reason == .otherKey
       let cause =
-        hasOtherKey ? "it signs with a different key than \(status.node)" : "no heartbeats come from \(member.address)"
+        hasOtherKey
+        ? "it signs with a different key than \(status.node)" : "no heartbeats are arriving from \(member.address)"
       // A state of its own tells of the key even if the member's absence has been told already.
       return Fact(
         .memberGone, member.name, state: hasOtherKey ? "key" : "bad",

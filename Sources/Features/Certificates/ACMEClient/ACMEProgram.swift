@@ -34,7 +34,7 @@ package enum ACMEProgram {
         guard poller.wait(timeout: .seconds(1)) > 0, let packet = try socket.receive() else { continue }
         return try MessageCoding.decode(ACMEJob.Result.self, from: packet.bytes)
       }
-      return .failed(OrderFailure("the ACME client had no result after \(longestSeconds) s"))
+      return .failed(OrderFailure("the ACME client timed out after \(longestSeconds) s"))
     } catch {
       return .failed(OrderFailure("the ACME client failed: \(error) (see the agent's log)", isCounted: isStarted))
     }

@@ -21,7 +21,8 @@ struct Problem: Decodable {
       case "caa": " (allow this authority in the name's CAA record)"
       case "invalidContact", "unsupportedContact": " (correct acme.contact)"
       case "rejectedIdentifier": " (remove the name from acme.names)"
-      case "externalAccountRequired": " (Afloat has no external account binding; use another authority, or files)"
+      case "externalAccountRequired":
+        " (Afloat does not support external account binding; use another CA, or certificate files)"
       default: ""
       }
     // Authorities end a long text with the link to its explanation.
@@ -93,7 +94,7 @@ struct Directory {
     let answer = try request(urls.newNonce)
     try answer.require("a nonce")
     guard let nonce = answer.fields["replay-nonce"] else {
-      throw OrderFailure("the authority gives no nonce (check acme.directory)")
+      throw OrderFailure("the ACME server returned no nonce (check acme.directory)")
     }
     return nonce
   }
@@ -104,7 +105,7 @@ struct Directory {
     let info: RenewalInfo = try answer.value("the renewal window")
     guard let start = Self.time(info.suggestedWindow.start), let end = Self.time(info.suggestedWindow.end), start < end
     else {
-      throw OrderFailure("the authority names an invalid renewal window")
+      throw OrderFailure("the ACME server returned an invalid renewal window")
     }
     return .window(start...end, retryAfter: answer.retryAfter)
   }

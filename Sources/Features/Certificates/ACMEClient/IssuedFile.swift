@@ -41,11 +41,13 @@ package struct IssuedFile: Sendable {
     guard let leaf, let key, let der = written({ i2d_X509_bio($0, leaf) }) else {
       throw OrderFailure("the certificate or its key cannot be read")
     }
-    guard X509_check_private_key(leaf, key) == 1 else { throw OrderFailure("the certificate is for another key") }
+    guard X509_check_private_key(leaf, key) == 1 else {
+      throw OrderFailure("the certificate does not match the private key")
+    }
     guard X509_check_host(leaf, name, 0, 0, nil) == 1 else { throw OrderFailure("the certificate is not for \(name)") }
     guard let start = Self.time(X509_get0_notBefore(leaf)), let end = Self.time(X509_get0_notAfter(leaf)), start < end
     else {
-      throw OrderFailure("the certificate has impossible dates")
+      throw OrderFailure("the certificate has an invalid validity period")
     }
     let directory =
       text.hasPrefix(Self.directoryLabel) ? text.dropFirst(Self.directoryLabel.count).prefix { $0 != "\n" } : ""

@@ -35,13 +35,14 @@ struct NameProbe {
       let text = answer.text.filter { !$0.isWhitespace }
       guard answer.status == 200, text.hasPrefix("\(token).") else {
         throw failure(
-          address, "port 80 answers with status \(answer.status) and without the challenge",
+          address, "port 80 answers with status \(answer.status) instead of the ACME challenge response",
           remedy: "apply this configuration on the node that holds the address")
       }
       let thumbprint = String(text.dropFirst(token.count + 1))
       guard thumbprints.contains(thumbprint), found ?? thumbprint == thumbprint else {
         throw failure(
-          address, "port 80 answers for another ACME account", remedy: "give all nodes the same first cluster key")
+          address, "port 80 answers for another ACME account",
+          remedy: "list the same key first in cluster.key on all nodes")
       }
       found = thumbprint
     }

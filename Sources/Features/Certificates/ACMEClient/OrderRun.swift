@@ -104,10 +104,11 @@ final class OrderRun {
       if wanted.contains(status) { return resource }
       guard ["pending", "ready", "processing"].contains(status) else {
         let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
-        throw OrderFailure("the authority reports \(subject) as \(status): \(problem?.words ?? "it gives no cause")")
+        throw OrderFailure("the authority reports \(subject) as \(status): \(problem?.words ?? "no reason given")")
       }
       guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
-        throw OrderFailure("the authority has left \(subject) \(status) for too long", retryAfter: answer.retryAfter)
+        throw OrderFailure(
+          "timed out waiting for the ACME server: \(subject) is still \(status)", retryAfter: answer.retryAfter)
       }
     }
   }

@@ -166,7 +166,7 @@ package struct CertificateStock: Sendable {
       let folders = path.indices.filter { path[$0] == "/" }.map { String(path[..<$0]) }
       if entry.good != nil, let folder = folders.first(where: { gaps[$0] != nil }) {
         shelf.gaps[folder] = gaps[folder]?.fault
-        shelf.gaps[folder]?.cause += "; its earlier content stays in use"
+        shelf.gaps[folder]?.cause += "; the previously loaded version stays in use"
         continue
       }
       shelf.entries[path]?.wasMissed = true

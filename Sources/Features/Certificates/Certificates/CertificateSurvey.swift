@@ -197,7 +197,7 @@ package struct CertificateSurvey: Sendable {
     row.acmeName = use.orderedName
     row.names = item.good?.facts.names ?? use.orderedName.map { [$0] } ?? []
     if var fault = item.fault {
-      if item.good != nil { fault.cause += "; its earlier content stays in use" }
+      if item.good != nil { fault.cause += "; the previously loaded version stays in use" }
       findings.append(
         CertificateFinding(item.good == nil && use.purpose != .listener ? .lacking : .refused, use, fault))
       row.fault = fault.description

@@ -23,7 +23,7 @@ extension Credential {
 
   func missingIntermediate(_ path: String) -> CertificateFault {
     .init(
-      "\(path) is missing an intermediate: its issuer \"\(facts.issuer)\" is neither in the file nor a root known here",
+      "\(path) is missing an intermediate: its issuer \"\(facts.issuer)\" is neither in the file nor a trusted root",
       "append the issuer's certificate, as fullchain.pem does")
   }
 

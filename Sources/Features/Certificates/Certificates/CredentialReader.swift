@@ -83,7 +83,7 @@ final class CredentialReader {
   func authorities(_ path: String) throws(CertificateFault) -> Credential {
     let all = try certificates(in: PEMFile(path: path, limit: Self.maximumTrustByteCount), path: path)
     guard var facts = all.map(\.facts).max(by: { $0.notAfter < $1.notAfter }) else {
-      throw .init("\(path) holds no certificate", "it needs the certificates of the authorities")
+      throw .init("\(path) holds no certificate", "it must contain the CA certificates")
     }
     facts.notBefore = all.reduce(facts.notBefore) { min($0, $1.facts.notBefore) }
     return Credential(

@@ -28,7 +28,9 @@ struct UnservedFile: Equatable, Sendable {
         (content, fault) = (.certificate(facts), .init("\(path) is not served: \(cause)", remedy))
       } else if file.blocks.contains(where: { $0.label == "TRUSTED CERTIFICATE" }) {
         let remedy = "convert it: openssl x509 -in \(path) -out NEW.crt"
-        (content, fault) = (.unknown, .init("\(path) is not served: it has OpenSSL's trust settings", remedy))
+        (content, fault) = (
+          .unknown, .init("\(path) is not served: it is in OpenSSL's TRUSTED CERTIFICATE format", remedy)
+        )
       } else if !file.keys.isEmpty && file.certificates.isEmpty {
         let remedy = "put its certificate into \(CertificateSource.stem(path)).crt, or remove it"
         (content, fault) = (.key, .init("\(path) holds a key that no certificate uses", remedy))
@@ -48,7 +50,7 @@ struct UnservedFile: Equatable, Sendable {
     switch source.exclusion {
     case .ending: ("its name does not end in .pem, .crt or .cer", "rename it, " + listing)
     case .hidden: ("its name begins with a dot", "rename it, " + listing)
-    case .tooDeep: ("it lies below more than \(CertificateSource.maximumDepth) levels of directories", listing)
+    case .tooDeep: ("it is nested more than \(CertificateSource.maximumDepth) directories deep", listing)
     case .besideCertbot: ("in certbot's directory, only the subdirectory live is read", listing)
     case .besideFullChain: ("the full chain beside it is served instead", "move it to a directory of its own")
     case nil where hasKey: ("it looks like a CA certificate, by its name or its key usage", "rename or reissue it")

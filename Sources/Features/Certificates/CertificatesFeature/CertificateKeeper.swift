@@ -62,7 +62,7 @@ final class CertificateKeeper: AgentPart {
     table.get(Endpoints.certificates) { _ in self.rows }
     table.get(Endpoints.authority) { _ in
       guard let pem = await self.perform({ $0.automatic.authority?.certificate }) else {
-        throw Refusal(.notFound, "this node has no authority of its own (set api.tls: auto)")
+        throw Refusal(.notFound, "this node has no built-in CA for its API (set api.tls: auto)")
       }
       return APIAuthorityCertificate(pem: pem)
     }
@@ -182,7 +182,7 @@ final class CertificateKeeper: AgentPart {
     if news.hasChanges || !work.plan.survey.holds(at: now) || work.sentEpoch != now / TicketKeys.epochSeconds {
       work.plan.survey = CertificateSurvey(work.plan.stock, now: now)
       send(&work)
-      record("certificate_loaded", news.loaded.map { ($0, "its content is in use") }, .info)
+      record("certificate_loaded", news.loaded.map { ($0, "the file was loaded and is in use") }, .info)
       record("certificate_removed", news.removed.map { ($0, "the file is gone") }, .info)
       show(&work)
     }

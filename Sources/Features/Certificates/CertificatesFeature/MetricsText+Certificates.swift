@@ -19,7 +19,7 @@ extension MetricsText {
       ($0.notAfter?.unixNanoseconds ?? 0) / 1_000_000_000
     }
     one(
-      "certificate_files_refused", .gauge, "Files whose present content is not used.", [],
+      "certificate_files_refused", .gauge, "Certificate files whose current content was rejected.", [],
       "\(rows.count { $0.fault != nil })")
   }
 }

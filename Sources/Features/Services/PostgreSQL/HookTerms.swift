@@ -71,7 +71,7 @@ package struct HookTerms: Sendable {
     (version, cluster) = (Int(major), names[1])
     secret = try value("AFLOAT_SECRET")
     guard secret.utf8.count >= 16, secret.utf8.allSatisfy({ ($0 >= 48 && $0 < 58) || ($0 >= 97 && $0 < 123) }) else {
-      throw .nowhere("AFLOAT_SECRET must have at least 16 of a–z and 0–9")
+      throw .nowhere("AFLOAT_SECRET must have at least 16 characters from a–z and 0–9")
     }
     term = environment["AFLOAT_TERM"].flatMap { Term($0) }
     isPlanned = environment["AFLOAT_PLANNED"] == "yes"

@@ -39,16 +39,18 @@ package enum Shortage: Hashable, Sendable {
   package var words: String {
     func list(_ nodes: [NodeName]) -> String { nodes.map(\.text).joined(separator: ", ") }
     return switch self {
-    case .votes: "it waits for responses from a majority of the voters"
+    case .votes: "it is waiting for responses from a majority of the voters"
     case .unfit(let reason): reason.isEmpty ? "its database cannot lead" : reason
-    case .notCounted(let leader): "it is not a synchronous replica: \(leader) went on without it"
+    case .notCounted(let leader):
+      "it is not a synchronous replica: \(leader) stopped waiting for it, so it may lack writes"
     case .onlyLeader(let leader): "only \(leader) has every acknowledged write"
-    case .behind(let node): "\(node) has writes that are missing here, and cannot lead"
-    case .copies(let nodes, let missing): "it must reach \(missing) more of the replicas on \(list(nodes))"
+    case .behind(let node): "\(node) has newer writes than this replica, but cannot become leader"
+    case .copies(let nodes, let missing):
+      "it must reach \(missing) more of the replicas on \(list(nodes)) to rule out data loss"
     case .choice(let nodes):
       "\(list(nodes)) hold data of their own: choose whose data to use with afloat resume NAME --from NODE"
-    case .ending(let node): "it waits until the service has stopped on \(node)"
-    case .positions(let nodes): "it waits for the replication position of \(list(nodes))"
+    case .ending(let node): "it is waiting for the service to stop on \(node)"
+    case .positions(let nodes): "it is waiting for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"
     }
   }

@@ -209,7 +209,9 @@ extension ServiceNode {
     var report = report
     // A position counts only if the earlier leader cannot use this copy any more.
     let isFenced = report.role != .follower || report.isDetached || term.node == me || copy.source == term.node
-    if !mayLead, voter.accepted?.record.leader != me { (report.isFit, report.reason) = (false, "it has promote: no") }
+    if !mayLead, voter.accepted?.record.leader != me {
+      (report.isFit, report.reason) = (false, "it is configured with promote: no")
+    }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }
     if term.node != me {
       effects.append(.send(.copy(term, report), to: term.node))

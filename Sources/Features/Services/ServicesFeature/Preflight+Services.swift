@@ -20,7 +20,7 @@ extension Preflight {
     return Preflight(
       steps: steps.compactMap { $0 },
       warnings: service.leader == nil
-        ? [] : ["clients of \(service.name) have to connect again"] + service.slotsLost(byMoveTo: target))
+        ? [] : ["clients of \(service.name) will have to reconnect"] + service.slotsLost(byMoveTo: target))
   }
 
   init(_ order: APIPauseRequest, isPaused: Bool, _ sources: APISources) {
@@ -28,7 +28,7 @@ extension Preflight {
     if let from = order.from, !isPaused {
       self.init(
         steps: ["\(name) starts from the data on \(from)"],
-        warnings: order.acceptLoss == true ? ["acknowledged writes that \(from) lacks are lost"] : [])
+        warnings: order.acceptLoss == true ? ["acknowledged writes that \(from) lacks will be lost"] : [])
     } else if sources.services.contains(where: { $0.name == name && $0.paused }) == isPaused {
       self.init(steps: ["nothing changes: \(name) is \(isPaused ? "paused already" : "not paused")"])
     } else if isPaused {
@@ -36,7 +36,7 @@ extension Preflight {
         steps: ["Afloat does not start, stop or promote \(name) until it is resumed"],
         warnings: ["no node takes over if the leader fails"])
     } else {
-      self.init(steps: ["Afloat starts, stops and promotes \(name) again"])
+      self.init(steps: ["Afloat resumes managing \(name)"])
     }
   }
 }

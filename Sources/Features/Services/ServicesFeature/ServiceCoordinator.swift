@@ -176,7 +176,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       seen.withLock { $0.closedSince[name] = now }
       controls.record(
         "service_notice", subject: name,
-        cause: "no replica reaches the service's port on this node, so \(successor) takes over")
+        cause: "no replica can reach the service's port on this node, so \(successor) takes over")
       services.leave(name, to: successor)
     }
   }

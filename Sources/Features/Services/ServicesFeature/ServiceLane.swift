@@ -352,7 +352,7 @@ final class ServiceLane: @unchecked Sendable {
 
   private var termWords: String { node.knownTerm.map { "term \($0)" } ?? "no term yet" }
   private var leaseWords: String {
-    if lease == 0 { return "this node has lost the lease" }
+    if lease == 0 { return "this node has lost the leader lease" }
     if node.isHandingOver { return "the service is moving to another node" }
     return node.copy.report?.role == .leader
       ? "another node has started an election for the service" : "the service has stopped here, or does not respond"

@@ -18,7 +18,7 @@ extension ServiceRoutes {
     let action = request.command == .restart ? "restarts" : "is replaced by a copy of the leader's"
     return Preflight(
       steps: ["the database of \(request.service) on \(member.name) \(action)"],
-      warnings: member.role == "leader" ? ["clients of \(request.service) have to connect again"] : [])
+      warnings: member.role == "leader" ? ["clients of \(request.service) will have to reconnect"] : [])
   }
 
   private func check(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws
@@ -35,7 +35,7 @@ extension ServiceRoutes {
     let databases = service?.members.filter { $0.role != "witness" } ?? []
     guard let service, let member = databases.first(where: { $0.name == node }) else {
       throw Refusal(
-        .notFound, "\(node) has no database of \(name) (\(databases.map(\.name).joined(separator: ", ")) have)")
+        .notFound, "\(node) has no database of \(name) (it runs on \(databases.map(\.name).joined(separator: ", ")))")
     }
     if service.paused { throw Refusal(.conflict, "\(name) is paused (run afloat resume \(name) first)") }
     guard let view = NodeName(node).flatMap({ views[$0, name] }) else {

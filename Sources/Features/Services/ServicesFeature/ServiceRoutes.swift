@@ -78,7 +78,7 @@ struct ServiceRoutes: AgentPart {
     }
     throw Refusal(
       .conflict,
-      "\(from) cannot lead \(name) now: \(reason). Let its recovery end first; at a recovery target, pg_wal_replay_resume() does that"
+      "\(from) cannot lead \(name) now: \(reason). Wait for its recovery to finish; if it is paused at a recovery target, run pg_wal_replay_resume()"
     )
   }
 
@@ -124,8 +124,8 @@ struct ServiceRoutes: AgentPart {
     if let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
       throw Refusal(
         .conflict,
-        "\(service.name) was started before, and \(leader) led it last: \(from) may lack writes that were acknowledged. Bring back "
-          + "the nodes that afloat services \(service.name) names; if they are lost for good, accept that loss",
+        "\(leader) was the last leader of \(service.name), and \(from) may lack writes that were acknowledged. Bring back "
+          + "the nodes that afloat services \(service.name) lists; if they are lost for good, accept the data loss",
         override: "--accept-loss")
     }
   }

@@ -25,10 +25,10 @@ extension ServiceView {
       }
     var shortage =
       node.shortage == .copies([node.me], missing: 1)
-      ? "it waits for the check of its own replica" : node.shortage?.words
+      ? "it is waiting for the health check of its own replica" : node.shortage?.words
     if node.isRolledBack { shortage = Shortage.restored.words }
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
-      shortage = "it waits for a synchronous replica"
+      shortage = "it is waiting for a synchronous replica"
     }
     if node.waitsForReplica { shortage = "strict mode waits for a synchronous replica" }
     // A running replica that is not healthy needs its own fix, whatever else has failed.
@@ -39,7 +39,7 @@ extension ServiceView {
     if node.holdsForeignData {
       reasons.append("its data has a different origin than the leader's, and is kept until you remove it")
     }
-    if node.knowsLostWrites { reasons.append("it knows of writes that the leader has lost") }
+    if node.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
     self.init(
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,

@@ -80,7 +80,7 @@ package struct SetupFacts: Sendable {
     case .success(let reply) where reply.isDefinite: return .success(reply)
     case .success(let reply): return .failure(DNSFault("\(subject) answers \(reply.code) for \(question.name)."))
     case .failure(let fault): return .failure(DNSFault("\(subject) does not answer for \(question.name).: \(fault)"))
-    case nil: return .failure(DNSFault("\(subject) was not asked"))
+    case nil: return .failure(DNSFault("\(subject) was not queried"))
     }
   }
 

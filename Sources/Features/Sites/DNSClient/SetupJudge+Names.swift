@@ -15,7 +15,7 @@ extension SetupJudge {
       return [
         .problem(
           "\(subject) is not authoritative for the DNS zone \(update.zone): it answers \(reply.code)",
-          "check the DNS zone's name, and name its primary server in dns.update.server")
+          "check the DNS zone's name, and set dns.update.server to its primary server")
       ]
     case .failure(let fault):
       return [
@@ -27,13 +27,14 @@ extension SetupJudge {
       + dns.names.map { name in
         let remedy = "start the agents; afloat dns on the active site shows a failed update"
         switch records(of: name.fullName, at: update.server, .udp) {
-        case .failure(let fault): return .problem("\(subject) does not hold \(name.fullName): \(fault)", remedy)
+        case .failure(let fault):
+          return .problem("\(subject) returned no record for \(name.fullName): \(fault)", remedy)
         case .success(let records):
           guard let place = place(of: records, for: name) else {
             return .problem(
               "\(subject) has \(Self.words(records)) for \(name.fullName), which is not a site's address", remedy)
           }
-          return .ok("\(subject) holds \(name.fullName): \(place)")
+          return .ok("\(subject) has a record for \(name.fullName): \(place)")
         }
       }
   }
@@ -50,7 +51,7 @@ extension SetupJudge {
       for case (let site, .failure(let fault)) in said {
         return .problem(
           "site \(site) has no answer for \(name.fullName): \(fault)",
-          "give all sites the same names, and run afloat dns there")
+          "configure the same DNS names on all sites, and run afloat dns on that site")
       }
       let answers = said.compactMap { site, answer in (try? answer.get()).map { (site: site, words: $0) } }
       guard Set(answers.map(\.words)).count > 1 else { return nil }
@@ -67,7 +68,7 @@ extension SetupJudge {
       return [.problem(error.description, "check dns.zone, or name another resolver with --resolver ADDRESS")]
     }
     guard plan.mode != .delegation || facts.isDelegated(dns.zone) else {
-      return [.note("the names are not looked up yet, since the resolver would remember that they are missing")]
+      return [.note("name lookups are skipped until the DNS zone is delegated, to avoid negative caching")]
     }
     return dns.names.flatMap { name in
       let own = plan.mode == .healthChecks ? [hosted(name, resolver)] : [answer(name, resolver)]
@@ -103,7 +104,7 @@ extension SetupJudge {
         return .problem("\(name.fullName) resolves to \(Self.words(records)), which is not a site's address", remedy)
       }
       guard !records.addresses.isEmpty else {
-        return .problem("\(name.fullName) leads to \(place), which has no address", "check last_resort")
+        return .problem("\(name.fullName) points to \(place), which has no address", "check last_resort")
       }
       return .ok("\(name.fullName) resolves to \(place)")
     }
@@ -130,10 +131,10 @@ extension SetupJudge {
     case .success(let records) where records.contains { $0.type == .cname && $0.value == name.fullName }:
       guard let stale = staleServer(for: name) else { return .ok("\(name.alias) is a CNAME of \(name.fullName)") }
       return .problem(
-        "\(stale) still has an address for \(name.alias)", "let it transfer the DNS zone from its primary")
+        "\(stale) still has an address for \(name.alias)", "trigger a zone transfer from its primary")
     case .success(let records):
       let target = records.values(.cname, of: name.alias).first ?? Self.words(records)
-      return .problem("\(name.alias) leads to \(target), so it does not fail over", remedy)
+      return .problem("\(name.alias) points to \(target), so it does not fail over", remedy)
     case .failure(let fault): return .problem("\(name.alias) does not resolve: \(fault)", remedy)
     }
   }

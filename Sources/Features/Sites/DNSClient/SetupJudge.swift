@@ -78,7 +78,7 @@ package struct SetupJudge {
     if reply.isAuthoritative, !reply.answers.values(.ns, of: dns.zone).isEmpty {
       return [
         .problem(
-          "the host of \(parent) serves \(dns.zone) itself, so resolvers never ask the sites",
+          "the DNS host of \(parent) serves \(dns.zone) itself, so resolvers never ask the sites",
           "delete the DNS zone \(dns.zone) there, and paste the NS records into \(parent)")
       ]
     }
@@ -102,7 +102,7 @@ package struct SetupJudge {
           "\(parent) has a DS record for \(dns.zone), so validating resolvers reject the unsigned answers",
           "delete the DS record"))
     } else if signature?.isDefinite != true {
-      problems.append(.problem("\(parent) gives no answer about a DS record for \(dns.zone)", "run this again"))
+      problems.append(.problem("\(parent) did not answer the DS query for \(dns.zone)", "run this again"))
     }
     return problems.isEmpty ? [.ok("\(parent) delegates \(dns.zone) to the sites, with glue and without DS")] : problems
   }
@@ -143,7 +143,7 @@ package struct SetupJudge {
           .problem(
             "\(subject) answers \(reply.code) over \(name), without the SOA of \(dns.zone)",
             reply.code == .serverFailure
-              ? "run afloat dns there" : "check dns.zone there, and that no other name server has port 53"))
+              ? "run afloat dns there" : "check that site's dns.zone, and that no other name server uses port 53"))
       case .failure(let fault): silences.append((name, fault))
       case nil: break
       }

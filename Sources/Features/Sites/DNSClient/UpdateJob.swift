@@ -58,7 +58,7 @@ package struct UpdateJob: Codable, Sendable {
     if code != .noError { return "\(server) answers \(code): \(explanation(of: code))" }
     guard !reply.isVerified else { return nil }
     return "the reply of \(server) has no valid signature, so the update may be lost "
-      + "(name the primary server in dns.update.server, without a proxy)"
+      + "(set dns.update.server to the primary server, without a proxy)"
   }
 
   /// RFC 2136 has a server ignore a CNAME beside other records, and report success. `outcome` answers a question for that CNAME.
@@ -73,17 +73,17 @@ package struct UpdateJob: Codable, Sendable {
 
   private func explanation(of code: DNSReply.Code) -> String {
     switch code {
-    case .badSignature: "it has another secret for the key (copy the server's key to \(keyFile))"
+    case .badSignature: "the TSIG secret does not match (copy the server's key to \(keyFile))"
     case .badKey:
       "it does not accept the key in \(keyFile) (give the server a key of that name and algorithm, and allow it to update \(zone))"
-    case .badTime: "its clock and this node's differ by more than 5 minutes (set both by NTP)"
+    case .badTime: "its clock and this node's differ by more than 5 minutes (synchronise both with NTP)"
     case .refused:
       "the key may not change \(name) (allow A, AAAA and CNAME in BIND's update-policy, or in Knot's acl)"
     case .notAuthoritative:
-      "it does not serve the DNS zone \(zone), or the key may not update it (check the zone's name, and name its primary server)"
+      "it does not serve the DNS zone \(zone), or the key may not update it (check the zone's name, and set dns.update.server to its primary)"
     case .notInZone: "\(name) is not in the DNS zone \(zone) (check the zone's name)"
     case .notImplemented:
-      "it does not accept dynamic updates (name the DNS zone's primary server, and turn updates on there)"
+      "it does not accept dynamic updates (set dns.update.server to the primary server, and enable updates on it)"
     case .serverFailure: "it could not apply the update (see its log; it must be able to write the zone's journal)"
     default: "it did not apply the update (see its log)"
     }

@@ -53,9 +53,9 @@ package enum ZoneUpdate {
       if ending == .exited(0) { return nil }
       let line = ending == .exited(1) ? output.split(separator: 10).last : nil
       return line.map { String(decoding: $0.filter { $0 >= 32 }, as: UTF8.self) }
-        ?? "the update's process ended with \(ending.words)"
+        ?? "the DNS update process ended with \(ending.words)"
     }
     child.kill(within: .milliseconds(500))
-    return "the update's process gave no result within \(timeout.milliseconds / 1_000) s (is this machine overloaded?)"
+    return "the DNS update process timed out after \(timeout.milliseconds / 1_000) s (is this machine overloaded?)"
   }
 }

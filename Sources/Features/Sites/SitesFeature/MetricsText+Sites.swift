@@ -8,11 +8,13 @@ extension MetricsText {
   mutating func sites(_ dns: APIDNS?) {
     guard let dns else { return }
     let others = dns.sites.filter { $0.state != .here }
-    each("site_up", .gauge, "1 while the site or witness answers on the link.", others, { [("site", $0.name)] }) {
+    each(
+      "site_up", .gauge, "1 while the site or witness responds on the inter-site link.", others, { [("site", $0.name)] }
+    ) {
       $0.state == .heard || $0.state == .suspect ? 1 : 0
     }
     let measured = others.filter { $0.rttMilliseconds != nil }
-    each("site_rtt_seconds", .gauge, "The latest round trip on the link.", measured, { [("site", $0.name)] }) {
+    each("site_rtt_seconds", .gauge, "The latest round-trip time to the site.", measured, { [("site", $0.name)] }) {
       ($0.rttMilliseconds ?? 0) / 1_000
     }
     let pairs = dns.names.flatMap { name in

@@ -31,7 +31,7 @@ struct NameFitness {
   /// Nil while it is not known.
   func answer(to kind: Requirement.Kind) -> RequirementAnswer? {
     if kind.isOutside { return outside[kind] }
-    if lacksBalancer { return RequirementAnswer(met: false, cause: "the balancer does not run") }
+    if lacksBalancer { return RequirementAnswer(met: false, cause: "the balancer is not running") }
     guard view.balancerReady, let status = view.balancer else { return nil }
     guard case .pool(let name, let atLeast) = kind else { return RequirementAnswer(met: true, cause: "") }
     let names = view.switches.destinations(of: name, plan.listeners, plan.pools)

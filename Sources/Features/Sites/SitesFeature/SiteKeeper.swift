@@ -75,9 +75,9 @@ final class SiteKeeper: AgentPart {
     table.get(Endpoints.dns) { _ in
       if let shown = self.shown { return shown }
       guard self.board.configuration.dns != nil else {
-        throw Refusal(.notFound, "the configuration has no sites and dns (see docs/guides/sites.md)")
+        throw Refusal(.notFound, "the configuration has no sites: and dns: sections (see docs/guides/sites.md)")
       }
-      throw Refusal(.unavailable, "the link to the other sites does not run (see afloat status)")
+      throw Refusal(.unavailable, "the link to the other sites is not running (see afloat status)")
     }
   }
 

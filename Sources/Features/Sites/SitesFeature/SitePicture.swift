@@ -72,7 +72,7 @@ struct SitePicture {
       let isHeard = standing.candidates.contains { $0.site == site && $0.presence.isHeard }
       shown.reason =
         !isHeard
-        ? "the third voter votes for \(plan.name(of: site))"
+        ? "\(plan.name(of: site)) is unreachable from here, but has the vote of the witness or third site"
         : better.isEmpty ? "\(plan.name(of: site)) is preferred and healthy" : better.joined(separator: "; ")
     case .likely(let site):
       let doubted = standing.candidates.first { $0.report.isActive }.map { plan.name(of: $0.site) }
@@ -90,9 +90,9 @@ struct SitePicture {
     switch doubt {
     case .noSpeaker:
       plan.speaker(in: fitness.view).map {
-        "\($0) represents this site on the link, but does not respond on UDP port \(plan.dns.linkPort)"
+        "\($0) runs this site's link to the other sites, but does not respond on UDP port \(plan.dns.linkPort)"
       }
-        ?? "no node holds VIP \(plan.dns.vip ?? ""), so no node represents this site on the link"
+        ?? "no node holds VIP \(plan.dns.vip ?? ""), so this site has no link to the other sites"
     case .outvoted: "this site cannot reach any other voter"
     case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
     case .suspect(let site): "\(plan.name(of: site)) has missed heartbeats"
@@ -107,7 +107,7 @@ struct SitePicture {
     let own = site.site == plan.terms.own ? fitness.judge(name) : nil
     switch site.report.health {
     case _ where site.presence == .silent && own == nil:
-      (shown.health, shown.cause) = (.silent, "it does not respond on the link")
+      (shown.health, shown.cause) = (.silent, "it does not respond on the inter-site link")
     case .fit: shown.health = .fit
     case .unknown:
       (shown.health, shown.cause) = (
@@ -115,7 +115,7 @@ struct SitePicture {
       )
     case .stopping: shown.cause = "its agent is stopping"
     case .outvoted: shown.cause = "it cannot reach any other voter"
-    case .excluded: shown.cause = "its configuration does not have this name"
+    case .excluded: shown.cause = "its configuration does not list this DNS name"
     case .lacks(let place):
       shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
       if let own, own.health == site.report.health {
@@ -139,9 +139,9 @@ struct SitePicture {
     case .unknown: "the health of \(candidate.site) is not known (\(candidate.cause))"
     case .fit:
       candidate.failbackMilliseconds.map {
-        "\(candidate.site) is healthy, and takes the name back in \(Elapsed.words($0))"
+        "\(candidate.site) is healthy, and the name fails back to it in \(Elapsed.words($0))"
       }
-        ?? "\(candidate.site) is healthy, but does not take the name back"
+        ?? "\(candidate.site) is healthy, but the name does not fail back to it"
     }
   }
 }

@@ -31,7 +31,7 @@ final class TenureStore: Sendable {
     let read = try? file.read()
     stored = read?.value?.names ?? [:]
     let fault =
-      read?.damage == nil ? nil : "\(file.path) is damaged, so this site has forgotten where its names were active"
+      read?.damage == nil ? nil : "\(file.path) is damaged, so the record of each DNS name's active site is lost"
     damage = fault
     state = Mutex((stored, fault))
   }
@@ -46,7 +46,7 @@ final class TenureStore: Sendable {
     disk.async { [self] in
       var fault: String?
       do { try file.write(File(names: state.withLock { $0.wanted })) } catch {
-        fault = "a restart may move names, because their active sites are not stored: \(error)"
+        fault = "cannot save the active sites, so a restart may move DNS names to another site: \(error)"
       }
       state.withLock { $0.error = fault }
     }

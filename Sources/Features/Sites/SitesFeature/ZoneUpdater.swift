@@ -120,7 +120,8 @@ final class ZoneUpdater: Sendable {
     if let fault, job.fault == nil {
       events.record("dns_update_failed", subject: name.name, cause: fault, level: .warning)
     } else if fault == nil, !job.isTold, let words = job.record.target {
-      events.record("dns_updated", subject: name.name, cause: "\(update.server) has \(name.fullName) at \(words)")
+      events.record(
+        "dns_updated", subject: name.name, cause: "\(update.server) now resolves \(name.fullName) to \(words)")
     }
   }
 }

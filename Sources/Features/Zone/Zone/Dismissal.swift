@@ -24,9 +24,10 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .invitationOver: "the invitation has expired (afloat invite on a core member makes a new one)"
-    case .invitationRevoked: "the invitation was revoked (afloat invite on a core member makes a new one)"
-    case .full: "the zone has its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME frees a slot)"
+    case .invitationOver: "the invitation has expired (run afloat invite on a core member for a new one)"
+    case .invitationRevoked: "the invitation was revoked (run afloat invite on a core member for a new one)"
+    case .full:
+      "the zone has reached its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME frees a slot)"
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
     case .stillReachable(let name): "the server \(name) is still reachable, so it cannot be replaced (stop it first)"
@@ -48,7 +49,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .moved:
       "the registry has another address for this server; the new address is accepted once the old one is unreachable"
     case .tooFast: "this server asks for too many changes, such as drains (the limit is 20 at once, then one every 5 s)"
-    case .tooManyJoins: "this address has joined too often (20 times at once, then once in 10 minutes)"
+    case .tooManyJoins: "this address has joined too often (the limit is a burst of 20, then one join every 10 minutes)"
     case .unsound: "the details that this server reports about itself are too long or not printable"
     }
   }

@@ -12,7 +12,7 @@ enum MachineReboot {
 
   private static func run() -> String? {
     guard let systemctl = ["/usr/bin/systemctl", "/bin/systemctl"].first(where: Files.isExecutable) else {
-      return "it has no systemctl"
+      return "systemctl was not found"
     }
     do {
       let result = try Program.run(systemctl, arguments: ["--no-block", "reboot"], limit: 4_096, timeout: .seconds(15))

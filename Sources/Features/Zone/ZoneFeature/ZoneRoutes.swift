@@ -28,7 +28,9 @@ enum ZoneRoutes: AgentPart {
     // The agent runs the commands of a rolling run as root, so the socket's group may only look and cancel.
     table.get(Endpoints.rolling) { call in
       let cursor = try call.parameter("after").map { text in
-        guard let number = Int64(text) else { throw Refusal(.invalid, "after is not a number: \(text)") }
+        guard let number = Int64(text) else {
+          throw Refusal(.invalid, "the parameter 'after' is not a number: \(text)")
+        }
         return number
       }
       var shown = try await ofCore().rolling.show(after: cursor)
@@ -74,11 +76,13 @@ enum ZoneRoutes: AgentPart {
       filter.state = APIZoneServer.State(rawValue: text)
       guard filter.oldKey || filter.state != nil else {
         let known = APIZoneServer.State.allCases.map(\.rawValue).joined(separator: ", ")
-        throw Refusal(.invalid, "there is no state \(text) (there are \(known) and old_key)")
+        throw Refusal(.invalid, "unknown state \(text) (valid states are \(known) and old_key)")
       }
     }
     if let text = call.parameter("limit") {
-      guard let limit = Int(text), limit >= 0 else { throw Refusal(.invalid, "limit is not a number: \(text)") }
+      guard let limit = Int(text), limit >= 0 else {
+        throw Refusal(.invalid, "the parameter 'limit' is not a number: \(text)")
+      }
       filter.limit = limit
     }
     return filter

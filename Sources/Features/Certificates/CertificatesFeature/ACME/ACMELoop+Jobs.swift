@@ -44,7 +44,7 @@ extension ACMELoop {
       try writeAttempts()
       // While the cluster's key is being replaced, the VIP's holder may answer for this node's second key.
       guard let account = accounts.first(where: { $0.thumbprint == answering[name] }) ?? accounts.first else {
-        throw OrderFailure("there is no account key")
+        throw OrderFailure("there is no ACME account key")
       }
       let request = try SigningRequest(name: name)
       let replaces = files[name].flatMap { $0.certificate.directory == entry.terms.directory ? $0.identifier : nil }

@@ -16,14 +16,15 @@ struct RenewalNote: Equatable, Sendable {
 
   init(of name: String, in schedule: RenewalSchedule, now: Seconds) {
     guard let (orderer, report) = schedule.outlook(of: name) else {
-      (text, isTrouble) = ("no voter reports this name", false)
+      (text, isTrouble) = ("no voting member has reported a renewal status for this name", false)
       return
     }
     renewer = orderer.text
     if let renewAt = report.renewAt, renewAt > now {
       (text, isTrouble) = ("renewal at \(Self.time(renewAt))", false)
     } else if let until = schedule.aloneUntil, until > now {
-      text = "no other member is connected, so this node waits until \(Self.time(until)) (start another member)"
+      text =
+        "no other member is connected, so the ACME order is delayed until \(Self.time(until)) (start another member)"
     } else if let fault = report.probeFault {
       text = fault
       if case .failed(let cause) = report.attempt?.outcome { text += "; the last order failed: \(cause)" }
@@ -31,10 +32,10 @@ struct RenewalNote: Equatable, Sendable {
       text = "\(attempt.node): \(cause); next attempt at \(Self.time(attempt.retryAt))"
     } else if let attempt = report.attempt, attempt.outcome == .unknown {
       text = "\(attempt.node) began an order at \(Self.time(attempt.startedAt)); "
-      text += "without a result the next one is at \(Self.time(attempt.retryAt))"
+      text += "if it does not complete, the next attempt is at \(Self.time(attempt.retryAt))"
       isTrouble = false
     } else {
-      (text, isTrouble) = ("an order is due", false)
+      (text, isTrouble) = ("an ACME order is due", false)
     }
   }
 
@@ -42,7 +43,7 @@ struct RenewalNote: Equatable, Sendable {
     let lines = notes.filter(\.value.isTrouble).map { "certificate of \($0): \($1.text)" }.sorted()
     guard lines.count > mostWarnings else { return lines }
     return lines.prefix(mostWarnings) + [
-      "\(lines.count - mostWarnings) more names get no certificate (see afloat certificates)"
+      "\(lines.count - mostWarnings) more names have ACME problems (see afloat certificates)"
     ]
   }
 

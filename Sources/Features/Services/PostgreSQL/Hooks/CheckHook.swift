@@ -85,7 +85,7 @@ struct CheckHook {
     }
     cluster.process.judgeDisk(&report)
     if let running = cluster.process.outdatedPort {
-      (report.isFit, report.reason) = (false, "it runs on port \(running), which no client uses")
+      (report.isFit, report.reason) = (false, "PostgreSQL still runs on its old port \(running)")
     }
     if !state.isLeader { try cluster.process.judgeUnreplayedWAL(&report, connection) }
     if let fault = Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {

@@ -56,7 +56,7 @@ extension CheckHook {
       details.notes.append("\(winner.file) overrides the configured \(name) with '\(winner.value)'")
     }
     if let refused = cluster.session.refusedSettings {
-      details.problems.append("PostgreSQL refuses postgresql.settings, so the previous ones stay: \(refused.error)")
+      details.problems.append("PostgreSQL refuses postgresql.settings, so the previous settings stay: \(refused.error)")
     }
     if AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []).block.contains(AccessRules.localRule) {
       details.notes.append(
@@ -191,7 +191,7 @@ extension CheckHook {
       ServerSettings.isSame(cluster.settings["archive_mode"] ?? "off", "on")
     {
       details.notes.append(
-        "a change of leader can leave a gap in the archive of archive_library: set archive_mode = always")
+        "with archive_library, a change of leader can leave a gap in the WAL archive: set archive_mode = always")
     }
     // Rules for this machine alone do not matter to the clients of another.
     details.accessRulesDigest = try connection.row(
@@ -202,7 +202,7 @@ extension CheckHook {
         and user_name <> '{\(DebianCluster.role)}' and database <> '{replication}'
       """)[0]
     if try cluster.process.isFull(connection) {
-      details.notes.append("all ordinary connections are in use, so new clients are refused")
+      details.notes.append("all non-superuser connection slots are in use, so new clients are refused")
     }
   }
 

@@ -93,9 +93,9 @@ extension RoleHooks {
     let replay = try ReplayState(cluster.connect())
     guard !replay.isHeld, try !catchesUpFromArchive(at: replay.applied) else { return }
     cluster.session.archiveHungAt = replay.applied
-    cluster.session.notify("restore_command does not return, so the replica restarts without it")
+    cluster.session.notify("restore_command hangs, so the replica restarts without it")
     try cluster.process.stop(inOrder: false)
-    throw .tryAgain("restore_command does not return")
+    throw .tryAgain("restore_command hangs")
   }
 
   static func foreignData(_ leader: NodeName) -> HookEnd {
@@ -107,8 +107,8 @@ extension RoleHooks {
     case .canFollow: "the data here can follow that of \(leader)"
     case .foreign: "the data here belongs to a different database cluster than that of \(leader)"
     case .diverged: "the data here has diverged from that of \(leader)"
-    case .ahead: "\(leader) has lost writes that are still here"
-    case .tooOld: "\(leader) has removed WAL that is missing here"
+    case .ahead: "\(leader) has lost writes that this replica still has"
+    case .tooOld: "\(leader) has removed WAL that this replica still needs"
     }
   }
 
@@ -127,7 +127,7 @@ extension RoleHooks {
     // A receiver that waits at the end of a timeline outlives the new setting.
     for pid in try connection.values(earlier).compactMap({ Int32($0) }) where pid > 1 { kill(pid, SIGTERM) }
     guard try connection.wait(until: "not exists(\(earlier))", within: .seconds(2)) else {
-      throw .tryAgain("the earlier leader is still connected")
+      throw .tryAgain("the WAL receiver is still connected to the previous leader")
     }
   }
 }

@@ -16,7 +16,7 @@ extension DataCopy {
       if try catchUp(with: peer) { return }
       // A rewind that has failed because its leader went away can work with the next one.
       guard try isMarkedLeader(ServerState(cluster.connect(to: peer)), peer) else {
-        throw .tryAgain("\(peer.name) no longer leads")
+        throw .tryAgain("\(peer.name) is no longer the leader")
       }
       let places = try placesOfCopy(from: cluster.connect(to: peer))
       marks = try SavedMarks(cluster.connect(to: peer))
@@ -53,7 +53,7 @@ extension DataCopy {
     // The record is chosen while the leader is being promoted, and data is compared with a finished leader only.
     let deadline = Clock.monotonic + .seconds(5)
     while try !isMarkedLeader(ServerState(remote), peer) {
-      guard Clock.monotonic < deadline else { throw .tryAgain("\(peer.name) does not lead yet") }
+      guard Clock.monotonic < deadline else { throw .tryAgain("\(peer.name) is not the leader yet") }
       Threads.sleep(.milliseconds(20))
     }
     let replica = (try? cluster.checkHook.report()).flatMap(cluster.localReplica)

@@ -35,7 +35,9 @@ extension DataCopy {
   func keepCopy(of path: String, as copy: String) throws(HookEnd) {
     let needed = UInt64(Files.status(of: path)?.st_size ?? 0) + ServerProcess.leastRoom
     guard Files.freeBytes(in: cluster.store) ?? .max >= needed else {
-      throw .notHere("\(cluster.store) has no room for WAL that only this node has, so the data here stays as it is")
+      throw .notHere(
+        "\(cluster.store) has too little free space to back up this node's diverged WAL, so the local data is left unchanged"
+      )
     }
     try cluster.runOnFiles("dd", ["if=\(path)", "of=\(copy).new", "bs=1M", "conv=fsync", "status=none"])
     try move("\(copy).new", to: copy)

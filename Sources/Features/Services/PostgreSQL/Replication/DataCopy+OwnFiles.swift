@@ -22,7 +22,7 @@ extension DataCopy {
         let bytes = cluster.read("\(cluster.data)/\(name)")
           ?? (try? cluster.runOnFiles("cat", ["--", "\(cluster.data)/\(name)"])).map({ Array($0.utf8) })
       else {
-        cluster.session.notify("cannot read \(cluster.data)/\(name), so the leader's TLS files replace those here")
+        cluster.session.notify("cannot read \(cluster.data)/\(name), so the leader's TLS files replace the local ones")
         return [:]
       }
       files[name] = bytes
@@ -65,7 +65,9 @@ extension DataCopy {
     let size = Files.entries(of: logs).reduce(UInt64(0)) {
       $0 + UInt64(clamping: Files.status(of: "\(logs)/\($1)")?.st_size ?? 0)
     }
-    guard size <= (Files.freeBytes(in: directory) ?? 0) / 4 else { throw .notHere("\(directory) has too little room") }
+    guard size <= (Files.freeBytes(in: directory) ?? 0) / 4 else {
+      throw .notHere("\(directory) has too little free space")
+    }
   }
 
   /// Nil for a path outside the data directory, and for one that leads by a link or a mount point.

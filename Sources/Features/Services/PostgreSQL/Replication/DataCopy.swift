@@ -65,7 +65,7 @@ struct DataCopy {
     var needs = [(directory: cluster.data, bytes: size(of: "pg_default", leader))]
     if attachments.contains("pg_wal") {
       guard let disk = try? Files.resolved(cluster.wal.path) else {
-        throw .notHere("the link \(cluster.wal.path) leads nowhere: is its disk mounted?")
+        throw .notHere("the symlink \(cluster.wal.path) is broken: is its disk mounted?")
       }
       places.arguments.append("--waldir=\(disk)/\(Self.staged)")
       needs.append((disk, 0))
@@ -174,7 +174,7 @@ struct DataCopy {
     if !Files.exists(movingMark) {
       guard Files.exists("\(newData)/global/pg_control") else {
         throw .notHere(
-          "\(newData) should replace the data, but is incomplete: remove \(swapMark) if the data in \(cluster.data) is good"
+          "\(newData) is an incomplete copy from a rebuild: remove \(swapMark) if the data in \(cluster.data) is good"
         )
       }
       try removeOldData()

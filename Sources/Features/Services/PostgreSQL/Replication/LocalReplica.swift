@@ -74,14 +74,14 @@ struct LocalReplica: Sendable {
     guard other.isLeader else {
       // The other server's next timeline may get the number of one here, and PostgreSQL would then stream on top of other data.
       if history.stretches.last != there.stretches.last, there.isPrefix(of: history) {
-        throw .tryAgain("\(peer.name) does not lead yet")
+        throw .tryAgain("\(peer.name) is not the leader yet")
       }
       // A follower there is about to lead, and may have yet to receive or to replay what is here.
       guard history.isPrefix(of: there) || there.isPrefix(of: history) else { return .diverged }
       // A restored primary has the same marks and other content. A receiver would overwrite the evidence of that.
       let shared = history.applied <= other.end ? sample : WALSample(before: other.end, in: wal)
       if try shared?.matches(remote) == false {
-        throw .tryAgain("\(peer.name) has different WAL, and does not lead yet")
+        throw .tryAgain("\(peer.name) has different WAL, and is not the leader yet")
       }
       return .canFollow
     }

@@ -69,7 +69,7 @@ extension RoleHooks {
       role: .follower, holdsUserData: cluster.checkHook.holdsUserData, isFit: false, reason: reason)
     if isClosedStandby, !isLockedStandby, isReceiving {
       report.reason =
-        "it streams, but accepts no connections while a transaction with over 64 subtransactions runs on the leader"
+        "the replica is streaming, but accepts no connections while a transaction with over 64 subtransactions runs on the leader"
     }
     guard let position = closedPosition, position.hasMarks, isConsistent(at: position.history.end) else {
       return report
@@ -112,7 +112,7 @@ extension RoleHooks {
     let remote = try cluster.connect(to: peer)
     let other = try ServerState(remote)
     // With a source it would have no position, and a candidate needs that.
-    guard other.isLeader else { throw .tryAgain("\(peer.name) does not lead yet") }
+    guard other.isLeader else { throw .tryAgain("\(peer.name) is not the leader yet") }
     let replica = LocalReplica(
       position.history, cluster.wal, isDelayed: false, lossAccepted: cluster.terms.lossAccepted)
     let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)

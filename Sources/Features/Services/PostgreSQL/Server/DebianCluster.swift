@@ -117,7 +117,7 @@ struct DebianCluster {
 
   func peer(_ name: String) throws(HookEnd) -> Peer {
     let (node, address) = try terms.address(of: name)
-    guard node != terms.node else { throw .nowhere("a node does not replicate from itself") }
+    guard node != terms.node else { throw .nowhere("a node cannot replicate from itself") }
     return Peer(name: node, address: address, port: port, secret: terms.secret, version: terms.version)
   }
 

@@ -108,7 +108,7 @@ extension RoleHooks {
       """)
     if let row = found.first?.map({ $0 ?? "" }) {
       let message =
-        "a receiver at \(row[1]) calls itself \(row[0]), and would count as synchronous: change its application_name"
+        "a WAL receiver at \(row[1]) uses the member name \(row[0]), and would count as synchronous: change its application_name"
       cluster.session.stranger = (message, Clock.monotonic + Self.strangerReportTime)
     }
     return cluster.session.stranger.flatMap { Clock.monotonic < $0.until ? $0.message : nil }

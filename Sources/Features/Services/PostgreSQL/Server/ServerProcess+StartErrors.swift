@@ -50,7 +50,7 @@ extension ServerProcess {
   var directoryErrors: [String] {
     guard cluster.data != cluster.configuredData else { return [] }
     return [
-      "data_directory is \(cluster.configuredData), and the server runs in \(cluster.data): pause the service to move the data"
+      "data_directory is \(cluster.configuredData), but the server runs in \(cluster.data): pause the service to move the data"
     ]
   }
 
@@ -158,6 +158,6 @@ extension ServerProcess {
     let available = kibibytes.reduce(0, +) << 10
     guard !kibibytes.isEmpty, wanted > available else { return [] }
     let kind = isHuge ? "huge pages, which huge_pages = on requires" : "memory"
-    return ["\(entry.file): shared_buffers is \(entry.value), and this machine has \(available >> 20) MiB of \(kind)"]
+    return ["\(entry.file): shared_buffers is \(entry.value), but this machine has \(available >> 20) MiB of \(kind)"]
   }
 }

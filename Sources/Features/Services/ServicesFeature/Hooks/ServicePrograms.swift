@@ -152,7 +152,7 @@ extension ServiceProgramEnd {
     case .late:
       return
         "\(path) \(hook) took longer than \(limit.milliseconds) ms and was killed\(said.isEmpty ? "" : ": \(said)")"
-    case .interrupted: return "\(path) \(hook) was killed: the lease is over"
+    case .interrupted: return "\(path) \(hook) was killed: this node's leader lease has ended"
     case .notStarted(let cause): return cause
     }
   }

@@ -67,7 +67,7 @@ package final class UnitHooks: ServiceHooks {
         !$0.isRunning
       }
       guard let first = ended.first else { return HookResult(.done) }
-      return HookResult(.retry, reason: "\(first.name) was started and is \(first.activity)\(first.hint)")
+      return HookResult(.retry, reason: "\(first.name) was started but is \(first.activity)\(first.hint)")
     } catch let failure as UnitFailure {
       return HookResult(.retry, reason: failure.reason)
     } catch {

@@ -33,7 +33,8 @@ package struct UnitState: Equatable, Sendable {
 
   /// It would run on nodes that do not lead, until the agent has started there.
   var warning: String? {
-    file.hasPrefix("enabled") ? "\(name) starts at boot by itself: systemctl disable \(name)" : nil
+    file.hasPrefix("enabled")
+      ? "\(name) is enabled at boot, but only Afloat may start it: run systemctl disable \(name)" : nil
   }
 
   var hint: String {
@@ -83,7 +84,7 @@ struct Systemd: Sendable {
   private func answer(_ words: [String], until deadline: Instant, keepsOutput: Bool) throws(UnitFailure) -> String {
     let limit = deadline - Clock.monotonic
     let command = "systemctl \(words.joined(separator: " "))"
-    guard limit > .zero else { throw UnitFailure(reason: "there was no time left for \(command)") }
+    guard limit > .zero else { throw UnitFailure(reason: "timed out before running \(command)") }
     let end = runner.run(
       path, words, environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"], within: limit,
       keepsOutput: keepsOutput)
@@ -92,7 +93,7 @@ struct Systemd: Sendable {
     switch end.way {
     case .notStarted(let cause): throw UnitFailure(reason: "\(cause): units need systemd")
     case .late: throw UnitFailure(reason: "\(command) took longer than \(limit.milliseconds) ms")
-    case .interrupted: throw UnitFailure(reason: "\(command) was killed: the lease is over")
+    case .interrupted: throw UnitFailure(reason: "\(command) was killed: this node's leader lease has ended")
     default: throw UnitFailure(reason: said.isEmpty ? "\(command) failed" : said)
     }
   }

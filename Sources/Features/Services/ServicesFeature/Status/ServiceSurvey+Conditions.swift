@@ -21,7 +21,7 @@ extension ServiceSurvey {
       if let message { found.append(Condition(severity, code, .service(name), message, remedy: remedy, nodes: nodes)) }
     }
     guard !serviceViews.byNode.isEmpty else {
-      return [Condition(.degraded, .serviceUnknown, .service(name), "nothing is known of service \(name) yet")]
+      return [Condition(.degraded, .serviceUnknown, .service(name), "the state of service \(name) is not known yet")]
     }
     if service.leader == nil { add(.critical, .serviceNoLeader, vacancy(of: service, configured)) }
     add(
@@ -35,14 +35,14 @@ extension ServiceSurvey {
       !serviceViews.replicasShutOut(in: name).isEmpty
     {
       add(
-        .critical, .servicePortClosed, "service \(name): no replica reaches the port of the leader \(leader)",
+        .critical, .servicePortClosed, "service \(name): no replica can reach the port of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
     let closed: [String] = serviceViews.closedPorts(of: name).map { String($0) }
     if !closed.isEmpty {
       add(
         .critical, .servicePortClosed,
-        "service \(name): no member reaches TCP port \(closed.shortList) of the leader \(leader)",
+        "service \(name): no member can reach TCP port \(closed.shortList) of the leader \(leader)",
         remedy: "check its firewall", nodes: [leader.text])
     }
     if service.paused {
@@ -65,7 +65,7 @@ extension ServiceSurvey {
   {
     let span = serviceViews.leaderless[service.name].map { " for \(Elapsed.words(APISources.milliseconds($0)))" } ?? ""
     if service.state == "promoting", let node = serviceViews.node(in: .promoting, service.name) {
-      return "service \(service.name) has no leader\(span): \(node) takes over\(aside(node.text, service))"
+      return "service \(service.name) has no leader\(span): \(node) is taking over\(aside(node.text, service))"
     }
     var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
     if !configured.isAutomatic { causes.insert("failover is manual: afloat move \(service.name) NODE", at: 0) }
@@ -108,13 +108,13 @@ extension ServiceSurvey {
     guard let view = serviceViews[node, service.name] else {
       let isAlive = sources.view.elector?.members.contains { $0.name == node && $0.state != .dead } ?? false
       return member.role == "witness" && isAlive
-        ? ["the agent on \(node) does not report, so its vote may be missing"] : []
+        ? ["the agent on \(node) is not reporting, so it may be unable to vote in a failover"] : []
     }
     let unheard = (view.unheard ?? []).filter {
       serviceViews[$0, service.name] != nil && member.role != "witness"
     }
     return (view.problems ?? []).filter { member.fit != false || $0 != member.reason }.map { "\(node): \($0)" }
-      + unheard.map { "\(node) gets no reports from the agent on \($0), and would miss its vote" }
+      + unheard.map { "\(node) gets no reports from the agent on \($0), and would not get its vote in a failover" }
   }
 
   /// Settings do not replicate, and a replica goes by its own once it leads.
@@ -144,7 +144,7 @@ extension ServiceSurvey {
     if member.role == "witness" { return found }
     let mayLead = !configured.postgresql.neverPromoted.contains { $0.text == member.name }
     if member.role == "leader" {
-      if member.fit == false { found.append("\(member.name) leads, and is not healthy (\(member.reason))") }
+      if member.fit == false { found.append("\(member.name) is the leader, but is not healthy (\(member.reason))") }
     } else if member.fit == false {
       found.append("\(member.name) is not eligible to lead (\(member.reason))")
     } else if member.role == "unknown" {
@@ -226,11 +226,11 @@ extension APIService {
     let slots = members.first { $0.name == leader }?.database?.slots.filter(\.isLogical) ?? []
     return slots.compactMap { slot in
       guard let database = there.database else {
-        return "the logical slot \(slot.name) is lost: \(target) runs an older Afloat"
+        return "the logical slot \(slot.name) will be lost: \(target) runs an older Afloat"
       }
       if database.slots.contains(where: { $0.name == slot.name }) { return nil }
       if let needed = slot.restartPosition, needed >= database.oldestPosition ?? .max { return nil }
-      return "the logical slot \(slot.name) is lost: \(target) no longer has its WAL"
+      return "the logical slot \(slot.name) will be lost: \(target) no longer has its WAL"
     }
   }
 }

@@ -109,11 +109,14 @@ package struct ServiceSurvey {
     if !reasons.isEmpty { return reasons.joined(separator: "; ") }
     if !view.isFit { return "it is not healthy" }
     if let leader = service.leader, configured.hasCopies, !view.isStreaming {
-      return "it does not stream from \(leader)"
+      return "it is not streaming from \(leader)"
     }
-    if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) { return "it has promote: no" }
+    if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) {
+      return "it is configured with promote: no"
+    }
     guard service.leader != nil else {
-      return member.counts == false ? "its data may lack acknowledged writes" : "it waits for the lease"
+      return member.counts == false
+        ? "its data may lack acknowledged writes" : "it is waiting for a majority to grant it the leader lease"
     }
     return member.counts == false ? "it is not a synchronous replica yet" : "could take over"
   }

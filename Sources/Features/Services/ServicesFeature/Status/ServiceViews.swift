@@ -71,7 +71,7 @@ package struct ServiceViews: Equatable, Sendable {
       return nil
     }
     return "service \(service): the data on \(leader) has reverted to an older state"
-      + (witnesses.isEmpty ? "" : ", and lacks writes that are known on \(witnesses)")
+      + (witnesses.isEmpty ? "" : ", and lacks writes seen by \(witnesses)")
       + " (afloat resume \(service) --from NODE --accept-loss chooses whose data to keep)"
   }
 

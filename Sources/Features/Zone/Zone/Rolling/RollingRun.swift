@@ -143,7 +143,9 @@ package struct RollingRun: Sendable {
     let target = record.targets[index]
     if sight.isNeeded { watches[index].isGivenBack = true }
     if isHalted || watches[index].isGivenBack, target.action == .notBegun { return release(index, sight, now) }
-    if record.wish == .abandon { return enter(.failed, index, now, cause: "the run was cancelled before it was back") }
+    if record.wish == .abandon {
+      return enter(.failed, index, now, cause: "the run was cancelled before the node was back")
+    }
     switch target.phase {
     case .admitting: admit(index, sight, now)
     case .draining: actIfDrained(index, sight, now)
@@ -173,7 +175,7 @@ package struct RollingRun: Sendable {
   private mutating func actIfDrained(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     if record.targets[index].action == .succeeded { return enter(.returning, index, now) }
     switch sight.drain {
-    case .absent: enter(.failed, index, now, cause: "somebody undrained it")
+    case .absent: enter(.failed, index, now, cause: "the node was undrained outside this run")
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .ours:
       if let blocker = sight.blocker { return wait(index, "it was not drained", blocker, now) }
@@ -192,7 +194,7 @@ package struct RollingRun: Sendable {
 
   private mutating func awaitHealth(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     if sight.drain == .absent {
-      return enter(.failed, index, now, cause: "somebody undrained it before it was back")
+      return enter(.failed, index, now, cause: "the node was undrained outside this run before it was back")
     }
     let isInOldLife = record.targets[index].action != .succeeded
     let unchanged = sight.heardAt == nil ? "its agent is unreachable" : "it has not rebooted"

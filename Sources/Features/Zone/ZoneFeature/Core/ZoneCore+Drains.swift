@@ -48,7 +48,7 @@ extension ZoneCore {
     let count = plan.cluster.members.count { $0.role != .observer }
     let unheard = unheardMembers.filter { $0.role != .observer }.map(\.name.text)
     guard count >= 3, 2 * unheard.count >= count else { return nil }
-    return "\(plan.node) cannot reach \(unheard.shortList), which may go on sending it clients"
+    return "\(plan.node) cannot reach \(unheard.shortList), which may keep sending clients to the drained node"
   }
 
   /// Nil if the drain is admitted.
@@ -62,7 +62,7 @@ extension ZoneCore {
     }
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
       return Refusal(
-        ofDrain: node, "\(older) runs a version without zone support, and would go on sending it clients",
+        ofDrain: node, "\(older) runs a version without zone support, and would keep sending clients to \(node)",
         advice: "upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain")
     }
     let core = zone.plan.reserved.names

@@ -73,7 +73,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
     var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
     warnings += emptiedPools(by: before) + Self.words(missing)
     if missing.contains(where: { $0.fault == nil }) {
-      warnings.append("if these servers' labels are changed on an unreachable member, that change replaces this one")
+      warnings.append("a label change made for these servers on an unreachable member would overwrite this change")
     }
     return APIZoneAnswer(names: records.map(\.name.text), warnings: warnings)
   }
@@ -121,7 +121,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
     _ = await cluster.overrides.spread(intents.part(of: try entries.map { try .server($0.server, of: $0.pool) }))
     return entries.map { entry in
       let name = "\(entry.pool)/\(entry.server)"
-      controls.record("server_ordered", subject: name, cause: "maint, since its machine left the zone while drained")
+      controls.record(
+        "server_ordered", subject: name, cause: "set to maint, because its machine left the zone while drained")
       return
         "\(name) is listed in the configuration file, and stays out of its pool until you run afloat server \(name) ready"
     }

@@ -28,7 +28,7 @@ extension RollingTarget {
     case .waiting, .admitting: nil
     case .draining: "draining"
     case .acting: reboots ? "drained, rebooting" : "drained, running the command"
-    case .returning: "waiting for it to become healthy"
+    case .returning: "waiting for the node to become healthy"
     case .undraining: "healthy"
     case .done, .skipped, .failed: phase.rawValue + (cause.map { ": \($0)" } ?? "")
     }

@@ -73,7 +73,7 @@ extension RollingCluster {
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
       throw Refusal(
-        .conflict, "every node of the run is already drained: \(taken.shortList) (afloat undrain ends one)")
+        .conflict, "every node of the run is already drained: \(taken.shortList) (run afloat undrain NODE first)")
     }
     if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
       throw Refusal(.conflict, "\(older) runs a version that ignores the drains of servers (upgrade it first)")
@@ -93,10 +93,12 @@ extension RollingCluster {
       throw Refusal(.conflict, "\(target.name) reports no boot id, so its reboot cannot be detected (upgrade it first)")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
-    warnings += core.unheardMembers.map { "\($0.name) is unreachable: if it still runs, its clients are not drained" }
+    warnings += core.unheardMembers.map {
+      "\($0.name) is unreachable: if it is still running, it keeps sending clients to drained nodes"
+    }
     if !taken.isEmpty { warnings.append("nodes drained by somebody else are skipped: \(taken.shortList)") }
     if !silent.isEmpty {
-      warnings.append("the run stops at a node that stays unreachable: \(silent.map(\.name.text).shortList)")
+      warnings.append("the run will stop at these nodes if they stay unreachable: \(silent.map(\.name.text).shortList)")
     }
     do { _ = try await control.drain(APIDrainRequest(node: first.name.text, check: true), from: plan.node) } catch {
       warnings.append("the run has to wait: \(Self.withoutOverride(error))")
@@ -110,10 +112,10 @@ extension RollingCluster {
       let owners = Set(pool.servers.map(\.member))
       guard names.contains(where: { owners.contains($0) }) else { continue }
       if owners.count == 1 {
-        warnings.append("pool \(pool.name) has a single node, so its clients are not served meanwhile")
+        warnings.append("pool \(pool.name) has a single node, so it is down while that node is drained")
       }
       if case .none = pool.check.kind {
-        warnings.append("pool \(pool.name) has no checks, so the run cannot see a broken server")
+        warnings.append("pool \(pool.name) has no checks, so the run cannot detect a broken server")
       }
     }
     return warnings

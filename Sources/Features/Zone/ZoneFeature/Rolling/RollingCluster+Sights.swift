@@ -92,15 +92,15 @@ extension RollingCluster {
   }
 
   private func ailment(ofMember node: NodeName) -> String? {
-    guard let report = reports[node]?.report, report.vipsHeld != nil else { return "its elector does not run" }
-    guard report.servers != nil else { return "its balancer does not run" }
+    guard let report = reports[node]?.report, report.vipsHeld != nil else { return "its elector is not running" }
+    guard report.servers != nil else { return "its balancer is not running" }
     guard let elector = controls.view.elector,
       elector.members.contains(where: { $0.name == node && $0.state == .alive })
     else {
-      return "its heartbeats do not arrive"
+      return "its heartbeats are not arriving"
     }
     if let voters = elector.voters, voters.missing > 0 || (voters.silent + voters.uncounted).contains(node) {
-      return "it does not vote"
+      return "it is not voting"
     }
     for (service, view) in parts(of: node) where service.hasCopies && view?.phase != .leading {
       guard view?.role == .follower, view?.isStreaming == true else {
@@ -113,7 +113,7 @@ extension RollingCluster {
   }
 
   private func idleCause(of node: NodeName) -> String? {
-    if plan.balancer != nil, controls.view.balancer == nil { return "the balancer of \(plan.node) does not report" }
+    if plan.balancer != nil, controls.view.balancer == nil { return "the balancer of \(plan.node) is not reporting" }
     let down = serversDown(of: node)
     if let words = down.words.first { return words }
     if down.isPassing || reports[node]?.report.draining.contains(node) == true { return "its drain is still in effect" }

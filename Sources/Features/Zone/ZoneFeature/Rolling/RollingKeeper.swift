@@ -88,7 +88,7 @@ actor RollingKeeper: AgentPart {
     let (stored, warnings) = try await core.planRolling(request, drains)
     guard !isStarting, current?.run.state.isOver ?? true else {
       throw Refusal(
-        .conflict, "this member has a run already (afloat rolling shows it, afloat rolling --cancel ends it)")
+        .conflict, "this member already has a rolling run (afloat rolling shows it, afloat rolling --cancel ends it)")
     }
     let next = Current(stored)
     var answer = APIRolling(stored, next.run, drained: [], isBrief: false)
@@ -152,7 +152,9 @@ actor RollingKeeper: AgentPart {
     change(order)
     let fault = await save()
     wakes.continuation.yield()
-    if let fault { throw Refusal(.unavailable, "the request stays in effect only until the agent restarts: \(fault)") }
+    if let fault {
+      throw Refusal(.unavailable, "the request could not be saved, and applies only until the agent restarts: \(fault)")
+    }
     var answer = try show()
     answer.cursor = cursor
     return answer
@@ -238,10 +240,12 @@ actor RollingKeeper: AgentPart {
       case .undrain: try await core.undrain(target, author: head.author, drains)
       case .act:
         // The disk may have taken long since the last look.
-        guard core.drained(by: head.author).contains(target.name) else { return "somebody undrained it" }
+        guard core.drained(by: head.author).contains(target.name) else {
+          return "the node was undrained outside this run"
+        }
         if head.record.reboots { return await core.reboot(target).map { "it could not be rebooted: \($0)" } }
         guard let command = head.command else { return "\(store.path) has no command" }
-        guard let address = core.address(of: target) else { return "it has no address" }
+        guard let address = core.address(of: target) else { return "the node's address is unknown" }
         let variables = ["AFLOAT_NODE": target.name.text, "AFLOAT_ADDRESS": address.description]
         return await command.run(
           adding: variables, isForThisNode: target.name == head.record.node, timeout: head.record.timeout

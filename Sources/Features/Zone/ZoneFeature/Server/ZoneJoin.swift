@@ -59,7 +59,7 @@ enum ZoneJoin {
       try Files.remove(claimPath(order.stateDirectory))
       guard standing.hasDrain || !order.isDrained else {
         throw StartFailure(
-          "the server has joined without a drain, since \(endpoint) runs an older release (run afloat drain)")
+          "the server has joined but is not drained, because \(endpoint) runs an older release (run afloat drain)")
       }
       return standing.cluster
     }
@@ -106,7 +106,7 @@ enum ZoneJoin {
       let left = connection.startedAt + (connection.phase == .connecting ? connectTime : answerTime) - Clock.monotonic
       guard left > .zero else {
         throw StartFailure(
-          "no response (is the member up, and does the firewall let TCP to port \(endpoint.port) through?)")
+          "no response (is the member up, and does the firewall allow TCP port \(endpoint.port)?)")
       }
       guard poller.wait(timeout: left) > 0 else { continue }
       do {
@@ -123,7 +123,7 @@ enum ZoneJoin {
             "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
       } catch  where connection.phase == .handshaking {
         throw StartFailure(
-          "the member closed the connection: it is busy, or this is not its port for servers "
+          "the member closed the connection: it is busy, or this is not the port that servers join on "
             + "(cluster.zone_port, usually \(ZoneTerms.usualPort))"
         )
       } catch {

@@ -47,7 +47,7 @@ actor ZoneMembership: AgentPart, DrainControl {
     guard let membership = sources.membership else {
       guard sources.configuration.isOfBareServer else { return }
       return sources.conditions.append(
-        Condition(.critical, .noZone, .zone, "this node is in no zone and has no configuration"))
+        Condition(.critical, .noZone, .zone, "this node has not joined a zone and has no configuration"))
     }
     let deaf = membership.core.filter { $0.fault != nil }.map(\.name)
     if deaf.count == membership.core.count {
@@ -91,7 +91,7 @@ actor ZoneMembership: AgentPart, DrainControl {
   func drain(_ request: APIDrainRequest, from origin: NodeName) async throws -> APIDrainAnswer {
     guard link != nil else { return try NoDrains().drain(request, from: origin) }
     guard request.reason?.utf8.count ?? 0 <= DrainIntent.maximumTextByteCount else {
-      throw Refusal(.invalid, "a reason has at most \(DrainIntent.maximumTextByteCount) bytes")
+      throw Refusal(.invalid, "the reason must be at most \(DrainIntent.maximumTextByteCount) bytes")
     }
     var own = request
     own.node = nil
@@ -126,7 +126,7 @@ actor ZoneMembership: AgentPart, DrainControl {
     let warnings =
       request.force == true
       ? [
-        "the core members were not told: they list \(name) until you run afloat forget \(name) "
+        "the core members were not notified: they keep listing \(name) until you run afloat forget \(name) "
           + "(do not run it if this machine is a clone: it would remove the original)"
       ]
       : try await link.leave(patience: Self.orderPatience)
