@@ -37,9 +37,9 @@ package enum MoveRefusal: Hashable, Sendable {
 
   package var words: String {
     switch self {
-    case .notHolder: "this node does not hold it"
+    case .notHolder: "this node does not hold the VIP"
     case .unknownMember: "no such member"
-    case .alreadyThere: "that node holds it already"
+    case .alreadyThere: "that node already holds the VIP"
     case .targetNotAlive: "that node is not alive"
     case .targetNotHeardBothWays: "that node does not receive this node's heartbeats"
     case .targetDraining: "that node is drained (run afloat undrain first)"

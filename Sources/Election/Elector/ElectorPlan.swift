@@ -42,12 +42,12 @@ struct ElectorPlan: Sendable {
     }
     guard (1...HeartbeatAuthenticator.maximumKeyCount).contains(configuration.keys.count),
       configuration.keys.allSatisfy({ $0.count == 32 })
-    else { throw PlanFault("one or two keys of 32 bytes are needed") }
+    else { throw PlanFault("cluster.key must be one or two keys of 32 bytes") }
     guard configuration.heartbeat > .zero, configuration.deadAfter > 0 else {
       throw PlanFault("heartbeat and dead_after must be positive")
     }
     guard (1...Arrival.pathLimit).contains(configuration.interfaces.count) else {
-      throw PlanFault("heartbeats use 1 to \(Arrival.pathLimit) interfaces, not \(configuration.interfaces.count)")
+      throw PlanFault("heartbeats need 1 to \(Arrival.pathLimit) interfaces, not \(configuration.interfaces.count)")
     }
     guard own.addresses.count == configuration.interfaces.count else {
       throw PlanFault("this node has \(own.addresses.count) addresses for \(configuration.interfaces.count) interfaces")

@@ -39,7 +39,8 @@ extension Hands {
       guard let count = try? ConnectionReset.reset(ends, sparing: Array(local)), count > 0 else { continue }
       let cause = kept.isCutOff ? "the VIP has moved again" : "they came from the VIP's new holder"
       reporter.event(
-        .warning, subject: names.vip(VIPIndex(slot)), cause: "connections were reset, because \(cause): \(count)")
+        .warning, subject: names.vip(VIPIndex(slot)),
+        cause: "reset \(count) connection(s) left from a handover: \(cause)")
     }
     return left
   }

@@ -224,7 +224,7 @@ final class Hands: @unchecked Sendable {
 
   private func take(_ command: ElectorCommand) {
     switch command {
-    case .configure: reporter.warn("the agent sent its first message twice")
+    case .configure: reporter.warn("the agent sent the initial configuration twice")
     case .reconfigure(let configuration, let revision, let onlyCheck):
       reconfigure(configuration, revision: revision, onlyCheck: onlyCheck)
     case .gateSlots(let slots, let revision): regate(slots, revision: revision)

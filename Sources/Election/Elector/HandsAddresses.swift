@@ -191,7 +191,7 @@ extension Hands {
       let link = interfaces.links.first(where: { $0.index == address.interface })
     {
       join(link)
-      reporter.event(.warning, subject: link.name, cause: "\(ownWords(address.prefix.address)) is there now")
+      reporter.event(.warning, subject: link.name, cause: "\(ownWords(address.prefix.address)) is now present")
     }
     giveWay(to: address)
   }
@@ -215,14 +215,15 @@ extension Hands {
     let (count, putsBack) = putBacks.removed(ours, now: now)
     let cause =
       lifetimes.expired(ours, now: now).map {
-        "\(address.prefix) expired: this host kept Afloat from running for \($0.milliseconds / 1_000) s"
+        "\(address.prefix) expired: Afloat was stalled on this host for \($0.milliseconds / 1_000) s"
       } ?? "\(address.prefix) was removed by another program"
     if putsBack {
       restore(ours, of: VIPIndex(slot), cause: "\(cause): added again")
     } else if count == PutBacks.atOnce + 1 {
       reporter.event(
         .warning, subject: names.vip(VIPIndex(slot)),
-        cause: "\(cause) \(count) times within \(PutBacks.window.milliseconds / 1_000) s: added again once a second")
+        cause:
+          "\(cause) \(count) times within \(PutBacks.window.milliseconds / 1_000) s: now restoring it once a second")
     }
   }
 

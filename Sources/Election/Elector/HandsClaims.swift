@@ -97,7 +97,7 @@ extension Hands {
     reporter.event(
       .warning, subject: names.vip(VIPIndex(slot)),
       cause: "\(claim.address) is claimed by \(claim.claimant)\(member.map { " (\($0))" } ?? "") too: "
-        + "\(times)announced again")
+        + "\(times)VIP announced again")
   }
 
   /// Where the neighbours' cache knows the member.

@@ -96,8 +96,8 @@ extension Hands {
     guard snapshot.detectionTime.milliseconds > snapshot.configuredDetectionTime.milliseconds else { return [] }
     func milliseconds(_ span: TimeSpan) -> String { "\(span.nanoseconds / 1_000_000) ms" }
     return [
-      "detection time \(milliseconds(snapshot.detectionTime)) instead of "
-        + "\(milliseconds(snapshot.configuredDetectionTime)): this host kept the elector from running for "
+      "failure detection time raised to \(milliseconds(snapshot.detectionTime)) from "
+        + "\(milliseconds(snapshot.configuredDetectionTime)): host load or a VM pause stalled the elector for "
         + "up to \(milliseconds(snapshot.lateness)) recently"
     ]
   }
@@ -105,7 +105,7 @@ extension Hands {
   private func causeOfHolder(_ view: VIPView, vip slot: Int) -> String {
     guard let holder = view.holder, let witness = view.toldBy else { return words(view.cause, vip: slot) }
     return
-      "\(names.member(holder)) holds it, according to \(names.member(witness)) (the holder is unreachable from this node)"
+      "\(names.member(holder)) holds the VIP, according to \(names.member(witness)) (the holder is unreachable from this node)"
   }
 
   private func words(_ cause: TransitionCause, vip slot: Int) -> String {

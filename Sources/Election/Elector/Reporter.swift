@@ -108,19 +108,22 @@ final class Reporter {
   func allWarnings(_ shell: ShellCounters) -> [String] {
     var all = startWarnings + warnings
     if !restartNeeded.isEmpty {
-      all.append("a restart of the agent is needed for the new \(restartNeeded.joined(separator: ", "))")
+      all.append("restart the agent to apply the new \(restartNeeded.joined(separator: ", "))")
     }
     if shell.refusedSends > 0 {
       let cause = SystemError("send", code: shell.lastSendError).cause
-      all.append("\(shell.refusedSends) heartbeats were refused by the system, the last because: \(cause)")
+      all.append("\(shell.refusedSends) heartbeats could not be sent; last error: \(cause)")
     }
     if shell.lostOrders > 0 {
       all.append("\(shell.lostOrders) commands were dropped because the netlink thread's queue was full")
     }
     if shell.floods > 0 {
-      all.append("more datagrams arrived than the elector reads in one pass (\(shell.floods) times)")
+      all.append(
+        "packets arrived on the heartbeat port faster than the elector could read them (\(shell.floods) times)")
     }
-    if droppedReports > 0 { all.append("\(droppedReports) reports were dropped because the agent did not read them") }
+    if droppedReports > 0 {
+      all.append("\(droppedReports) elector reports were dropped because the agent did not read them")
+    }
     return all
   }
 }

@@ -18,8 +18,8 @@ package enum ProxyHeaderFault: UInt8, Error, Sendable {
     switch self {
     case .notAHeader: "the connection does not start with a PROXY header"
     case .malformedLine: "the PROXY line is malformed"
-    case .unknownVersion: "the PROXY header has another version or command"
-    case .unknownFamily: "the PROXY header has a family or protocol that does not exist"
+    case .unknownVersion: "the PROXY header has an unsupported version or command"
+    case .unknownFamily: "the PROXY header has an unknown address family or protocol"
     case .tooShort: "the PROXY header is shorter than its addresses"
     case .tooLong: "the PROXY header is too long"
     case .malformedExtension: "an extension of the PROXY header is malformed"

@@ -21,7 +21,7 @@ package struct RequestOrigin: Sendable {
     if !isSecure, !namesLoopback {
       return Refusal(
         .forbidden,
-        "without TLS the Host must be localhost or a loopback address (use such a host name, or add api.tls)")
+        "without TLS, the Host header must be localhost or a loopback address (set api.tls to allow others)")
     }
     return isOrder && isForeign ? Refusal(.forbidden, "cross-origin commands are refused") : nil
   }

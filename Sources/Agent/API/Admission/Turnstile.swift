@@ -14,7 +14,7 @@ actor Turnstile {
 
   func pass<Value: Sendable>(_ work: @Sendable () async throws -> Value) async throws -> Value {
     guard waiting.count < Self.maximumWaitingCount else {
-      throw Refusal(.unavailable, "too many requests are waiting (try again, or send the token)")
+      throw Refusal(.unavailable, "too many requests are waiting (try again, or send the API token)")
     }
     if isTaken { await withCheckedContinuation { waiting.append($0) } }
     isTaken = true

@@ -14,13 +14,15 @@ extension APIRoutes {
     let parameters = request.uri.queryParameters
     var limit = defaultEventCount
     if let text = parameters["limit"] {
-      guard let number = Int(text), number >= 0 else { throw Refusal(.invalid, "limit is not a number: \(text)") }
+      guard let number = Int(text), number >= 0 else {
+        throw Refusal(.invalid, "parameter limit is not a number: \(text)")
+      }
       limit = number
     }
     var since: APITime?
     if let text = parameters["since"] {
       guard let time = APITime(String(text)) else {
-        throw Refusal(.invalid, "since is not a time such as 2026-11-21T01:02:03Z: \(text)")
+        throw Refusal(.invalid, "parameter since is not a time such as 2026-11-21T01:02:03Z: \(text)")
       }
       since = time
     }
@@ -35,7 +37,7 @@ extension APIRoutes {
     switch request.uri.queryParameters[name]?.lowercased() ?? "false" {
     case "", "true", "1": return true
     case "false", "0": return false
-    default: throw Refusal(.invalid, "\(name) takes no value, or true or false")
+    default: throw Refusal(.invalid, "\(name) must be true, false or empty")
     }
   }
 }

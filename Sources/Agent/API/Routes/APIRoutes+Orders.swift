@@ -82,7 +82,7 @@ extension APIRoutes {
     guard let holder = elector.vips.first(where: { $0.name == request.vip })?.holder else {
       throw Refusal(.conflict, "\(request.vip) has no holder, so there is nothing to move; see afloat status")
     }
-    if holder.text == request.to { throw Refusal(.conflict, "\(request.to) holds \(request.vip) already") }
+    if holder.text == request.to { throw Refusal(.conflict, "\(request.to) already holds \(request.vip)") }
     return .holder(holder)
   }
 
@@ -98,7 +98,8 @@ extension APIRoutes {
     let (_, pool) = try await plan(request, environment)
     return Preflight(
       steps: [
-        "on every node, route \(request.route) " + (pool.isEmpty ? "loses its override" : "goes to pool \(pool)")
+        "on every node, route \(request.route) "
+          + (pool.isEmpty ? "returns to its configured pool" : "goes to pool \(pool)")
       ],
       warnings: [shortage(of: pool, await environment.sources())].compactMap { $0 })
   }
@@ -118,7 +119,7 @@ extension APIRoutes {
       let known = routes.keys.sorted().joined(separator: ", ")
       throw Refusal(
         .notFound,
-        "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (there are \(known))")")
+        "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (choose from \(known))")")
     }
     try refuseDetour(request.pool, configuration)
     var change: RouteSwitch?
@@ -164,17 +165,17 @@ extension APIRoutes {
       : PoolConfiguration.Discovery.isServerName(request.server)
     guard isKnown else {
       if let name = pool.discovery?.name {
-        throw Refusal(.notFound, "the servers of pool \(request.pool) are named after the addresses of \(name)")
+        throw Refusal(.notFound, "pool \(request.pool) names its servers after the IPs of \(name); see afloat pools")
       }
       let names = pool.servers.map(\.name)
       let known = pool.labelled == nil ? names.joined(separator: ", ") : names.shortList
       throw Refusal(.notFound, "pool \(request.pool) has no server \(request.server) (it has \(known))")
     }
     guard request.state != nil || request.weight != nil else {
-      throw Refusal(.invalid, "state (drain, maint or ready) or weight is missing")
+      throw Refusal(.invalid, "the request must set state (drain, maint or ready) or weight")
     }
     guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
-      throw Refusal(.invalid, "a weight is 0 to 1000, or -1 for the configured weight")
+      throw Refusal(.invalid, "weight must be 0 to 1000, or -1 for the configured weight")
     }
   }
 }

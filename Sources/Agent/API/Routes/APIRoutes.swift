@@ -38,7 +38,7 @@ struct APIRoutes: HTTPResponder {
     let allowed = candidates(path).map(\.method.rawValue).joined(separator: ", ")
     guard !allowed.isEmpty else {
       let known = routes.map { "\($0.method.rawValue) \($0.path)" }.joined(separator: ", ")
-      throw Refusal(.notFound, "there is no \(path); there are GET /, GET /openapi.json, \(known)")
+      throw Refusal(.notFound, "there is no endpoint \(path); available: GET /, GET /openapi.json, \(known)")
     }
     var response = try Self.refuse(Refusal(.wrongMethod, "\(path) accepts only \(allowed)"))
     response.headers[.allow] = allowed
@@ -50,7 +50,7 @@ struct APIRoutes: HTTPResponder {
       guard let route = route(for: request) else { return try refuseUnknown(request.uri.path) }
       if let refusal = await context.refusal(of: route.access) { throw refusal }
       if route.method == .post, request.uri.queryParameters["check"] != nil {
-        throw Refusal(.invalid, "check belongs in the body, so nothing was done (send \"check\": true)")
+        throw Refusal(.invalid, "nothing was done: for a dry run, send \"check\": true in the body, not in the URL")
       }
       return try await route.handler(request, context)
     } catch let refusal as Refusal {

@@ -20,9 +20,9 @@ extension Preflight {
     }
     self.init(steps: ["\(vip.holder ?? "the holder") hands VIP \(vip.name) to \(target), which announces it"])
     if vip.fence == FenceLevel.kernelGate.rawValue {
-      steps.append("open connections go on until they end")
+      steps.append("open connections stay on the old holder until they close")
     } else {
-      warnings.append("without the kernel gate, requests in flight finish and other connections end")
+      warnings.append("without the kernel gate, requests in flight finish but other connections are closed")
     }
   }
 
@@ -37,7 +37,7 @@ extension Preflight {
     var effects: [String] = []
     switch order.state {
     case .drain: effects.append("gets no new clients and keeps its current ones")
-    case .maint: effects.append("gets no new requests, not even from clients that stick to it")
+    case .maint: effects.append("gets no new requests, not even from sticky sessions")
     case .ready: effects.append("gets clients while it passes its checks")
     case nil: break
     }
@@ -50,7 +50,7 @@ extension Preflight {
   package init(_ order: APIUndrainRequest, _ sources: APISources) {
     let node = order.node ?? sources.node.text
     guard let drain = sources.drains.first(where: { $0.node == node }) else {
-      self.init(steps: ["nothing changes: \(node) has no drain"])
+      self.init(steps: ["nothing changes: \(node) is not drained"])
       return
     }
     self.init(

@@ -55,7 +55,7 @@ final class RouteList: RouteTable {
       }
       if order.needsPreflight {
         guard let preflight else {
-          throw Refusal(.invalid, "\(endpoint.path) has no preflight, so nothing was done (remove check)")
+          throw Refusal(.invalid, "\(endpoint.path) has no dry run, so nothing was done (remove \"check\")")
         }
         return try APIRoutes.json(await preflight(order.body))
       }

@@ -116,7 +116,7 @@ final class NetworkGate: Sendable {
     switch outcome {
     // A reader shares the limits of strangers, so that it cannot crowd out operators.
     case .absent, .readOnly: return try await answerWithoutToken(request, caller)
-    case .wrong: return try APIRoutes.refuse(Refusal(.unauthorized, "the token is wrong (api.token names its file)"))
+    case .wrong: return try APIRoutes.refuse(Refusal(.unauthorized, "the token is wrong (see the api.token file)"))
     case .barred(let seconds): return try bar(connection.source, seconds: seconds)
     case .right:
       let response = try await routes.respond(to: request, context: caller)
@@ -139,7 +139,7 @@ final class NetworkGate: Sendable {
     try await turnstile.pass { [self] in
       guard unsentByteCount.load(ordering: .relaxed) <= Self.maximumUnsentByteCount else {
         return try APIRoutes.refuse(
-          Refusal(.unavailable, "too many responses are waiting for slow clients (try again, or send the token)"))
+          Refusal(.unavailable, "too many responses are waiting for slow clients (try again, or send the API token)"))
       }
       return try await routes.respond(to: request, context: caller)
     }

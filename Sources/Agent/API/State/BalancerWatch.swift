@@ -53,7 +53,7 @@ package final class BalancerWatch: AgentPart {
       sources.conditions.append(
         Condition(
           .critical, .nodeCannotServe, .node(node.text),
-          "\(node) holds VIP \(vips.shortList), and its balancer does not run",
+          "\(node) holds VIP \(vips.shortList), but its balancer is not running",
           remedy: "run afloat status on that node for the cause"))
     }
   }

@@ -100,7 +100,7 @@ extension MetricsText {
       { Array(zip(["code", "severity", "subject"], $0.key)) }, { $0.value.count })
     one("warnings", .gauge, "Warnings in `afloat status`.", [], "\(status.warnings.count)")
     each(
-      "process_up", .gauge, "Whether a process of afloat runs and is ready.", status.processes,
+      "process_up", .gauge, "Whether the Afloat process is up and ready.", status.processes,
       { [("process", $0.name)] }, { $0.state == "running" ? 1 : 0 })
     each(
       "process_restarts_total", .counter, "Restarts of a process since the agent was started.", status.processes,
@@ -201,7 +201,7 @@ extension MetricsText {
   private mutating func pools(_ figures: BalancerFigures) {
     let all = figures.pools
     let labels = { (pool: PoolFigures) in [("pool", pool.name)] }
-    each("pool_waiting", .gauge, "Clients that wait for a server.", all, labels) { $0.waiting }
+    each("pool_waiting", .gauge, "Clients waiting for a server.", all, labels) { $0.waiting }
     each("pool_queued_total", .counter, "Clients that had to wait for a server.", all, labels) { $0.queued }
     each("pool_queue_full_total", .counter, "Clients rejected because the queue was full.", all, labels) {
       $0.queueFull

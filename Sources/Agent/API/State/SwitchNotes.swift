@@ -17,7 +17,7 @@ package enum SwitchNotes {
 
   private static func words(_ obstacle: SwitchObstacle, _ change: RouteSwitch) -> String {
     switch obstacle {
-    case .noRoute: "there is no such route that goes to a pool"
+    case .noRoute: "the route no longer exists, or no longer uses a pool"
     case .otherRoute: "the route at that position now matches different requests"
     case .noPool: "there is no such pool"
     case .misfit(let misfit): "\(misfit.fault) (\(misfit.remedy))"
@@ -44,7 +44,7 @@ package enum SwitchNotes {
       case .noRoute, .otherRoute:
         return
           "\(start), but in this file that route matches different requests: \(back), or keep its position "
-          + "(routes with a name may move)"
+          + "(only named routes can be reordered while switched)"
       case .misfit(let misfit): return "\(start): \(misfit.fault) (\(misfit.remedy)): \(back)"
       }
     }

@@ -13,8 +13,8 @@ extension Verdict {
     guard let voters = elector.voters else {
       return add(
         .degraded, .votersNotAgreed, .voters,
-        "the voters have not agreed yet on the voter set: all of them must be up together once, with the same members in their "
-          + "files and a version that supports quorum")
+        "the voters have not agreed yet on the voter set: start all of them together, with the same cluster.members "
+          + "and an Afloat version that supports quorum")
     }
     if let span = voters.missingFor {
       let names = voters.silent.map(\.text)
@@ -36,7 +36,7 @@ extension Verdict {
       let names = voters.uncounted.map(\.text)
       add(
         .degraded, .voteNotCounted, .voters,
-        "the vote of \(names.joined(separator: ", ")) does not count yet: its state directory is new", nodes: names)
+        "the vote of \(names.joined(separator: ", ")) does not count yet: it has a new state directory", nodes: names)
     }
   }
 
@@ -108,8 +108,8 @@ extension Verdict {
         let left = group.map { member in member.paths.count { $0.heard == true } }.min() ?? 0
         add(
           .degraded, .heartbeatPathLost, .node(isAll ? sources.node.text : group[0].name),
-          "\(who) unreachable on \(interface) (\(since)): heartbeats have "
-            + "\(left == 1 ? "one interface" : "\(left) interfaces") left"
+          "\(who) unreachable on \(interface) (\(since)): heartbeats continue on "
+            + "\(left == 1 ? "one interface" : "\(left) interfaces")"
         )
       }
     }

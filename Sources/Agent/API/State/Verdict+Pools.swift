@@ -18,7 +18,7 @@ extension Verdict {
         for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
           add(
             .critical, .poolUnreachable, .pool(pool.name),
-            "\(holder) holds a VIP and reaches no server of pool \(pool.name)",
+            "\(holder) holds a VIP but reaches no server of pool \(pool.name)",
             remedy: "drain that node, and check its network", nodes: [holder.text])
         }
       }
@@ -52,7 +52,7 @@ extension Verdict {
     }
     let why =
       if pool.servers.contains(where: { $0.state == .up || $0.state == .backup }) {
-        "takes no new clients: its servers that are up have weight 0"
+        "takes no new clients: all its healthy servers have weight 0"
       } else if pool.servers.isEmpty, let label = pool.label {
         "has no server: none has the label \(label) (afloat invite --label \(label))"
       } else if sources.configuration.pools.contains(where: { $0.name == pool.name && $0.ofService?.role == .replica })

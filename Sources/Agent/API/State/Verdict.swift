@@ -100,7 +100,7 @@ struct Verdict {
     if !alone, sources.electorDown != nil, !sources.electorsRunElsewhere {
       add(
         .critical, .noElector, .cluster,
-        "no elector is known to run, here or on another node: no node can hold the VIPs"
+        "no elector is running on this node or any reachable member, so no node can hold the VIPs"
       )
     }
     for case (let name, let reason?) in [("elector", sources.electorDown), ("balancer", sources.balancerDown)] {

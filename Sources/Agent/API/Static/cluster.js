@@ -33,7 +33,7 @@ function vipRow(page, vip) {
   const spare = vip.eligible.filter((node) => node !== vip.holder);
   const why = [
     // Only the holder knows the cause of its gain.
-    gain?.node === vip.holder && !vip.holder_told_by ? `took it: ${gain.cause}` : vip.cause,
+    gain?.node === vip.holder && !vip.holder_told_by ? `took over: ${gain.cause}` : vip.cause,
     vip.claimed_by && h("div.fault", `also claimed by ${vip.claimed_by}`),
     note(vip.follows ? `follows service ${vip.follows}` : `${shortList(spare) || "no other node"} can take over`),
     !vip.follows && vip.ineligible && note(`${page.feed.status.node} is not eligible: ${vip.ineligible}`),
@@ -97,7 +97,7 @@ function drainRow(page, drain) {
   const cells = [
     nameCell(drain.node, `by ${drain.by}`),
     [stateMark(drain.phase), note(age(page, drain.since))],
-    [drain.reason || NOTHING, blockers.length > 0 && note(`waits for ${shortList(blockers, 3)}`)],
+    [drain.reason || NOTHING, blockers.length > 0 && note(`waiting for ${shortList(blockers, 3)}`)],
     actionButton(page, actions.undrain(drain.node)),
   ];
   return { key: drain.node, tone: toneOf(drain.phase), cells };

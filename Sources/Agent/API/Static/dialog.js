@@ -14,7 +14,7 @@ const PHASES = {
   sending: ["idle", "Waiting for the response…"],
   done: ["good", "Done"],
   refused: ["bad", "Refused"],
-  unanswered: ["bad", "The agent does not respond. Nothing has changed."],
+  unanswered: ["bad", "The agent is not responding. Nothing has changed."],
   unknown: ["warn", "No confirmation arrived. The command may have been applied: see the timeline."],
 };
 

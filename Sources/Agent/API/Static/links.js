@@ -35,7 +35,7 @@ export function linksView(page, { members }) {
   const [shown, more] = firstOf(page, "links", ordered(members), FIRST_MEMBERS);
   const cell = ([tone, text, remark]) => h(`td.${tone}`, text, remark && h("small", remark));
   const row = (hearer) => h("tr", h("th", { scope: "row" }, `to ${hearer.name}`), shown.map((one) => cell(describe(hearer, one))));
-  return card("links", "Links", note("round trips of heartbeats"),
+  return card("links", "Links", note("heartbeat round-trip times"),
     h("div.scroll", { tabindex: 0, role: "group", "aria-label": "Matrix of links" },
       h("table.matrix",
         h("thead", h("tr", h("td"), shown.map((member) => h("th", { scope: "col" }, `from ${member.name}`)))),

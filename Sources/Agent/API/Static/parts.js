@@ -72,7 +72,7 @@ export function tokenForm(page, accepted, ...buttons) {
       await signIn(field.value.trim());
       accepted();
     } catch (error) {
-      const fault = error.status ? error.message : "The agent does not respond.";
+      const fault = error.status ? error.message : "The agent is not responding.";
       page.choose("token fault", error.status === 401 ? "This token is wrong." : fault);
       field.select();
     }

@@ -46,7 +46,7 @@ function waysView(page, ways) {
   const rows = ways.flatMap((way) => way.found.map((server) => row(way, server)));
   const [shown, more] = firstOf(page, "ways", worstFirst(rows, (one) => one.tone), FIRST_ROWS);
   return rows.length > 0 && h("div.pool", { id: "ways" },
-    h("div.line", h("h3", "Forwarding to other sites"), note("for the clients of a name that is served there")),
+    h("div.line", h("h3", "Forwarding to other sites"), note("for clients of a DNS name that another site serves")),
     table(["Pool", ...HEADINGS.slice(1, -1)], shown), more);
 }
 

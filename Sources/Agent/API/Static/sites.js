@@ -24,7 +24,7 @@ function placeView({ names, speaker }, site) {
     note(site.addresses.join(", ")),
     named.length > 0 && h("div", "active for ", h("strong", some(named))),
     unfit.length > 0 && h("div", mark("bad", `unhealthy for ${some(unfit)}`)),
-    isHere && (speaker ? note(`represented by ${speaker}`) : h("div", mark("warn", "no node represents this site"))),
+    isHere && (speaker ? note(`${speaker} talks to other sites`) : h("div", mark("warn", "no node talks to other sites"))),
     site.fault && h("div.fault", site.fault));
 }
 
@@ -48,8 +48,8 @@ function figuresText(node, { answers, limited }) {
 
 function updatesView({ server, sent, failed, fault }) {
   return [
-    fault && h("p", mark("bad", `The last update of ${server} failed, and will be repeated: ${fault}`)),
-    h("p.note", `Updates of ${server}: ${count(sent)} sent, ${count(failed)} failed.`),
+    fault && h("p", mark("bad", `The last DNS update to ${server} failed and will be retried: ${fault}`)),
+    h("p.note", `DNS updates to ${server}: ${count(sent)} sent, ${count(failed)} failed.`),
   ];
 }
 

@@ -67,7 +67,7 @@ function loss({ status, heardAt, now, refusal }) {
   return [
     h("p", status
       ? `${status.node} has been unreachable for ${span(Date.now() - heardAt)}. Everything below is from ${timeOfDay(now)} UTC.`
-      : "The agent sends no status."),
+      : "No status has arrived from the agent."),
     refusal && h("p", `Refused: ${refusal}`),
     h("p.note", "This page keeps trying.", others.length > 0 && ` Try another member: ${shortList(others)}.`),
   ];

@@ -40,7 +40,7 @@ package struct DrainAdmission: Sendable {
     if left.isEmpty {
       return Refusal(
         ofDrain: node, "no other node is alive and eligible for its VIPs",
-        advice: "override with \(Refusal.drainOverride): clients are then not served")
+        advice: "override with \(Refusal.drainOverride): clients will not be served")
     }
     let present = members.filter { $0.alive && voters.contains($0.name) && drains[$0.name] == nil }.map(\.name)
     if present.contains(node), 2 * (present.count - 1) <= voters.count {
@@ -48,14 +48,14 @@ package struct DrainAdmission: Sendable {
       return Refusal(
         ofDrain: node, "the voters would have no majority without it",
         advice: "bring \(missing) back first, or override with \(Refusal.drainOverride): "
-          + "services and VIPs with quorum then stop while \(node) is off")
+          + "services and VIPs with quorum will stop while \(node) is off")
     }
     for (service, nodes) in strictServices.sorted(by: { $0.key < $1.key })
     where nodes.contains(node) && nodes.count(where: { $0 != node && drains[$0] == nil }) < 2 {
       return Refusal(
         ofDrain: node, "service \(service) is strict, and would have no synchronous replica without \(node)",
         advice:
-          "set strict: no temporarily, or override with \(Refusal.drainOverride): commits then wait while \(node) is off"
+          "set strict: no temporarily, or override with \(Refusal.drainOverride): commits will block while \(node) is off"
       )
     }
     return PoolLoss.refusal(ofDrain: node, losses, remedy: "override with \(Refusal.drainOverride)")
@@ -64,9 +64,9 @@ package struct DrainAdmission: Sendable {
   private func price(_ left: [String]) -> String {
     let holders =
       switch left.count {
-      case 0: "no node could hold the VIPs"
-      case 1: "only \(left[0]) could hold the VIPs"
-      default: "\(left.count) nodes could hold the VIPs"
+      case 0: "no node would be left to hold the VIPs"
+      case 1: "only \(left[0]) would be left to hold the VIPs"
+      default: "\(left.count) nodes would be left to hold the VIPs"
       }
     return "then " + ([holders] + losses.map(\.price)).shortList
   }

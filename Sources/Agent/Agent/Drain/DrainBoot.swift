@@ -55,7 +55,7 @@ extension DrainTracker {
       guard drain.afterReboot == nil else { return }
       controls.record("undrained", subject: node.text, cause: "the machine was restarted (drain --until-reboot)")
     } catch {
-      controls.record("warning", subject: node.text, cause: "cannot end the drain --until-reboot: \(error)")
+      controls.record("warning", subject: node.text, cause: "cannot undrain after the reboot: \(error)")
     }
   }
 

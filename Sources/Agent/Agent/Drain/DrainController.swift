@@ -32,7 +32,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     let existing = view.all[node]
     let intent = try makeIntent(request, node: node, existing: existing, origin: origin)
     if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
-    var steps = existing == nil ? [] : ["\(node) is being drained already, since \(time(existing))"]
+    var steps = existing == nil ? [] : ["\(node) has already been draining since \(time(existing))"]
     if intent == existing, isForeign(intent, to: origin) {
       steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member can change it")
     }
@@ -76,7 +76,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
         let words = closedPorts[next]
       else { continue }
       return Refusal(
-        ofDrain: node, "VIP \(vip.name) would go to \(next), and \(words)",
+        ofDrain: node, "VIP \(vip.name) would go to \(next), but \(words)",
         advice: "fix that or move the VIP first, or override with \(Refusal.drainOverride)")
     }
     return nil
@@ -198,7 +198,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     }
     steps += view.losses(of: node, for: origin).compactMap(\.warning)
     if members.contains(where: { $0.name == node && !$0.alive }) {
-      steps.append("\(node) is dead: it drains itself when it comes back (--detach does not wait for that)")
+      steps.append("\(node) is dead: the drain takes effect when it comes back (use --detach to skip waiting)")
     }
     return steps
   }
@@ -216,7 +216,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     let text = "recorded on \(all - missing.count) of \(all) nodes"
     let unreached = missing.filter { $0.fault == nil }.map(\.node.text)
     return missing.compactMap(\.words)
-      + [unreached.isEmpty ? text : text + " (\(unreached.joined(separator: ", ")) will follow once reachable)"]
+      + [unreached.isEmpty ? text : text + " (\(unreached.joined(separator: ", ")) will be updated once reachable)"]
   }
 
   private func time(_ drain: DrainIntent?) -> String {

@@ -28,7 +28,7 @@ extension DrainTracker {
     }
     for (endpoint, count) in forwarded {
       others[
-        endpoint.port == 0 ? "\(endpoint.address), as the source of NAT," : "\(endpoint), which the kernel forwards,"] =
+        endpoint.port == 0 ? "\(endpoint.address) (source NAT)" : "\(endpoint) (forwarded by the kernel)"] =
         count
     }
     report.clientConnections = forwarded.values.reduce(open.count, +)

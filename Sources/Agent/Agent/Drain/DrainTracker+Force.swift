@@ -94,7 +94,7 @@ extension DrainTracker {
         ending.counts[node.text, default: 0] += count
         controls.record(
           "connections_ended", subject: node.text,
-          cause: "the deadline of its drain has passed: \(DrainProgress.count(count, "connection")) reset")
+          cause: "the drain deadline has passed: \(DrainProgress.count(count, "connection")) reset")
       case .failure(let error):
         guard ending.fault != "\(error)" else { continue }
         ending.fault = "\(error)"

@@ -146,7 +146,7 @@ actor DrainTracker: AgentPart, ClusterReading {
     for node in drainsSeen.keys.sorted()
     where !drained.contains(node) && view.progress(of: node).blockers(of: node).isEmpty {
       drained.insert(node)
-      controls.record("drained", subject: node.text, cause: "no VIP and no connection is left")
+      controls.record("drained", subject: node.text, cause: "no VIPs or connections remain")
     }
   }
 

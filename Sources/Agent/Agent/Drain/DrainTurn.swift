@@ -61,7 +61,7 @@ extension DrainController {
       // Hundreds of servers may ask at once. Most are refused here, and do not compete for the turn.
       if let node, view.isServer(node), view.all[node] == nil { try admitDrain(of: node, from: origin) }
       guard Clock.monotonic < deadline else {
-        throw Refusal(.unavailable, "timed out waiting for the decision on another drain: try again")
+        throw Refusal(.unavailable, "timed out waiting for another drain request to be processed: try again")
       }
       let id = UInt64.random(in: 1 ... .max)
       let votes = await beginTurn(id, voters)

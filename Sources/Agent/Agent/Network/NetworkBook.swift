@@ -72,7 +72,7 @@ package struct NetworkBook: Sendable {
     }
     faults.closedPorts = byMember.mapValues { probes in
       "\(probes[0].member) cannot serve clients: \(ListenerProbe.cause(Set(probes.map(\.port))))"
-        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (afloat doctor there checks its firewall)"
+        + (probes.compactMap(\.vip).min().map { " at \($0)" } ?? "") + " (run afloat doctor on that node)"
     }
     for holder in byMember.keys { shareBlame(of: holder, sights) }
     let told = sights.compactMap { member, seen in seen.serving?.gap.map { Gap(member: member, cause: $0) } }
@@ -95,7 +95,7 @@ package struct NetworkBook: Sendable {
       sights[other]?.listeners?.contains(where: \.isOpen) == false
     else { return }
     for (one, two) in [(holder, other), (other, holder)] {
-      faults.closedPorts[one] = "\(one) may be cut off from clients: it and \(two) do not reach each other's listeners"
+      faults.closedPorts[one] = "\(one) may be cut off from clients: it and \(two) cannot reach each other's listeners"
     }
   }
 
@@ -131,7 +131,7 @@ package struct NetworkBook: Sendable {
       return "\(way.to) receives no heartbeats from \(way.from), \(kind): check \(way.to)'s firewall and the switch"
     }
     let named = links.prefix(maximumNamedCount).map { NetworkFaults.BrokenLink(message($0), nodes: [$0.from, $0.to]) }
-    return links.count > named.count ? named + [.init("\(links.count) links are broken in all")] : named
+    return links.count > named.count ? named + [.init("\(links.count) links are broken in total")] : named
   }
 
   private static func words(unicast: Set<Way>) -> String? {

@@ -30,6 +30,6 @@ struct ServingJudge: Sendable {
     }
     gap =
       port.map { "its configuration has no listener on port \($0)" }
-      ?? pool.map { "it reaches no server of pool \($0)" }
+      ?? pool.map { "it cannot reach any server of pool \($0)" }
   }
 }

@@ -37,7 +37,8 @@ package final class PeerRequests: AgentPart, OtherMembers, ClusterReading {
     if case .moved(let moved) = answer { return moved }
     if let refusal = answer?.refusal { throw refusal }
     let known = peers.link.conditions.first(.agentUnreachable, of: .node(holder.text))?.message
-    throw Refusal(.unavailable, "\(holder) holds \(request.vip) and did not respond (\(known ?? "it may still move"))")
+    throw Refusal(
+      .unavailable, "\(holder) holds \(request.vip) but did not respond (\(known ?? "the VIP may still move"))")
   }
 
   package func activity() async -> (nodes: [NodeActivity], missing: [String]) {

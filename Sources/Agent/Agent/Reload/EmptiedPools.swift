@@ -37,7 +37,7 @@ struct EmptiedPools {
       let cause =
         pool.servers.isEmpty
         ? pool.labelled.map { ": no server has the label \($0.label)" } ?? ""
-        : ": its servers are drained, in maintenance or of weight 0"
+        : ": its servers are drained, in maintenance or set to weight 0"
       let words = "pool \(pool.name) would have no server, so its clients would not be served\(cause)"
       warnings.append(words)
       if wasUsed.contains(pool.name), !isEmpty(pool.name, in: before) { emptied.append(words) }

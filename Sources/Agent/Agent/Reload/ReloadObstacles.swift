@@ -10,7 +10,8 @@ enum ReloadObstacles {
     guard let before = plan.elector, let after = next.elector, before.members.count > 1,
       (before.clusterName, before.transport, before.group) != (after.clusterName, after.transport, after.group)
     else { return "this needs a restart of the agent, one node at a time" }
-    return "this needs a restart of all agents together: stop them all before you start one, or two nodes hold each VIP"
+    return
+      "this needs a restart of all agents together: stop them all before you start one, or two nodes will hold each VIP"
   }
 
   /// In words, and `next` made such that the rest can be taken over.

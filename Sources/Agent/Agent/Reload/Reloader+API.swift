@@ -12,7 +12,7 @@ extension Reloader {
     table.get(Endpoints.configurations) { _ in try self.history.accepted() }
     table.get(Endpoints.configurationText) { call in
       guard let number = call.parameter("number").flatMap({ Int($0) }) else {
-        throw Refusal(.invalid, "number is missing, or not a number (GET /v1/config lists them)")
+        throw Refusal(.invalid, "the configuration number is missing or invalid (see GET /v1/config)")
       }
       return try self.history.text(of: number)
     }

@@ -271,7 +271,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   private func refusing<Value>(_ work: () throws -> Value) throws -> Value {
     do { return try work() } catch let error as SettingsError {
       throw Refusal(
-        .conflict, "\(options.configurationFile) has errors, the configuration stays as it was", lines: error.lines)
+        .conflict, "\(options.configurationFile) has errors; the running configuration is kept", lines: error.lines)
     } catch let error as NodeNameFault {
       throw Refusal(.conflict, "\(options.configurationFile): \(error)")
     } catch let error as StartFailure {

@@ -22,7 +22,7 @@ struct Rollback {
     let isEdited = try entries.last.map { try history.bytes(of: $0) != before?.bytes } ?? false
     let usual = isEdited && (fixesFile || entries.count == 1) ? entries.last : entries.dropLast().last
     guard let number = number ?? usual?.number else {
-      throw Refusal(.conflict, "there is no configuration before the present one")
+      throw Refusal(.conflict, "there is no earlier configuration to roll back to")
     }
     self.number = number
     self.before = before
@@ -38,7 +38,7 @@ struct Rollback {
       if let copy, let before { try Files.replace(copy, with: before.bytes, mode: before.mode & 0o777) }
       try Files.replaceKeepingOwner(path, with: text.bytes, mode: text.mode & 0o777)
     } catch { throw Refusal(.unavailable, Sandbox.explained("\(error)")) }
-    return copy.map { ["the earlier content of \(path) had not been accepted; it is kept in \($0)"] } ?? []
+    return copy.map { ["\(path) had changes that were never applied; they are saved in \($0)"] } ?? []
   }
 
   func undo() throws {
@@ -54,7 +54,7 @@ struct Rollback {
     }
     return APIReloadAnswer(
       applied: true, changes: ["\(path) now contains configuration \(number)"],
-      warnings: try write() + ["no agent runs here (systemctl start afloat starts it)"],
+      warnings: try write() + ["the agent is not running (run systemctl start afloat)"],
       configuration: APISources.hexadecimal(loaded.configuration.digest))
   }
 }

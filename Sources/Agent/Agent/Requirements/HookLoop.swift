@@ -69,7 +69,7 @@ final class HookLoop {
   /// The lane is gone when nothing waits in it.
   private func startNext(_ vip: String) {
     while let number = lanes[vip]?.number, let (event, dropped) = lanes[vip]?.queue.next() {
-      if dropped > 0 { runner.failed(event, "\(dropped) events before this one were skipped: the hook is too slow") }
+      if dropped > 0 { runner.failed(event, "\(dropped) earlier events were skipped: the hook is too slow") }
       lanes[vip]?.event = event
       lanes[vip]?.lineCount = 0
       do throws(SystemError) {

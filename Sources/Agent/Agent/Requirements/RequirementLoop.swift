@@ -217,11 +217,11 @@ final class RequirementLoop {
       guard let number = processes[name]?.number, let pid = pids[name], let found = OtherProcess(pid: pid, name: name),
         (try? poller.add(found.descriptor, .read, token: Token.first + number * 3 + 2)) != nil
       else {
-        answer(.process(name), met: false, "no process of that name runs")
+        answer(.process(name), met: false, "no such process is running")
         continue
       }
       processes[name]?.found = found
-      answer(.process(name), met: true, "it runs as process \(pid)")
+      answer(.process(name), met: true, "running as PID \(pid)")
     }
   }
 

@@ -93,7 +93,7 @@ package enum AgentProgram {
     try configuration.refuseUnusable(
       file: options.configurationFile, program: Files.faultOfProgram, group: Files.faultOfGroup)
     let review = try file.review(for: .check, options, features)
-    sink.write("\(options.configurationFile) is good for node \(file.node)")
+    sink.write("\(options.configurationFile) is valid for node \(file.node)")
     let warnings =
       configuration.warnings
       + configuration.machineWarnings(

@@ -40,7 +40,7 @@ package final class Directories: Sendable {
         stateLock = nil
       } else {
         guard let stateLock = try Files.lock(self.state + "/afloat.lock") else {
-          throw StartFailure("another agent keeps its state in \(self.state) (give this one another --state-dir)")
+          throw StartFailure("another agent keeps its state in \(self.state) (use a different --state-dir)")
         }
         self.stateLock = consume stateLock
       }
@@ -54,7 +54,7 @@ package final class Directories: Sendable {
     let path = state + "/cookie.key"
     if let bytes = try Files.readIfThere(path, limit: 16) {
       if bytes.count == 16 { return bytes }
-      throw StartFailure("\(path) does not hold a key of 16 bytes (remove it; sticky clients are then rebalanced once)")
+      throw StartFailure("\(path) is not a valid 16-byte key (remove it; sticky clients are then rebalanced once)")
     }
     let key = SecureRandom.bytes(16)
     try Files.replace(path, with: key, mode: 0o600)

@@ -32,7 +32,7 @@ struct GuardianReport: Sendable {
   /// The end of the elector in words.
   func describe(_ reason: String) -> String {
     let how = hung ? "hung and was killed" : reason
-    return resigned ? "\(how); the agent resigned on its behalf" : how
+    return resigned ? "\(how); the agent told the peers to take over" : how
   }
 }
 

@@ -120,7 +120,7 @@ final class GuardianLoop {
     {
       ProcessDescriptor.signal(ward.process, 9)
       if waitForEnd(of: ward, now + Self.patience) { return bury(hung: true) }
-      report(.warning("the elector hangs and cannot be killed: its VIPs are removed without notifying the peers"))
+      report(.warning("the elector is hung and cannot be killed: its VIPs are removed without notifying the peers"))
       gate?.deadlines?.shutAll()
       var ignored = GuardianReport()
       removeAddresses(&ignored)
@@ -184,7 +184,7 @@ final class GuardianLoop {
     guard page.isInUse, boot != BootID(high: 0, low: 0) else { return }
     guard let sender else {
       let interfaces = configuration.interfaces.joined(separator: ", ")
-      done.failures.append("cannot resign on the elector's behalf: the interface \(interfaces) does not exist")
+      done.failures.append("cannot tell the peers to take over: the interface \(interfaces) does not exist")
       return
     }
     // The elector may have died between taking a sequence and noting the next one.
@@ -201,7 +201,7 @@ final class GuardianLoop {
       if code != 0 { code = again }
     }
     done.resigned = code == 0
-    if code != 0 { done.failures.append("\(SystemError("resign on the elector's behalf", code: code))") }
+    if code != 0 { done.failures.append("\(SystemError("tell the peers to take over", code: code))") }
   }
 
   /// While keys are exchanged, in both: some peers may have only one of them.

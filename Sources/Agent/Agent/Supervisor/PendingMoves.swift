@@ -41,7 +41,7 @@ struct PendingMoves {
   /// False, after a refusal, if the VIP is being moved already.
   mutating func add(_ move: PendingMove) -> Bool {
     guard moves[move.request.vip] == nil else {
-      move.refuse("\(move.request.vip) is being moved already")
+      move.refuse("\(move.request.vip) is already being moved")
       return false
     }
     moves[move.request.vip] = move

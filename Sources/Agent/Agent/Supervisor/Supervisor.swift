@@ -157,7 +157,7 @@ package final class Supervisor: ChildControls {
     guard let clients = gate?.clients(of: service), let deadlines = gate?.deadlines else { return }
     do { if outgoing { try clients.resetOutgoing() } else { try clients.reset(behind: deadlines) } } catch {
       record(
-        "warning", subject: service, cause: "its clients were not reset, and wait for their own timeouts: \(error)")
+        "warning", subject: service, cause: "cannot reset client connections, so they will time out: \(error)")
     }
   }
   package func setService(_ wish: ServiceWish) { post(.service(wish)) }

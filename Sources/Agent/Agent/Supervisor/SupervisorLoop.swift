@@ -257,7 +257,7 @@ final class SupervisorLoop {
     let complete = (plan.elector == nil || elector.isReady) && (plan.balancer == nil || balancer.isReady)
     guard complete || now >= readyAtLatest else { return }
     saidReady = true
-    supervisor.manager.ready(complete ? "serving as \(plan.node)" : "serving as \(plan.node), not everything is up")
+    supervisor.manager.ready(complete ? "serving as \(plan.node)" : "serving as \(plan.node), but not fully started")
   }
 
   // MARK: Stopping
@@ -286,7 +286,7 @@ final class SupervisorLoop {
     }
     if case .draining(let deadline) = phase {
       if balancer.isRunning && now >= deadline {
-        logger.warning("the balancer did not finish in time and is killed: its open connections are dropped")
+        logger.warning("the balancer did not stop in time and was killed: its open connections are dropped")
         balancer.kill()
       }
       if !balancer.isRunning || now >= deadline {
@@ -305,7 +305,7 @@ final class SupervisorLoop {
       if !elector.isRunning || killed && now >= deadline {
         phase = .stopped
       } else if now >= deadline {
-        logger.warning("the elector did not finish in time and is killed")
+        logger.warning("the elector did not stop in time and was killed")
         elector.kill()
         phase = .ending(now + .seconds(1), killed: true)
       }
@@ -328,7 +328,7 @@ final class SupervisorLoop {
       ofElector
       ? (elector.socketDescriptor, elector.hasWaiting) : (balancer.socketDescriptor, balancer.hasWaiting)
     if result == .hung {
-      logger.error("the \(ofElector ? "elector" : "balancer") does not read its messages and is killed")
+      logger.error("the \(ofElector ? "elector" : "balancer") stopped reading commands and was killed")
       if ofElector { elector.kill() } else { balancer.kill() }
     }
     guard let raw else { return }

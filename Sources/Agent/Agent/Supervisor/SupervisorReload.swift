@@ -81,7 +81,7 @@ extension SupervisorLoop {
 
   func balancerRefused(_ revision: UInt64, _ why: String) {
     guard let reload, reload.step == .balancer, reload.revision == revision else { return }
-    refuse(reload, "the balancer refuses the configuration: \(why)")
+    refuse(reload, "the balancer rejected the configuration: \(why)")
   }
 
   func electorTookOver(_ revision: UInt64) {
@@ -95,10 +95,10 @@ extension SupervisorLoop {
   }
 
   func electorRefused(_ revision: UInt64, _ why: String) {
-    logger.error("the elector refuses a configuration: \(why)")
+    logger.error("the elector rejected a configuration: \(why)")
     guard let reload, reload.revision == revision else { return }
     switch reload.step {
-    case .check: refuse(reload, "the elector refuses the configuration: \(why)")
+    case .check: refuse(reload, "the elector rejected the configuration: \(why)")
     case .elector:
       finish(
         reload, Refusal(.unavailable, "the configuration is applied, but the elector uses the previous one: \(why)"))

@@ -211,9 +211,9 @@ extension SupervisorLoop {
     case .handoverStarting(let vip, let to, let deadline): startHandover(vip: vip, to: to, deadline: deadline)
     case .handoverCancelled(let vip):
       resume(vip)
-      moves.take(vip)?.refuse("the handover of \(vip) was cancelled: the successor did not take it")
+      moves.take(vip)?.refuse("the handover of \(vip) was cancelled: the target node did not take over")
     case .connectionsStay(let vip, let deadline, let gently):
-      logger.info("\(vip) is handed over; its connections go on here until they end")
+      logger.info("\(vip) was handed over; open connections stay on this node until they close")
       supervisor.board.update { _ = $0.keptVIPs.insert(vip) }
       handovers.partingTime = deadline
       if gently || draining {
@@ -273,7 +273,7 @@ extension SupervisorLoop {
     var isLast = false
     if case .ending = phase { isLast = true }
     hooks.remember(plan.elector?.vips ?? [])
-    hooks.loseAll(cause: isLast ? "the agent stopped" : "the elector ended: \(elector.downBecause)")
+    hooks.loseAll(cause: isLast ? "the agent stopped" : "the elector exited: \(elector.downBecause)")
     if !running && !isLast { logger.error("the elector exited before the balancer: \(elector.downBecause)") }
     if running {
       events.record(

@@ -205,7 +205,8 @@ package final class VotersKeeper: @unchecked Sendable {
       // As after a wiped disk: the others take the new folder into the document.
       try store.update { $0 = VotersState(folder: .random(in: 1 ... .max), longestLease: $0.longestLease) }
       around.record(
-        "warning", "the state directory is older than \(peer) saw it (restored?): this node rejoins as a new voter")
+        "warning",
+        "\(peer) reports that this node's state directory is stale (from a backup?): rejoining as a new voter")
       tellOthers()
     }
   }

@@ -42,7 +42,7 @@ package enum ChannelFault: Error, Equatable, Sendable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .frameLength(let count): "frame of \(count) bytes (1 to \(ChannelFrame.maximumByteCount) are allowed)"
+    case .frameLength(let count): "invalid frame of \(count) bytes (1 to \(ChannelFrame.maximumByteCount) are allowed)"
     case .notAMessage(let why): "invalid message: \(why)"
     case .unexpected(let why): why
     }

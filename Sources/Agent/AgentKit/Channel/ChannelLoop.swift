@@ -155,7 +155,7 @@ final class ChannelLoop {
       listener = consume socket
       link.setListenFault(nil)
     } catch {
-      link.setListenFault("the channel between agents: \(error)")
+      link.setListenFault("cannot accept connections from other agents: \(error)")
       listenAt = now + Self.listenRetry
     }
   }
@@ -189,7 +189,7 @@ final class ChannelLoop {
         // Out of descriptors: the listener is opened again in a second, the waiting peers try again.
         listener = nil
         listenAt = now + Self.listenRetry
-        link.setListenFault("the channel between agents: \(error)")
+        link.setListenFault("cannot accept connections from other agents: \(error)")
         return
       }
     }

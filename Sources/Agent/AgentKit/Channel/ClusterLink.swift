@@ -132,7 +132,7 @@ package final class ClusterLink: Sendable {
     shared.withLock { shared in
       var lines: [String] = shared.listenFault.map { [$0] } ?? []
       if shared.peers.count > Self.maximumPeerCount {
-        lines.append("only \(Self.maximumPeerCount) of \(shared.peers.count) members are connected by the channel")
+        lines.append("this agent can connect to only \(Self.maximumPeerCount) of \(shared.peers.count) members")
       }
       return lines.map { Condition(.warning, .agentWarning, .agent, $0) }
         + shared.peers.sorted().filter { !shared.connected.contains($0) }.map { peer in

@@ -59,7 +59,7 @@ package struct DrainProgress: Sendable {
           APIBlocker(kind: kind, name: name, node: member.name.text, connections: connections, detail: detail))
       }
       guard let received = reports[member.name], now - received.at <= Self.freshFor else {
-        block(.node, member.name.text, 0, "its agent does not report")
+        block(.node, member.name.text, 0, "no status from its agent")
         continue
       }
       let report = received.report
@@ -72,17 +72,17 @@ package struct DrainProgress: Sendable {
           } else if server.connections > 0 {
             block(.server, name, server.connections, Self.count(server.connections, "connection"))
           } else if server.quiet < Self.quietFor {
-            block(.server, name, 0, "used a moment ago")
+            block(.server, name, 0, "had traffic a moment ago")
           }
         }
       } else {
-        block(.node, member.name.text, 0, "its balancer does not report")
+        block(.node, member.name.text, 0, "no status from its balancer")
       }
       guard member.name == node else { continue }
       if let held = report.vipsHeld {
         for vip in held { block(.vip, vip, 0, hasSuccessor(to: node) ? "still held" : "no other node can take it") }
       } else {
-        block(.node, member.name.text, 0, "its elector does not report")
+        block(.node, member.name.text, 0, "no status from its elector")
       }
       for service in report.services ?? [] {
         if service.phase != .following {

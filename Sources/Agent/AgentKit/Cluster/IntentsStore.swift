@@ -36,11 +36,11 @@ package final class IntentsStore: Sendable {
       let (intents, damage) = try file.read()
       first.intents = intents ?? Intents()
       first.warning = damage.map { [file] in
-        "cannot read the file of drains and overrides (\($0.detail)); kept as \(file.asidePath), waiting for a peer to send them"
+        "cannot read the saved drains and overrides (\($0.detail)); file moved to \(file.asidePath), waiting for a peer's copy"
       }
     } catch {
       first.warning =
-        "cannot read the file of drains and overrides (\(error.detail)) or rename it (\(error.renameError?.description ?? ""))"
+        "cannot read the saved drains and overrides (\(error.detail)) or rename the file (\(error.renameError?.description ?? ""))"
       first.refusal = "\(file.path) cannot be read (\(error.detail)): repair or remove it, then restart the agent"
     }
     current = Mutex(first)

@@ -89,7 +89,7 @@ package final class OverrideStore: AgentPart {
       }
       return store.unwritten.map { .refusal(Refusal(.notStored, $0)) } ?? .recorded(digest: after.digest)
     } catch {
-      controls.record("warning", subject: peer.text, cause: "cannot apply its drains and overrides: \(error)")
+      controls.record("warning", subject: peer.text, cause: "cannot apply this peer's drains and overrides: \(error)")
       return .refusal(Refusal(.unavailable, "\(node) could not record the change: \(error)"))
     }
   }
@@ -147,6 +147,6 @@ package final class OverrideStore: AgentPart {
       Condition(
         .warning, .stateNotStored, .agent,
         "drains and overrides are in memory only, and may be lost when the agent restarts: \(fault)",
-        remedy: "free space in the state directory; the agent then saves them"))
+        remedy: "free up space in the state directory; the agent then saves them"))
   }
 }

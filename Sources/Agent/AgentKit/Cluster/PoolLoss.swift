@@ -40,7 +40,7 @@ package struct PoolLoss: Equatable, Sendable {
     func obstacle(_ server: ServerConfiguration, in pool: String) -> String? {
       if let member = server.member, drains[member] != nil { return "\(server.name) is drained" }
       guard let known = seen[pool]?[server.name] else {
-        return "\(server.name) is not known yet"
+        return "\(server.name) has no health status yet"
       }
       if known.state.takesNewClients(weight: known.weight) { return nil }
       switch known.state {
@@ -77,15 +77,15 @@ package struct PoolLoss: Equatable, Sendable {
   package static func refusal(ofDrain node: NodeName, _ losses: [PoolLoss], remedy: String) -> Refusal? {
     losses.first { $0.isOutage && !$0.missing.isEmpty }.map { outage in
       Refusal(
-        ofDrain: node, "pool \(outage.pool) has no other server that works: \(outage.missing.shortList)",
-        advice: "repair one first, or \(remedy): the clients of pool \(outage.pool) are then not served")
+        ofDrain: node, "pool \(outage.pool) has no other working server: \(outage.missing.shortList)",
+        advice: "restore a server first, or \(remedy): the clients of pool \(outage.pool) will not be served")
     }
   }
 
   /// For the steps of a drain; nil while enough is left.
   package var warning: String? {
     guard left == 0 else { return nil }
-    let what = missing.isEmpty ? "has no other server" : "has no other server that works (\(missing.shortList))"
+    let what = missing.isEmpty ? "has no other server" : "has no other working server (\(missing.shortList))"
     return "warning: pool \(pool) \(what): its clients "
       + (standIn.map { "go to fallback pool \($0)" } ?? "are not served")
   }

@@ -102,7 +102,7 @@ package struct StateFileError: Error, CustomStringConvertible {
     switch cause {
     case .unreadable(let error): error.description
     case .damaged: "it is damaged"
-    case .unknownFormat(let format): "this version does not know its format \(format)"
+    case .unknownFormat(let format): "this version of Afloat cannot read format \(format)"
     }
   }
 

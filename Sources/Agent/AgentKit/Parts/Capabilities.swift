@@ -20,11 +20,11 @@ package struct NoDrains: DrainControl {
 
   package func drain(_ request: APIDrainRequest, from origin: NodeName) throws -> APIDrainAnswer {
     throw Refusal(
-      .conflict, "this is a standalone balancer: there is no node to drain to (take servers out with afloat server)")
+      .conflict, "this is a standalone balancer: only cluster nodes can be drained (for a server, use afloat server)")
   }
 
   package func undrain(_ request: APIUndrainRequest, from origin: NodeName) throws -> APIUndrainAnswer {
-    throw Refusal(.conflict, "this is a standalone balancer: it is not drained")
+    throw Refusal(.conflict, "this is a standalone balancer: there is no drain to undo")
   }
 
   package func drains() -> [APIDrain] { [] }

@@ -48,7 +48,7 @@ package struct MemberFault: Equatable, Sendable {
       MemberFault(
         kind: .doesNotHearUs, subject: member.name, members: [member.name],
         words: "\(member.name) reaches this node, but receives no heartbeats from it",
-        remedy: "check the firewall of \(member.name) and the switch (afloat doctor says more)")
+        remedy: "check the firewall of \(member.name) and the switch (run afloat doctor for details)")
     }
     let former = refused.filter { $0.refused?.reason == .doesNotListUs }.map(\.name)
     if !former.isEmpty {
@@ -56,7 +56,7 @@ package struct MemberFault: Equatable, Sendable {
         MemberFault(
           kind: .doesNotListUs, subject: node, members: former,
           words: "\(list(former)) \(former.count == 1 ? "does" : "do") not list this node as a member",
-          remedy: "stop the agent here, or add \(node) to the configuration there"))
+          remedy: "stop the agent on this node, or add \(node) to cluster.members on the other nodes"))
     }
     return faults.map { fault in
       var fault = fault

@@ -46,16 +46,16 @@ extension Worker {
     let limit = place.use.startsWithProxyHeader ? 0 : record.maximumConnectionsPerSource
     var refusal: StaticString?
     if open > record.maximumConnections {
-      refusal = "this listener has reached its limit of connections"
+      refusal = "this listener has reached its connection limit"
     } else if limit > 0 && !shared.sources.admit(address, listener: listener, limit: limit) {
-      refusal = "your address has reached its limit of connections"
+      refusal = "your address has reached its connection limit"
     }
     let index = refusal == nil ? takeConnectionPlace() : .nobody
     if !index.exists {
       if refusal == nil && limit > 0 { shared.sources.release(address, listener: listener) }
       refuse(
         raw, peer, listener, record.isHTTP && !place.use.endsTLS,
-        refusal ?? "this node has reached its limit of connections")
+        refusal ?? "this node has reached its connection limit")
       return
     }
     let client = clients[index]
@@ -164,7 +164,7 @@ extension Worker {
           if !held.isEmpty && RequestMethod.isHead(held.bytes, count: held.count) {
             client.pointee.exchange.method = .head
           }
-          answer(index, client, status: 503, "your address has reached its limit of connections", retryAfterSeconds: 1)
+          answer(index, client, status: 503, "your address has reached its connection limit", retryAfterSeconds: 1)
         } else {
           dropRefused(index, client, .connectionLimit)
         }

@@ -86,7 +86,7 @@ struct DataPlane {
     return (
       seeds,
       possible < wanted
-        ? "each thread has file descriptors for \(possible) connections, fewer than the limits of the listeners allow"
+        ? "the open file limit allows \(possible) connections per thread, fewer than the listeners' limits (raise LimitNOFILE)"
         : nil
     )
   }
@@ -151,7 +151,7 @@ struct DataPlane {
   ) throws(BalancerFault) -> (swaps: [WorkerSwap], changes: [ServerChange]) {
     let next = adjustments.applied(to: agents)
     let threads = mailboxes.count
-    guard max(1, next.threads) == threads else { throw BalancerFault("the number of threads cannot change") }
+    guard max(1, next.threads) == threads else { throw BalancerFault("changing the thread count needs a restart") }
     guard sockets.count == opened.count * threads else {
       throw BalancerFault("\(opened.count * threads) listening sockets were expected, but \(sockets.count) arrived")
     }

@@ -90,9 +90,10 @@ struct PoolTerms {
     if retryStatuses != 0 { retryCauses.insert(.status) }
     let wait = "\(pool.queue.timeout.milliseconds) ms"
     queueFull = memory.text(
-      "every server of pool \(pool.name) has reached max_connections, and \(pool.queue.size) requests wait already")
+      "every server of pool \(pool.name) has reached max_connections, and \(pool.queue.size) requests are already queued"
+    )
     queueLate = memory.text(
-      "every server of pool \(pool.name) has reached max_connections, and none came free within \(wait)")
+      "every server of pool \(pool.name) has reached max_connections, and none became free within \(wait)")
   }
 
   private static func bit(of method: String) -> UInt16 {

@@ -96,7 +96,7 @@ struct RouteBuilder {
       record.action = .files(root: memory.terminated(root), index: memory.terminated(index))
     case .pool(let name):
       guard let pool = pools[name] else {
-        throw BalancerFault("route \(route.name) of listener \(listener) names the pool \(name), which does not exist")
+        throw BalancerFault("route \(route.name) of listener \(listener) refers to pool \(name), which does not exist")
       }
       record.pool = pool
     case .redirect(let to, let status):
@@ -161,7 +161,7 @@ struct RouteBuilder {
         do throws(PatternFault) {
           patterns.append(memory.pattern(try Pattern(text)))
         } catch {
-          throw BalancerFault("route \(route): \(text) is not a regular expression: \(error.message)")
+          throw BalancerFault("route \(route): \(text) is not a valid regular expression: \(error.message)")
         }
       }
       return memory.keep(patterns)

@@ -69,7 +69,7 @@ struct SnapshotMaker {
     else {
       throw BalancerFault(
         "there are more than \(Self.listenerCapacity) listeners, \(Self.poolCapacity) pools, \(Self.routeCapacity)"
-          + " routes or \(Self.serverCapacity) servers, removed ones that still have connections included")
+          + " routes or \(Self.serverCapacity) servers (including removed ones that still have connections)")
     }
     listeners.append(contentsOf: repeatElement(nil, count: listenerSlots.holders.count - listeners.count))
     pools.append(contentsOf: repeatElement(nil, count: poolSlots.holders.count - pools.count))
@@ -114,7 +114,7 @@ struct SnapshotMaker {
   ) throws(BalancerFault) -> Int {
     guard case .pool(let name) = pool.whenAllDown else { return -1 }
     guard let place = configuration.pools.firstIndex(where: { $0.name == name }) else {
-      throw BalancerFault("pool \(pool.name) names the fallback pool \(name), which does not exist")
+      throw BalancerFault("pool \(pool.name) refers to fallback pool \(name), which does not exist")
     }
     return slots[place]
   }

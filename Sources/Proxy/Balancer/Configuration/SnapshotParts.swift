@@ -59,7 +59,7 @@ final class PoolPart {
       terms: PoolTerms(pool, standIn: source.standIn, memory),
       noneUp: memory.text("no server of pool \(pool.name) is up"),
       noneLeft: memory.text("every server of pool \(pool.name) that is up has been tried"),
-      cookieFull: memory.text("the server of this client in pool \(pool.name) has reached max_connections"),
+      cookieFull: memory.text("this client's sticky server in pool \(pool.name) has reached max_connections"),
       allFull: memory.text("every server of pool \(pool.name) has reached max_connections"),
       name: memory.text(pool.name))
     var servers: [ServerRecord] = []
@@ -150,7 +150,7 @@ final class ListenerPart {
     let tls = memory.keep(TLSRecord(listener, memory).map { [$0] } ?? [])
     let limits = listener.limits
     guard let pool = listener.pool.isEmpty ? .nobody : source.pools[listener.pool] else {
-      throw BalancerFault("listener \(listener.name) names the pool \(listener.pool), which does not exist")
+      throw BalancerFault("listener \(listener.name) refers to pool \(listener.pool), which does not exist")
     }
     let pages = (listener.errorPages ?? []).map { [memory] page in
       LocalPage(

@@ -125,7 +125,7 @@ extension Worker {
     if isOurFault {
       client.pointee.exchange.notes.ending = .exhausted
       answer(
-        place, client, status: 503, "this node can open no more connections to servers", retryAfterSeconds: 1)
+        place, client, status: 503, "this node cannot open more connections to servers", retryAfterSeconds: 1)
     } else if failure == .handshake {
       client.pointee.exchange.notes.ending = .serverHandshakeFailed
       answerUnreachable(place, client, "the TLS handshake with the server failed")

@@ -51,7 +51,7 @@ extension Worker {
       if StreamSocket.isOutOfDescriptors(raw) {
         answerFile(index, client, status: 503, "this node has too many files open")
       } else if ServedFile.isForbidden(raw) {
-        answerFile(index, client, status: 403, "the file may not be read")
+        answerFile(index, client, status: 403, "permission to read the file was denied")
       } else {
         answerFile(index, client, status: 404, "there is no such file")
       }

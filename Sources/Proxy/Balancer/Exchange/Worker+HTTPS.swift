@@ -71,7 +71,7 @@ extension Worker {
 
   /// The client then tries a connection of that host's own.
   mutating func refuseMisdirected(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) {
-    refuse(index, client, head, count, status: 421, "the request's Host is not the name of this TLS connection")
+    refuse(index, client, head, count, status: 421, "the Host header does not match the TLS server name (SNI)")
   }
 
   /// The answer to an http-01 challenge (RFC 8555, section 8.3). Every node can give it without knowing of the order.

@@ -23,7 +23,7 @@ extension Worker {
       switch route.pointee.match.verdict(on: request, patternMatcher) {
       case .differs: continue
       case .tooHard:
-        refuse(index, client, head, count, status: 400, "the path takes too long to match")
+        refuse(index, client, head, count, status: 400, "matching the path against the routes took too long")
         return true
       case .matches: break
       }
@@ -72,7 +72,7 @@ extension Worker {
     counters.listeners[Int(client.pointee.listener)].refused.increase()
     takeWholeBody(client, head, count)
     answer(
-      index, client, status: 429, "more requests than this route allows",
+      index, client, status: 429, "the rate limit of this route was exceeded",
       retryAfterSeconds: Int((wait + 999_999_999) / 1_000_000_000))
     return true
   }
@@ -157,12 +157,12 @@ extension Worker {
   ) {
     // With its line end.
     if target.writtenByteBound(path, host) > Self.targetByteCount - 2 {
-      refuse(index, client, head, count, status: 414, "the redirect of this target would be too long")
+      refuse(index, client, head, count, status: 414, "the redirect URL would be too long")
       return
     }
     let written = target.write(path, host, isSecure: cameByHTTPS(client, head), of: receiveStart, to: targetArea)
     if written == 0 {
-      refuse(index, client, head, count, status: 400, "the request names no host")
+      refuse(index, client, head, count, status: 400, "the request has no Host header")
       return
     }
     targetArea[written] = 13

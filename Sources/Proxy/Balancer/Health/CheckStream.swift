@@ -41,7 +41,7 @@ final class CheckStream {
   func fault(hasEnded: Bool) -> String? {
     if !session.hasSettings && (hasEnded || session.isOver) { return "the server does not speak HTTP/2" }
     if session.fault != nil || stream.cause == .malformed || stream.cause == .overLimit {
-      return "the server broke a rule of HTTP/2"
+      return "the server violated the HTTP/2 protocol"
     }
     return stream.cause.map { $0 == .refused ? "the server refused the stream" : "the server reset the stream" }
   }

@@ -143,13 +143,13 @@ struct HealthProbe {
     request = tls == nil ? message : []
     if let tls {
       session = CheckSession(SecureServer(tls, speaksHTTP2: speaksHTTP2), saying: message, sockets, records: &request)
-      if session == nil { return .failure("TLS: the file of tls.ca or tls.certificate is unusable") }
+      if session == nil { return .failure("TLS: cannot load the tls.ca or tls.certificate file") }
     }
     let result = sockets.connect(to: address, speaks: tls == nil && (!message.isEmpty || proxyHeader != nil))
     if result < 0 {
       let words = StreamSocket.words(for: -result)
       return StreamSocket.isExhausted(result)
-        ? .notMade("no connection can be opened: \(words)") : Self.noConnection(-result)
+        ? .notMade("cannot open a connection: \(words)") : Self.noConnection(-result)
     }
     place = result
     // The kernel has chosen our address by now, whether the other side has answered or not.
@@ -290,7 +290,7 @@ struct HealthProbe {
     return switch ending {
     case .ended(.exited(0)): .success("\(script) succeeded in \(Self.words(now - started))\(said)")
     case .ended(.exited(let status)): .failure("\(script) exited with \(status)\(said)")
-    case .ended(let other): .failure("\(script) was ended by \(other.words)\(said)")
+    case .ended(let other): .failure("\(script) was killed by \(other.words)\(said)")
     case .notStarted(let error) where error.isShortage: .notMade("\(script) cannot be started: \(error.cause)")
     case .notStarted(let error): .failure("\(script) cannot be started: \(error.cause)")
     case .printedTooMuch: .failure("\(script) printed more than \(ScriptRun.largestOutputByteCount / 1024) KiB\(said)")
@@ -342,7 +342,7 @@ struct HealthProbe {
   }
 
   /// For a failure of a check with several steps.
-  private var stepWords: String { steps.isEmpty ? "" : " (expect number \(stepIndex + 1))" }
+  private var stepWords: String { steps.isEmpty ? "" : " (at expect step \(stepIndex + 1))" }
 
   /// Begins each step whose predecessor has its answer. An outcome if sending fails.
   private mutating func takeSteps() -> CheckOutcome? {

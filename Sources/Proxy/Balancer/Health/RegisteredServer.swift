@@ -119,7 +119,7 @@ extension RegisteredServer {
     guard let until = passive?.ejectedUntil else { return lastCheck }
     let left = max(1, (until - now).nanoseconds / 1_000_000_000)
     let use = isLastResort ? "in use as the last resort, " : ""
-    return "\(use)ejected for \(left) s more, \(ejectionCause); its last check: \(lastCheck)"
+    return "\(use)ejected for another \(left) s: \(ejectionCause); its last check: \(lastCheck)"
   }
 
   /// A new configuration of the same server: what is known of it stays. With other checks, or another host that they name,

@@ -60,7 +60,7 @@ extension ServerRegistry {
     nextReturn = .distantFuture
     for index in servers.indices {
       if servers[index]?.passive?.advance(now: now) == true {
-        changes.append(ServerChange(index: index, cause: "its ejection is over"))
+        changes.append(ServerChange(index: index, cause: "the ejection period has ended"))
       }
       if let until = servers[index]?.passive?.ejectedUntil { nextReturn = min(nextReturn, until) }
     }

@@ -332,7 +332,7 @@ struct ServerRegistry {
         servers[index]?.isSilent = isSilent
         changes.append(
           ServerChange(
-            index: index, cause: isSilent ? "its agent is unreachable" : "its agent reports again",
+            index: index, cause: isSilent ? "its agent is unreachable" : "its agent is reachable again",
             isTold: wanted == .ready)
         )
       }
@@ -341,10 +341,10 @@ struct ServerRegistry {
       let cause =
         switch wanted {
         case .ready where server.health.verdict == .down:
-          "an operator put it back, and its checks fail: \(server.health.lastCheck)"
-        case .ready: "an operator put it back"
-        case .drain: "an operator drains it"
-        case .maint: "an operator took it out"
+          "set to ready by an operator, but its checks fail: \(server.health.lastCheck)"
+        case .ready: "set to ready by an operator"
+        case .drain: "drained by an operator"
+        case .maint: "put into maintenance by an operator"
         }
       changes.append(ServerChange(index: index, cause: cause))
     }

@@ -44,7 +44,7 @@ extension ServerRegistry {
     let since = min(turns.waitingSince ?? .distantFuture, trials.since)
     let count = turns.count + trials.count
     guard count > 0, now - since >= Self.longWait else { return nil }
-    return "script checks are delayed: \(ScriptRuns.largestCount) run at once, and \(count) wait for their turn"
+    return "script checks are delayed: \(ScriptRuns.largestCount) are running (the limit), and \(count) are queued"
   }
 
   private func lack(_ now: Instant) -> String? {

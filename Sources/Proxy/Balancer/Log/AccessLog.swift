@@ -128,7 +128,7 @@ final class AccessLog: Sendable {
 
   private func run() {
     guard let poller = try? Poller(capacity: 1), (try? poller.add(wakeUp.descriptor.raw, .read, token: 0)) != nil else {
-      state.withLock { $0.failure = "the access log's thread cannot wait for records" }
+      state.withLock { $0.failure = "the access log is not being written: its thread failed" }
       return
     }
     var writer = Writer(log: self)
@@ -227,7 +227,7 @@ final class AccessLog: Sendable {
         close()
         sink = .syslog(raw)
       } else {
-        fail("there is no system log at \(log.syslogPath)")
+        fail("there is no syslog socket at \(log.syslogPath)")
       }
     }
 

@@ -14,7 +14,7 @@ struct LogLosses {
     if dropped != self.dropped { lastLoss = now }
     self.dropped = dropped
     guard let lastLoss, now - lastLoss < Self.memory else { return nil }
-    return "\(dropped) lines of the access log are lost: "
+    return "\(dropped) lines of the access log were dropped: "
       + "its destination is too slow for the request rate, or cannot be written"
   }
 }

@@ -23,7 +23,7 @@ extension Housekeeper {
       if sites.server == nil, !sockets.isEmpty { sites.server = try NameServer(reports: plane.reports) }
     } catch {
       for raw in sockets { StreamSocket.close(raw) }
-      return warnings.append("the name server does not run: \(error)")
+      return warnings.append("the name server is not running: \(error)")
     }
     followSites(now)
     sites.server?.use(sockets: sockets)

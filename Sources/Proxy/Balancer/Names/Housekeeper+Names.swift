@@ -100,11 +100,11 @@ extension Housekeeper {
         registry.tellLess(come.map(\.1))
         continue
       }
-      note(come.map { ServerChange(index: $0.1, cause: "it is an address of \(name)") }, now)
+      note(come.map { ServerChange(index: $0.1, cause: "\(name) resolves to this address") }, now)
       for server in gone {
         report(
           .serverChanged(
-            pool: pool.name, server: server, state: .down, cause: "it is no longer an address of \(name)"))
+            pool: pool.name, server: server, state: .down, cause: "\(name) no longer resolves to this address"))
       }
     }
   }

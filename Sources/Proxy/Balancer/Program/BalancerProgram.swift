@@ -16,7 +16,7 @@ package enum BalancerProgram {
     // The agent says when to stop, by a message or by its own end; a terminal's Ctrl-C is meant for the agent.
     Signals.ignoreRequestsToEnd()
     guard arguments.count == 3, arguments[1] == "--user" else {
-      Console.error("afloat-balancer is started by `afloat agent`, with --user NAME, and is of no use by itself")
+      Console.error("afloat-balancer is started by `afloat agent` (with --user NAME); do not run it directly")
       return 2
     }
     guard FileDescriptor.isOpen(3) else {

@@ -123,7 +123,7 @@ struct Housekeeper: ~Copyable {
       flush()
       if isStopping && endedWorkers.count == plane.mailboxes.count { return }
       if !isStopping && !endedWorkers.isEmpty {
-        throw BalancerFault("a worker could not start: \(warnings.last ?? "for no known reason")")
+        throw BalancerFault("a worker could not start: \(warnings.last ?? "cause unknown")")
       }
 
       // Counted from here on: what was done above took its time, and what became due meanwhile is not waited for.

@@ -165,7 +165,7 @@ extension Worker {
     if client.pointee.phase == .body && !serverOutputWaits(upstream) {
       if client.pointee.exchange.awaitsContinue && !client.pointee.exchange.headIsSent {
         // Servers that know nothing of it wait for the body, as they may.
-        answer(index, client, status: 504, "the server did not ask for the request's body in time")
+        answer(index, client, status: 504, "the server did not send 100 Continue in time")
         return
       }
       counters.listeners[Int(client.pointee.listener)].refused.increase()
