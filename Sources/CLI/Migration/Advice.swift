@@ -28,20 +28,22 @@ struct Advice {
 
   static let statistics = "The dashboard, /metrics and `afloat top` show this. Set api: {listen, token}."
   private static let ciphers = "Afloat speaks TLS 1.2 and 1.3 with the ciphers of Mozilla's intermediate profile."
-  private static let resolver = "Afloat asks the system's resolver, every 10 s."
+  private static let resolver = "Afloat resolves server names through the system resolver, every 10 s."
   private static let ownSource =
     "Servers see the node's address. X-Forwarded-For or proxy_protocol tells them the client's."
   /// An unknown word may carry a service, so it needs a decision.
   private static let unknown = Advice(
     .incomplete, "",
-    "The import knows no equivalent. Remove it if nothing needs it; docs/reference/configuration.md lists every key.")
+    "There is no known equivalent in Afloat. Remove the setting if you do not need it; "
+      + "docs/reference/configuration.md lists every key."
+  )
 
   private static let haproxy = [
     Advice(
       .needless,
       "daemon master-worker chroot user group uid gid pidfile ulimit-n quiet debug insecure-* external-check "
         + "set-dumpable mworker-max-reloads setcap unix-bind expose-* fd-hard-limit resetenv unsetenv",
-      "The agent and its unit manage processes and privileges."),
+      "The Afloat agent and its systemd unit manage processes and privileges."),
     Advice(
       .needless,
       "tune.* nbproc cpu-map bind-process spread-checks backlog fullconn maxpipes noepoll nosplice nopoll "
@@ -60,11 +62,12 @@ struct Advice {
     Advice(.changed, "ssl-default-* ssl-dh-param-file", ciphers),
     Advice(.changed, "resolvers", resolver),
     Advice(
-      .needless, "peers stick-table hash-type dynamic-cookie-key", "All nodes choose the same server without a table."),
+      .needless, "peers stick-table hash-type dynamic-cookie-key",
+      "All nodes choose the same server for a client without sharing a stick table."),
     Advice(.needless, "server-state-* load-server-state-from-file", "Server states survive reloads."),
     Advice(
       .needless, "hard-stop-after grace close-spread-time option+idle-close-on-response",
-      "A reload leaves no old process; balancer: {stop_timeout} limits a stop."),
+      "A reload leaves no old process; balancer: {stop_timeout} limits how long a shutdown takes."),
     Advice(
       .needless,
       "option+abortonclose option+http-keep-alive option+http-use-htx option+http-pretend-keepalive "
@@ -72,23 +75,29 @@ struct Advice {
       "Afloat always works this way."),
     Advice(
       .needless, "option+tcpka option+clitcpka option+srvtcpka clitcpka-* srvtcpka-*",
-      "TCP keepalive is always on; keepalive sets its time."),
+      "TCP keepalive is always on; the keepalive key sets its timing."),
     Advice(
       .needless, "option+dontlognull option+log-health-checks",
-      "Afloat logs changes of health, and no empty connections."),
-    Advice(.incomplete, "log-forward* program", "Afloat runs no such service. Start it by other means."),
+      "Afloat always logs health changes, and does not log empty connections."),
+    Advice(
+      .incomplete, "log-forward* program",
+      "Afloat does not forward logs or run helper programs. Run this as a separate service."),
     Advice(
       .missing,
       "log log-* error-log-format capture declare option+log* option+dontlog-normal unique-id-format ring traces",
       "The access log has one target and fixed formats. The most detailed is log: {access: {format: json}}, with a request id."
     ),
     Advice(.incomplete, "unique-id-header", "With log: {access: {format: json}}, servers get X-Request-ID."),
-    Advice(.missing, "compression filter+compression cache filter+cache", "Let the servers compress and cache."),
-    Advice(.open, "filter", "Afloat runs no filters. If this one stops requests, run it in front of the servers."),
+    Advice(
+      .missing, "compression filter+compression cache filter+cache",
+      "Afloat does not compress or cache responses. Do that on the backend servers."),
+    Advice(
+      .open, "filter",
+      "Afloat does not support filters. If this filter blocks requests, run it in front of the servers."),
     Advice(
       .open, "rate-limit maxconnrate maxsessrate maxsslrate", "The nearest equivalent is a route's rate_limit key."),
     Advice(.open, "option+checkcache", "Afloat does not inspect responses. Let the servers send Cache-Control."),
-    Advice(.missing, "lua-*", "Afloat runs no extensions. Routes can respond, redirect and edit headers."),
+    Advice(.missing, "lua-*", "Afloat does not support Lua. Routes can respond, redirect and edit headers."),
     Advice(
       .missing, "userlist",
       "Afloat has no password authentication. Use tls: {client_ca}, or let the servers authenticate."),
@@ -100,15 +109,19 @@ struct Advice {
     Advice(.incomplete, "option+accept-*", "Afloat refuses malformed HTTP. Fix the clients or servers that send it."),
     Advice(.missing, "h1-* option+h1-*", "Afloat keeps the case of header names."),
     Advice(.incomplete, "option+http_proxy", "Afloat is not a forward proxy. Keep a program such as Squid for that."),
-    Advice(.missing, "option+http-buffer-request", "Bodies are streamed; timeouts: {client_body} ends slow ones."),
+    Advice(
+      .missing, "option+http-buffer-request",
+      "Request bodies are streamed, not buffered; timeouts: {client_body} aborts slow uploads."),
     Advice(
       .incomplete, "monitor monitor-net",
-      "The monitor path always responds with 200. A VIP can have requires: [{pool: NAME}]."),
+      "The monitor path always responds with 200. To move a VIP when a pool is down, give it requires: [{pool: NAME}]."),
     Advice(
       .incomplete, "stick persist option+persist force-persist ignore-persist",
       "The nearest equivalent is affinity, which applies to all clients of a pool."),
-    Advice(.missing, "option+prefer-last-server", "Each request is balanced anew. The nearest equivalent is affinity."),
-    Advice(.missing, "http-check tcp-check", "No check uses this line. check: {script: PATH} can test anything."),
+    Advice(
+      .missing, "option+prefer-last-server",
+      "Each request is balanced independently. The nearest equivalent is affinity."),
+    Advice(.missing, "http-check tcp-check", "No check uses this line. For a custom check, use check: {script: PATH}."),
     Advice(
       .missing, "timeout+client-fin timeout+server-fin timeout+tarpit", "The nearest equivalent is timeouts: {tunnel}."),
     Advice(
@@ -140,16 +153,22 @@ struct Advice {
     Advice(.incomplete, "socks4 redir", "Afloat connects to the server directly."),
     Advice(.needless, "inter fastinter downinter rise fall port", "HAProxy does not check this server either."),
     Advice(.needless, "ca-file verifyhost sni crt verify", "HAProxy does not use this without ssl or verify either."),
-    Advice(.incomplete, "agent-*", "Let the agent program call `afloat server`, which sets states and weights."),
+    Advice(
+      .incomplete, "agent-*",
+      "Afloat has no agent checks. Have your program set states and weights with `afloat server`."),
     Advice(.missing, "minconn maxqueue maxconn", "The nearest equivalents are max_connections, queue and limits."),
     Advice(
       .incomplete, "addr track check-*",
       "Each pool checks its servers' own addresses. check: {script: PATH} can check other addresses."),
     Advice(.missing, "on-error error-limit", "The nearest equivalent is the pool's passive key."),
-    Advice(.incomplete, "on-marked-up", "Connections stay on a backup until they end."),
-    Advice(.open, "strict-sni", "Clients with an unknown name get the first certificate. Match hosts in routes."),
-    Advice(.open, "crl-file", "Afloat reads no revocation list for servers. Name the server's own certificate as ca."),
-    Advice(.missing, "cache-*", "Let the servers cache."),
+    Advice(.incomplete, "on-marked-up", "Connections to a backup server stay open when this server recovers."),
+    Advice(
+      .open, "strict-sni",
+      "Clients with an unknown SNI name get the first certificate. Use routes to reject unknown hosts."),
+    Advice(
+      .open, "crl-file", "Afloat does not check servers against a CRL. Pin the server's own certificate with tls: {ca}."
+    ),
+    Advice(.missing, "cache-*", "Afloat does not cache responses. Do that on the backend servers."),
     Advice(.missing, "capture set-log-level", "The most detailed access log is log: {access: {format: json}}."),
     Advice(
       .missing, "set-var* unset-var* sc-*", "Afloat has no variables. Rules that read them have notes of their own."),
@@ -174,13 +193,14 @@ struct Advice {
     Advice(.incomplete, "virtual_routes virtual_rules", "Add and remove them in the VIP's on_change program."),
     Advice(.incomplete, "static_*", "Move this block into the host's network configuration."),
     Advice(
-      .changed, "use_vmac vmac_* use_ipvlan", "The VIP has its holder's hardware address, which Afloat announces."),
+      .changed, "use_vmac vmac_* use_ipvlan",
+      "Afloat uses no virtual MAC: it announces the MAC address of the node that holds the VIP."),
     Advice(
       .open, "no_accept vrrp_strict",
-      "The holder accepts all packets for a VIP. Filter them with nftables if it must not."),
+      "The holder accepts all packets for a VIP. Use nftables to block unwanted traffic."),
     Advice(
       .incomplete, "track_file vrrp_track_file",
-      "requires: [{file: PATH}] tests that a file exists; a script can read it."
+      "requires: [{file: PATH}] only tests that the file exists. To test its contents, require a script."
     ),
     Advice(
       .needless, "vrrp_script vrrp_track_process virtual_server_group", "Nothing that was imported uses this block."),
@@ -188,7 +208,9 @@ struct Advice {
     Advice(
       .missing, "notify* vrrp_notify_* quorum* hysteresis",
       "The nearest equivalents are on_change, requires and alerts."),
-    Advice(.missing, "dont_track_primary", "A node without its link is unreachable, and another one takes its VIPs."),
+    Advice(
+      .missing, "dont_track_primary",
+      "A node whose link is down counts as unreachable, and another node takes over its VIPs."),
     Advice(.needless, "accept init_fail alpha inhibit_on_failure promote_secondaries", "Afloat always works this way."),
     Advice(
       .needless,

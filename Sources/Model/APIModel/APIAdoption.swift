@@ -16,12 +16,12 @@ package enum AdoptionPhase: String, CaseIterable, Codable, Sendable {
   package var words: String {
     switch self {
     case .watching: "keepalived has the VIPs, and Afloat only watches"
-    case .pinning: "Afloat takes each VIP on the node that holds it"
+    case .pinning: "Afloat is taking over each VIP on the node that holds it"
     case .stoppingBackups: "keepalived stops on the backups"
     case .stoppingHolders: "keepalived stops on the holders"
     case .adopted: "Afloat has the VIPs, and keepalived is stopped"
     case .returning: "the VIPs move to keepalived's holders"
-    case .fencing: "the other nodes are fenced"
+    case .fencing: "the VIPs are being blocked on all nodes but their holders"
     case .startingHolders: "keepalived starts on the holders"
     case .startingBackups: "keepalived starts on the backups"
     }

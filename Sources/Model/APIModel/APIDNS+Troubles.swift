@@ -10,7 +10,7 @@ extension APIDNS.Name {
     switch state {
     case .served, .waiting: nil
     case .unknown: "\(fullName) has no DNS answer at this site: \(reason)"
-    case .lastResort: "\(fullName) points to its last resort, since \(reason)"
+    case .lastResort: "\(fullName) points to its last_resort target, since \(reason)"
     case .allDown: "\(fullName) is down, since \(reason)"
     }
   }

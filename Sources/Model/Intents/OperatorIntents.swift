@@ -207,7 +207,7 @@ extension Intents {
     switch parts[0] {
     case "drain":
       guard parts.count == 2, let intent = DrainIntent(value) else {
-        throw .invalidValue(key: key.text, why: "not a drain")
+        throw .invalidValue(key: key.text, why: "not a valid drain record")
       }
       _ = try intent.value(key: key)
     case "server":
@@ -220,7 +220,7 @@ extension Intents {
       }
     case "route":
       guard let pool = value["pool"], NodeName.isValid(pool) else {
-        throw .invalidValue(key: key.text, why: "not a pool")
+        throw .invalidValue(key: key.text, why: "not a valid pool name")
       }
     default: break
     }

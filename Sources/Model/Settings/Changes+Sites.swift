@@ -32,7 +32,7 @@ extension DNSConfiguration {
       let (before, after) = (names.filter { $0.pools.contains(pool) }, next.names.filter { $0.pools.contains(pool) })
       guard let new = after.first, Set(before.map(\.fullName)).isDisjoint(with: after.map(\.fullName)) else { continue }
       return
-        "pool \(pool) would pass from \(before[0].fullName) to \(new.fullName), and could serve at two sites meanwhile: "
+        "pool \(pool) would move from DNS name \(before[0].fullName) to \(new.fullName), and could be active at two sites at once: "
         + "reload all sites with both names first, or stop the inactive sites and restart this one"
     }
     return nil

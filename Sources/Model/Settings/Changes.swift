@@ -23,7 +23,7 @@ extension Configuration {
       lines += Changes.drainShares(cluster.drainShares, other.drainShares).map { "cluster: \($0)" }
     } else if cluster != nil || next.cluster != nil {
       lines.append(
-        cluster == nil ? "a cluster instead of a standalone balancer" : "a standalone balancer instead of a cluster")
+        cluster == nil ? "the standalone balancer becomes a cluster" : "the cluster becomes a standalone balancer")
     }
     lines += Changes.named("VIP", vips.map { ($0.name, $0) }, next.vips.map { ($0.name, $0) })
     lines += Changes.named("service", services.map { ($0.name, $0) }, next.services.map { ($0.name, $0) })

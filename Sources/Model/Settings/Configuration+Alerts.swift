@@ -31,7 +31,7 @@ extension Configuration {
   func alertWarnings(_ fault: (String) -> String?) -> [String] {
     alerts.compactMap { receiver in
       switch receiver.way {
-      case .program(let path): fault(path).map { "alerts run \(path): \($0)" }
+      case .program(let path): fault(path).map { "alert program \(path): \($0)" }
       case .sendmail(let to, let path):
         fault(path).map { "alerts to \(to) need \(path): \($0) (install a mail server, or add smtp: HOST)" }
       case .smtp, .webhook, .webhookFile: nil

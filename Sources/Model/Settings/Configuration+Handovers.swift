@@ -14,7 +14,7 @@ extension Configuration {
         else { return nil }
         return
           "VIP \(vip.name): a move, a drain or a restart drops its connections (add \(vip.interface) to cluster.interface, "
-          + "with an address of each member in one network)"
+          + "and give each member an address on it, all in one subnet)"
       }
   }
 
@@ -24,7 +24,7 @@ extension Configuration {
       let vip = vips.first(where: { $0.interface != first })
     else { return [] }
     return [
-      "VIP \(vip.name): no node holds it while \(first) has no carrier, as on a direct cable to a node that is off "
+      "VIP \(vip.name): no node can hold it while \(first) has no carrier, which happens on a direct cable when the peer is off "
         + "(add \(vip.interface) to cluster.interface)"
     ]
   }

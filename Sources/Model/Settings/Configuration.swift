@@ -240,7 +240,8 @@ package struct NodeNameFault: Error, Equatable, Sendable, CustomStringConvertibl
 
   package var description: String {
     guard let members else {
-      return "\"\(name)\" (\(source)) cannot name a node (1 to 63 letters, digits, - _ . are allowed; use --node NAME)"
+      return
+        "\"\(name)\" (\(source)) is not a valid node name (1 to 63 letters, digits, - _ . are allowed; use --node NAME)"
     }
     let nearest = Spelling.nearest(to: name, among: members).map { "did you mean \($0)? " } ?? ""
     return

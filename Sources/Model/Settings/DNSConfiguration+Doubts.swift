@@ -13,20 +13,23 @@ extension DNSConfiguration {
   private func doubts(about name: Name, _ configuration: Configuration) -> [String] {
     var found: [String] = []
     if update == nil, name.alias != name.fullName, name.alias.hasSuffix(".\(zone)") {
-      found.append("the alias \(name.alias) is inside the DNS zone, which has no such CNAME (choose one outside it)")
+      found.append(
+        "the alias \(name.alias) is inside the DNS zone, where Afloat serves no CNAME for it (choose an alias outside it)"
+      )
     }
     let ofVIP = configuration.vips.first { $0.name == vip }?.requires.map(\.kind) ?? []
     for requirement in name.requires {
       guard case .pool(let wanted, let atLeast) = requirement.kind else { continue }
       if let pool = configuration.pools.first(where: { $0.name == wanted }), (1..<atLeast).contains(pool.servers.count)
       {
-        found.append("name \(name.name) requires \(atLeast) servers of pool \(wanted), which has \(pool.servers.count)")
+        found.append(
+          "DNS name \(name.name) requires \(atLeast) servers of pool \(wanted), which has \(pool.servers.count)")
       }
       if let vip = self.vip, configuration.cluster?.members.count != 1, !ofVIP.contains(requirement.kind) {
         found.append(
-          "name \(name.name) requires pool \(wanted), but VIP \(vip) does not, "
+          "DNS name \(name.name) requires pool \(wanted), but VIP \(vip) does not, "
             + "so a failure on one node moves the name to another site "
-            + "(give the VIP the same requires)")
+            + "(add the same requires: entry to the VIP)")
       }
     }
     return found

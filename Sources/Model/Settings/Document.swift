@@ -72,7 +72,7 @@ enum Document {
         guard replaced.count < maximumDuplicates, let index = keyIndex(of: name, at: mark, in: scalars),
           let standIn = Unicode.Scalar(UInt32(0xe000 + replaced.count))
         else {
-          return (nil, [Problem(mark, "\"\(name.abbreviated)\" is there more than once", "keep one")])
+          return (nil, [Problem(mark, "\"\(name.abbreviated)\" appears more than once", "keep one")])
         }
         replaced[standIn] = scalars[index]
         scalars[index] = standIn
@@ -143,7 +143,7 @@ enum Document {
       let position = Position(line: mark.line, column: mark.column)
       if what.contains("nesting level") {
         return Problem(
-          position, "the file nests deeper than \(maximumDepth) levels", "nothing here needs more than ten")
+          position, "the file nests deeper than \(maximumDepth) levels", "a valid configuration needs at most ten")
       }
       if what.contains("another document") {
         return Problem(position, "a second YAML document begins here", "a configuration is one document; remove ---")
@@ -204,10 +204,12 @@ private struct TreeBuilder {
     var result = YAMLValue(position: position, content: .empty)
     count += 1
     if count > Document.maximumValueCount {
-      stop(position, "the file has more than \(Document.maximumValueCount) values", "do aliases repeat too much?")
+      stop(position, "the file has more than \(Document.maximumValueCount) values", "use fewer YAML aliases")
     }
     if depth > Document.maximumDepth {
-      stop(position, "the file nests deeper than \(Document.maximumDepth) levels", "nothing here needs more than ten")
+      stop(
+        position, "the file nests deeper than \(Document.maximumDepth) levels",
+        "a valid configuration needs at most ten")
     }
     if isCutShort { return result }
     switch node {
@@ -254,7 +256,7 @@ private struct TreeBuilder {
       if case .empty = child.content { child.position = keyPosition }
       if let line = lines[key] {
         problems.append(
-          Problem(keyPosition, "\"\(key.abbreviated)\" is there more than once", "it is in line \(line) too; keep one"))
+          Problem(keyPosition, "\"\(key.abbreviated)\" appears more than once", "it is in line \(line) too; keep one"))
         pairs.removeAll { $0.key == key }
       }
       lines[key] = keyPosition.line

@@ -6,7 +6,8 @@ package enum FileText {
   static func decode(_ bytes: [UInt8]) throws(Problem) -> String {
     guard bytes.count <= Document.maximumByteCount else {
       let what = "the file has \(bytes.count) bytes, more than 1 MiB"
-      throw Problem(Position(line: 1, column: 1), what, "a configuration is some kilobytes; is this the right file?")
+      throw Problem(
+        Position(line: 1, column: 1), what, "a configuration is usually a few kilobytes; is this the right file?")
     }
     return withoutLastMarkers(try characters(bytes))
   }

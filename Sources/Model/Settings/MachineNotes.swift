@@ -48,7 +48,7 @@ extension Configuration {
       + (dns?.names ?? []).flatMap { name in
         name.requires.compactMap { requirement -> String? in
           guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
-          return "name \(name.name) requires the script \(check.path): \(fault)"
+          return "DNS name \(name.name) requires the script \(check.path): \(fault)"
         }
       }
       + services.flatMap { programWarnings(of: $0, fault) }
@@ -85,7 +85,7 @@ extension Configuration {
       if case .files(let root, _) = pool.whenAllDown { folders.append(("when_all_down of pool \(pool.name)", root)) }
     }
     for route in listeners.flatMap(\.routes) {
-      if case .files(let root, _) = route.action { folders.append(("static of route \(route.name)", root)) }
+      if case .files(let root, _) = route.action { folders.append(("static directory of route \(route.name)", root)) }
     }
     return folders.compactMap { folder in
       fault(folder.path).map { "\(folder.owner), \(folder.path): \($0)" }
@@ -99,7 +99,7 @@ extension Configuration {
     let brought =
       vips.flatMap { $0.addresses.map(\.address) } + (cluster?.members ?? []).flatMap(\.addresses) + own
     let ofSite = (dns?.localAddresses ?? []).filter { !$0.isLoopback && !brought.contains($0) }.map {
-      "\($0), an address of \(dns?.site ?? ""), is not an address of this machine (check dns.site; behind NAT, write dns.address)"
+      "address \($0) of site \(dns?.site ?? "") is not an address of this machine (check dns.site; behind NAT, set dns.address)"
     }
     return ofSite
       + listeners.flatMap { listener in

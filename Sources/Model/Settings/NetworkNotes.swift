@@ -24,7 +24,7 @@ extension Configuration {
       return "has a different prefix length from the network of INTERFACE, \(around.network): "
         + "write \(around.with(hostOf: vip.address)), or some hosts will be unreachable"
     }
-    return "is in no network of INTERFACE (\(networks.map(\.network.description).joined(separator: ", "))): "
-      + "clients reach it only if a router sends them here; is \(first.with(hostOf: vip.address)) meant?"
+    return "is outside the subnets of INTERFACE (\(networks.map(\.network.description).joined(separator: ", "))): "
+      + "clients reach it only if a router sends them here; did you mean \(first.with(hostOf: vip.address))?"
   }
 }

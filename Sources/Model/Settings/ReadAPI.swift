@@ -82,7 +82,8 @@ extension Reader {
       let member = members.first(where: { $0.addresses.contains(endpoint.address) })
     {
       remarks.append(
-        "api.listen: only \(member.name) answers on \(endpoint) (member:\(endpoint.port) suits every node)")
+        "api.listen: only \(member.name) can listen on \(endpoint) (write member:\(endpoint.port) to use each node's own address)"
+      )
     }
   }
 

@@ -20,7 +20,9 @@ extension Reader {
           return all
         }
         if all.contains(where: { $0.id == receiver.id }) {
-          add(entry.position, "\(entry.path): \(receiver.name) is there twice", "keep one, with all its kinds in on:")
+          add(
+            entry.position, "\(entry.path): \(receiver.name) is listed twice",
+            "keep one entry, and list all its alert kinds under on:")
         }
         if all.contains(where: { $0.name == receiver.name }) { receiver.name += "#\(all.count + 1)" }
         all.append(receiver)

@@ -49,7 +49,7 @@ extension Reader {
         guard let option = fields[key] else { continue }
         let remedy =
           named.isEmpty ? "add http: /healthz" : named[0] == "tcp" ? "remove it; tcp has {send, expect}" : "remove it"
-        add(option.keyPosition, "\"\(key)\" has a meaning only in an http check", remedy)
+        add(option.keyPosition, "\"\(key)\" is valid only in an http check", remedy)
       }
     }
     if named.first == "script", let tls = fields["tls"] {
@@ -208,7 +208,7 @@ extension Reader {
   private func checkPath(_ field: Field) -> String? {
     guard let path = text(field, "a path", example: "/healthz") else { return nil }
     guard path.hasPrefix("/"), HTTPWords.isVisible(path), !path.contains("#"), path.utf8.count <= 2048 else {
-      let remedy = "it starts with / and has no spaces, for instance /healthz"
+      let remedy = "it must start with / and have no spaces, for instance /healthz"
       add(field.position, "\(field.path): \"\(path.abbreviated)\" is not a path", remedy)
       return nil
     }

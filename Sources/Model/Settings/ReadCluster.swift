@@ -68,7 +68,7 @@ extension Reader {
     var names: [String] = []
     for item in items {
       guard let name = interfaceName(item) else { continue }
-      if names.contains(name) { add(item.position, "\(item.path): \(name) is there twice", "keep one") }
+      if names.contains(name) { add(item.position, "\(item.path): \(name) is listed twice", "keep one") }
       names.append(name)
     }
     return names.count == items.count ? names : nil
@@ -95,7 +95,7 @@ extension Reader {
       !name.utf8.contains(where: { $0 <= 32 || $0 == 47 || $0 == 58 })
     else {
       add(
-        field.position, "\(field.path): \"\(name.abbreviated)\" cannot be an interface",
+        field.position, "\(field.path): \"\(name.abbreviated)\" is not a valid interface name",
         "1 to 15 characters, for instance eth0")
       return nil
     }
@@ -108,7 +108,7 @@ extension Reader {
     guard (1...2).contains(items.count) else {
       add(
         field.position, "\(field.path) names \(items.count) files",
-        "one, or two while \(kind)s are rotated: the new one first")
+        "list one file, or two during a \(kind) rotation, with the new one first")
       return nil
     }
     var files: [Configuration.KeyFile] = []
@@ -121,7 +121,7 @@ extension Reader {
       }
       let path = String(text.dropFirst(5))
       if files.contains(where: { $0.path == path }) {
-        add(item.position, "\(item.path): \"\(path.abbreviated)\" is there twice", "keep one")
+        add(item.position, "\(item.path): \"\(path.abbreviated)\" is listed twice", "keep one")
       }
       files.append(Configuration.KeyFile(path: path, position: item.position))
     }

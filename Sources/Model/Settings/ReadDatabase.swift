@@ -62,7 +62,9 @@ extension Reader {
       guard name.first?.isLetter ?? false,
         name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "_.".contains($0)) })
       else {
-        add(pair.keyPosition, "\(entry.path) cannot name a setting", "letters, digits, _ and ., as in max_connections")
+        add(
+          pair.keyPosition, "\(entry.path) is not a valid setting name",
+          "letters, digits, _ and ., as in max_connections")
         return nil
       }
       guard !Self.reservedSettings.contains(name), !name.hasPrefix("recovery_target") else {
@@ -108,10 +110,10 @@ extension Reader {
         guard hasMask || hasLength else { return "needs a prefix length after its address" }
         if hasMask { method += 1 }
       } else if parts.count > 1 {
-        return "has a wrong network, \"\(words[3].abbreviated)\""
+        return "has an invalid network, \"\(words[3].abbreviated)\""
       }
     }
-    guard words.count > method, methods.contains(words[method]) else { return "has no method that PostgreSQL knows" }
+    guard words.count > method, methods.contains(words[method]) else { return "has no valid authentication method" }
     return words[(method + 1)...].allSatisfy { $0.contains("=") } ? nil : "has an option that is not NAME=VALUE"
   }
 
@@ -170,7 +172,7 @@ extension Reader {
         add(mention.field.position, "\(mention.field.path): \(message)", remedy)
       }
       guard let service = configuration.services.first(where: { $0.name == wanted.service }) else {
-        refuse("there is no service \"\(wanted.service)\"", "name one of services:")
+        refuse("there is no service \"\(wanted.service)\"", "use a name defined under services:")
         continue
       }
       guard let port = service.ports.first else {
@@ -180,7 +182,8 @@ extension Reader {
       var servers: [ServerConfiguration] = []
       if wanted.role == .leader {
         guard let address = configuration.vips.first(where: { $0.name == service.vip })?.addresses.first?.address else {
-          refuse("service \"\(service.name)\" has no VIP", "add vip: to it; the pool reaches the leader through that")
+          refuse(
+            "service \"\(service.name)\" has no VIP", "add vip: to it; the pool reaches the leader through the VIP")
           continue
         }
         servers = [ServerConfiguration(name: "leader", endpoint: Endpoint(address: address, port: port))]

@@ -10,7 +10,7 @@ extension Reader {
       let single = Int(name).flatMap { (400...599).contains($0) ? $0...$0 : nil }
       guard let statuses = single ?? ["4xx": 400...499, "5xx": 500...599][name.lowercased()] else {
         add(
-          entry.keyPosition, "\(field.path): \"\(name)\" is not the status of an error", "write 400 to 599, 4xx or 5xx")
+          entry.keyPosition, "\(field.path): \"\(name)\" is not an HTTP error status", "write 400 to 599, 4xx or 5xx")
         return nil
       }
       guard let text = text(entry, "the path of a file", example: "/etc/afloat/503.html") else { return nil }

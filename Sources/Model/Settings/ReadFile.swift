@@ -54,7 +54,7 @@ extension Reader {
     {
       add(
         field.keyPosition, "service \"\(service.name)\" has a VIP, which cannot be adopted from keepalived",
-        "adopt first; then remove cluster.adopt and add the service")
+        "finish the adoption from keepalived first; then remove cluster.adopt and add the service")
     }
     // `*` means the VIPs too; without one of IPv6 a host need not have IPv6 at all.
     if configuration.vips.contains(where: { $0.addresses.contains { $0.address.family == .v6 } }) {
@@ -202,7 +202,7 @@ extension Reader {
     let format = choice(fields["format"], formats) ?? .combined
     guard let to = fields["to"] else {
       if !fields.isEmpty {
-        add(field.keyPosition, "\(field.path) does not say where lines go", "add to: FILE, stdout, syslog or none")
+        add(field.keyPosition, "\(field.path) has no destination", "add to: FILE, stdout, syslog or none")
       }
       return nil
     }

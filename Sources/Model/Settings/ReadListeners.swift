@@ -114,7 +114,7 @@ extension Reader {
         return nil
       }
       if let taken = found.first(where: { owners[$0] != nil }), let owner = owners[taken] {
-        let place = owner == name ? "there twice" : "bound by listener \"\(owner)\" too"
+        let place = owner == name ? "listed twice" : "bound by listener \"\(owner)\" too"
         add(item.position, "\(item.path): \(taken) is \(place)", "an address and port belong to one listener")
       }
       for endpoint in found { owners[endpoint] = name }
@@ -202,7 +202,7 @@ extension Reader {
     guard let fields = self.fields(field, keys, shape: "{request_head: 10s, idle: 60s}") else { return timeouts }
     if mode == .tcp {
       refuseHTTPOnly(fields, ["request_head", "client_body"])
-      refuseHTTPOnly(fields, ["idle"], remedy: "tunnel is the idle time-out of a connection in mode tcp")
+      refuseHTTPOnly(fields, ["idle"], remedy: "use timeouts.tunnel, the idle timeout in mode tcp")
     }
     let range = TimeSpan.milliseconds(10) ... .seconds(24 * 3600)
     if let span = duration(fields["request_head"], range, example: "10s") { timeouts.requestHead = span }

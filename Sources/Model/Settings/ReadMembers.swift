@@ -22,7 +22,7 @@ extension Reader {
       references.members[text] = first
       for address in addresses {
         if let other = references.memberAddresses[address] {
-          let owner = other == text ? "there twice" : "the address of \(other) too"
+          let owner = other == text ? "listed twice" : "the address of \(other) too"
           add(entry.position, "\(entry.path): \(address) is \(owner)", "every member needs its own address")
         }
         references.memberAddresses[address] = text
@@ -58,7 +58,8 @@ extension Reader {
         all[name] = own
       } else {
         add(
-          field.position, "\(field.path) names \(own.count), and cluster.interface names \(common.count)",
+          field.position,
+          "\(field.path) must list as many interfaces as cluster.interface: \(common.count), not \(own.count)",
           "write one for each of \(common.joined(separator: ", "))")
       }
     }

@@ -85,7 +85,7 @@ extension Reader {
     }
     add(
       field.position, "\(field.path) cannot be \(field.value.kind)",
-      "write same, or an offset such as +1000; a fixed port belongs to servers")
+      "write same, or an offset such as +1000; set a fixed port under servers:")
     return nil
   }
 
@@ -116,7 +116,7 @@ extension Reader {
         return nil
       }
       guard pairs.count == 1 else {
-        add(field.position, "\(field.path) needs one thing to hash, not \(pairs.count)", shape)
+        add(field.position, "\(field.path) needs exactly one hash key, not \(pairs.count)", shape)
         return nil
       }
       if let header = fields["header"] { return hashName(header, header.text, "header").map { .header($0) } }
@@ -248,7 +248,7 @@ extension Reader {
         name = text
       } else {
         let remedy = "1 to 64 letters, digits and - _ . are fine"
-        add(field.position, "\(field.path): \"\(text.abbreviated)\" cannot name a cookie", remedy)
+        add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid cookie name", remedy)
       }
     }
     if choice(options["set_by"], ["balancer": false, "server": true]) == true {
@@ -257,7 +257,7 @@ extension Reader {
         add(cookie.position, "\(cookie.path) needs the name of the server's cookie", "for instance name: JSESSIONID")
       }
       for field in ["max_age", "secure", "same_site", "private"].compactMap({ options[$0] }) {
-        add(field.keyPosition, "\"\(field.name)\" has no meaning where the server sets the cookie", "remove it")
+        add(field.keyPosition, "\"\(field.name)\" cannot be used with set_by: server", "remove it")
       }
       return .cookie(name: name, maxAge: nil, secure: false, sameSite: nil)
     }

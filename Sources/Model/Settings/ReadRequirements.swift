@@ -22,11 +22,11 @@ extension Reader {
     for item in items {
       guard let requirement = requirement(item, references) else { continue }
       if requirements.contains(where: { $0.kind == requirement.kind }) {
-        add(item.position, "\(item.path): \(requirement.kind.words) is there twice", "keep one")
+        add(item.position, "\(item.path): \(requirement.kind.words) is listed twice", "keep one")
       }
       if requirement.kind == .balancer, !references.hasListeners {
         add(
-          field.position, "\(field.path): the balancer has nothing to do without listeners",
+          field.position, "\(field.path): cannot require the balancer, because there are no listeners",
           "remove it, or add listeners")
       }
       requirements.append(requirement)
@@ -132,7 +132,7 @@ extension Reader {
     guard path.hasPrefix("/"), path.utf8.count < 4096, !path.utf8.contains(where: { $0 < 32 }) else {
       add(
         field.position, "\(field.path): \"\(path.abbreviated)\" is not an absolute path",
-        "it starts with /, for instance \(example)")
+        "it must start with /, for instance \(example)")
       return nil
     }
     return path

@@ -36,7 +36,7 @@ extension Reader {
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     match.sources = alternatives(fields["source"], item: "198.51.100.0/24") { matchedSource($0) }
     if let sni = fields["sni"] {
-      if !isTCP { add(sni.keyPosition, "\"sni\" has a meaning only in a tcp listener", "match by host here") }
+      if !isTCP { add(sni.keyPosition, "\"sni\" is valid only in a tcp listener", "match by host here") }
       match.serverNames = alternatives(sni, item: "www.example.org") { matchedServerName($0) }
     }
     if let header = fields["header"] { match.fields = matchedFields(header) }
@@ -94,13 +94,13 @@ extension Reader {
       return nil
     }
     guard path.hasPrefix("/"), path.utf8.count <= 1024, !path.utf8.contains(0) else {
-      return refuse("is not a path", "it starts with /, for instance /api")
+      return refuse("is not a path", "it must start with /, for instance /api")
     }
     if path.contains("?") || path.contains("#") {
       return refuse("has a query or a fragment", "the query of a request is not compared")
     }
     if path.contains("%") {
-      return refuse("is encoded", "paths are compared decoded: write the character itself")
+      return refuse("is percent-encoded", "paths are compared decoded: write the character itself")
     }
     let segments = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
     if path.contains("//") || segments.contains(".") || segments.contains("..") {
@@ -151,7 +151,7 @@ extension Reader {
     return pairs.compactMap { pair in
       guard HTTPWords.isToken(pair.key), pair.key.utf8.count <= 64 else {
         add(
-          pair.keyPosition, "\(field.path): \"\(pair.key.abbreviated)\" cannot be the name of a header",
+          pair.keyPosition, "\(field.path): \"\(pair.key.abbreviated)\" is not a valid header name",
           "for instance X-Version")
         return nil
       }

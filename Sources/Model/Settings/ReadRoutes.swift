@@ -90,7 +90,7 @@ extension Reader {
     guard let fields = self.fields(field, Keys(["to", "status"]), shape: shape) else { return nil }
     let status = integer(fields["status"], 301...308) ?? 301
     if ![301, 302, 303, 307, 308].contains(status), let field = fields["status"] {
-      add(field.position, "\(field.path): \(status) does not redirect", "301, 302, 303, 307 or 308")
+      add(field.position, "\(field.path): \(status) is not a redirect status", "301, 302, 303, 307 or 308")
     }
     guard let to = required(fields, "to", "for instance \"https://www.{host}{uri}\"", { redirectTarget($0) }) else {
       return nil
@@ -108,7 +108,7 @@ extension Reader {
     }
     guard let parts = RedirectPart.parts(text) else {
       let known = RedirectPart.placeholders.map { "{\($0.key)}" }.joined(separator: ", ")
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" has an unknown placeholder", "there are \(known)")
+      add(field.position, "\(field.path): \"\(text.abbreviated)\" has an unknown placeholder", "choose from \(known)")
       return nil
     }
     if leadsSomewhere(parts) { return text }
@@ -194,7 +194,7 @@ extension Reader {
       switch route.action {
       case .pool: break
       case .redirect, .respond, .files:
-        add(request.keyPosition, "\(request.path) has no meaning where no server gets the request", "remove it")
+        add(request.keyPosition, "\(request.path) has no effect: this route does not forward to a pool", "remove it")
       }
     }
     if let response = fields["response"] {
@@ -204,12 +204,12 @@ extension Reader {
         if name.lowercased() == listener.servedByHeader?.lowercased() {
           add(
             response.position, "\(response.path): \(name) is written by served_by_header of listener \(listener.name)",
-            "remove it here or there")
+            "remove either this header or served_by_header")
         }
         if case .files = route.action, HTTPWords.ofFiles.contains(name.lowercased()) {
           add(
             response.position, "\(response.path): \(name) describes the file that is served",
-            "it is written by static; remove it")
+            "a static route sets this header itself; remove it")
         }
       }
     }
@@ -252,7 +252,7 @@ extension Reader {
         guard let text = text(item, "the value of a header", example: "DENY") else { continue }
         guard HTTPWords.isFieldValue(text), text.utf8.count <= Self.largestValue else {
           let remedy = "printable ASCII in one line, at most \(Self.largestValue) bytes"
-          add(item.position, "\(item.path): this cannot be the value of a header", remedy)
+          add(item.position, "\(item.path): this is not a valid header value", remedy)
           continue
         }
         result.append(FieldText(name: pair.key, value: text))
@@ -265,20 +265,21 @@ extension Reader {
     _ name: String, _ position: Position, _ path: String, isRequest: Bool, mayForward: Bool
   ) -> Bool {
     guard name.utf8.count <= 64, HTTPWords.isToken(name) else {
-      add(position, "\(path): \"\(name.abbreviated)\" cannot be the name of a header", "for instance X-Frame-Options")
+      add(position, "\(path): \"\(name.abbreviated)\" is not a valid header name", "for instance X-Frame-Options")
       return false
     }
     let lower = name.lowercased()
     if HTTPWords.ofOneHop.contains(lower) {
       add(position, "\(path): \(name) is a hop-by-hop header; the balancer writes it itself", "remove it")
     } else if isRequest, lower == "host" {
-      add(position, "\(path): Host decides where a request goes", "it is passed on as the client sent it; remove it")
+      add(
+        position, "\(path): a route cannot change the Host header", "it is passed on as the client sent it; remove it")
     } else if isRequest, lower == "forwarded" || lower.hasPrefix("x-forwarded-"), !mayForward {
       add(
         position, "\(path): \(name) is set by the balancer",
         "configure it with forwarded: in the listener; with {style: none}, routes may set it")
     } else if !isRequest, lower == "date" {
-      add(position, "\(path): Date says when the response was made", "remove it")
+      add(position, "\(path): a route cannot change the Date header", "remove it")
     } else {
       return true
     }
@@ -309,7 +310,8 @@ extension Reader {
       return words[1]
     }
     add(
-      field.position, "\(field.path) cannot be \(field.value.kind)", "source, or header and its name: header X-Api-Key")
+      field.position, "\(field.path) cannot be \(field.value.kind)",
+      "write source or header NAME, for instance header X-Api-Key")
     return nil
   }
 

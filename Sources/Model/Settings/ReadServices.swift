@@ -127,7 +127,7 @@ extension Reader {
       guard let text = text(item, "the name of a unit", example: "nfs-server.service") else { return nil }
       guard let unit = SystemdUnit.fullName(text) else {
         add(
-          item.position, "\(item.path): \"\(text.abbreviated)\" cannot name a systemd unit",
+          item.position, "\(item.path): \"\(text.abbreviated)\" is not a valid systemd unit name",
           "a name as systemctl shows it, for instance nfs-server.service")
         return nil
       }
@@ -208,8 +208,8 @@ extension Reader {
     }
     for (what, field) in things {
       if let owner = owners[what], let field {
-        let place = owner == service.name ? "is there twice" : "belongs to service \"\(owner)\" too"
-        add(field.position, "\(field.path): \(what) \(place)", "each belongs to one service, once")
+        let place = owner == service.name ? "is listed twice" : "belongs to service \"\(owner)\" too"
+        add(field.position, "\(field.path): \(what) \(place)", "list it once, in one service only")
       }
       owners[what] = service.name
     }
@@ -233,13 +233,14 @@ extension Reader {
       warnings.append(
         "service \"\(service.name)\" has synchronous: 0: writes that were acknowledged are lost with its leader, "
           + "so no node takes over until you run afloat resume \(service.name) --from NODE --accept-loss "
-          + "(leave it out: \(databases / 2) of the replicas then \(databases / 2 == 1 ? "has" : "have") each write first)"
+          + "(remove that key, so that \(databases / 2) of the replicas \(databases / 2 == 1 ? "confirms" : "confirm") each write)"
       )
     }
     if let copies = service.synchronous, copies > 0, copies < databases / 2 {
       warnings.append(
         "service \"\(service.name)\" has synchronous: \(copies): a new leader must reach \(databases - copies) of the \(databases) "
-          + "members with data, so even a majority may have no leader (remove it for the default, \(databases / 2))")
+          + "members with data, so failover can be blocked even with quorum (remove it for the default, \(databases / 2))"
+      )
     }
     if databases == 1, members > 1 {
       warnings.append("service \"\(service.name)\" has promote: no on all members but one, so no node can take over")

@@ -34,8 +34,9 @@ extension Reader {
       let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }
       if let other = sharers.first(where: { (forwarded[$0.name] == nil) != (way == nil) }), problems.isEmpty {
         add(
-          entry.keyPosition, "\(entry.path) shares a pool with \(other.name), but only one forwards",
-          "give both the same forward")
+          entry.keyPosition,
+          "\(entry.path) shares a pool with \(other.name), but only one of them forwards clients to the active site",
+          "give both the same forward setting")
       }
       dns.names.append(name)
       guard let way else { continue }
@@ -62,8 +63,8 @@ extension Reader {
     }
     add(
       entry.keyPosition,
-      "\(entry.path) shares a pool with \(leader.name), which would serve at two sites if they moved apart",
-      "give both the same prefer, requires and failback, or let each require a pool of its own")
+      "\(entry.path) shares a pool with \(leader.name), so the pool would be active at two sites if only one name failed over",
+      "give both the same prefer, requires and failback, or make each require its own pool")
   }
 
   private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
@@ -80,7 +81,7 @@ extension Reader {
         entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the DNS zone",
         "for instance www, api.eu or \"@\"")
     } else if dns.names.contains(where: { $0.name == label }) {
-      add(entry.keyPosition, "\(entry.path) is there twice", "keep one; names are case-insensitive")
+      add(entry.keyPosition, "\(entry.path) is listed twice", "keep one; names are case-insensitive")
     } else if dns.sites.contains(where: { dns.nameServer(of: $0.name) == fullName }) {
       add(entry.keyPosition, "\(fullName) is the name of a site's name server", "choose another name")
     } else {
@@ -96,10 +97,10 @@ extension Reader {
     name.requires = requires(keys["requires"], references)
     if name.requires.isEmpty, keys["requires"] == nil {
       remarks.append(
-        "name \(name.name) requires nothing, so it moves only when a whole site is unreachable (add requires)")
+        "DNS name \(name.name) requires nothing, so it moves only when a whole site is unreachable (add requires)")
     }
     if let field = keys["requires"], name.requires.contains(where: \.strict) {
-      add(field.position, "\(field.path): strict has no meaning for a name", "remove it")
+      add(field.position, "\(field.path): strict cannot be used for a DNS name", "remove it")
     }
     if let field = keys["ttl"], let ttl = duration(field, .seconds(1) ... .seconds(86_400), example: "30s") {
       if ttl.milliseconds % 1_000 != 0 { wrongType(field, "whole seconds", example: "30s") }
@@ -120,7 +121,7 @@ extension Reader {
           item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
       } else if name.lastResort == .host(bare) {
         add(
-          item.position, "\(item.path): \(bare) leads to the sites, so it cannot be the last resort",
+          item.position, "\(item.path): \(bare) is served by the sites, so it cannot also be last_resort",
           "name a host outside the sites")
       } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
         add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
@@ -142,7 +143,7 @@ extension Reader {
           item.position, "\(field.path): \"\(site)\" is not a site",
           nearest ?? "sites are \(known.joined(separator: ", "))")
       } else if sites.contains(site) {
-        add(item.position, "\(field.path): \(site) is there twice", "keep one")
+        add(item.position, "\(field.path): \(site) is listed twice", "keep one")
       }
       sites.append(site)
     }
@@ -158,10 +159,10 @@ extension Reader {
     if name.fullName == (dns.update?.zone ?? dns.zone) || name.fullName == dns.zone && dns.port != nil {
       add(
         field.position, "\(field.path): the apex of the DNS zone cannot be a CNAME",
-        "write the addresses of the last resort")
+        "list IP addresses instead of a host name")
     } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
       add(
-        field.position, "\(field.path): \(host) leads back into this DNS zone",
+        field.position, "\(field.path): \(host) points back into this DNS zone",
         "name a host elsewhere, or its addresses")
     }
     return .host(host)
@@ -193,7 +194,7 @@ extension Reader {
     if secure == 1, way.name == name.alias { expected.name = first?.name }
     guard secure > 0, let first, expected != first else { return }
     remarks.append(
-      "name \(name.name) shares a pool with \(other.name), so its clients are forwarded with the TLS settings of "
+      "DNS name \(name.name) shares a pool with \(other.name), so its clients are forwarded with the TLS settings of "
         + "\(other.name), which verify \(first.name ?? other.alias) (give both the same forward.tls, or a pool each)")
   }
 

@@ -37,8 +37,8 @@ extension Reader {
     if let warning = dns.delegationWarning { remarks.append(warning) }
     if configuration.cluster?.adopt != nil {
       add(
-        field.keyPosition, "dns cannot be used while VIPs are adopted",
-        "adopt first; then remove cluster.adopt and add dns")
+        field.keyPosition, "dns cannot be used while cluster.adopt is set",
+        "finish the adoption from keepalived first; then remove cluster.adopt and add dns")
     }
     if !dns.isWitness {
       // Clients get the site's IPv6 addresses, so `*` has to mean them too.
@@ -61,7 +61,9 @@ extension Reader {
     for (name, entry) in entries {
       let isLabel = name.utf8.count <= 60 && name.last != "-" && !name.contains { $0.isUppercase || "._".contains($0) }
       if !isLabel {
-        add(entry.keyPosition, "\"\(name)\" cannot name a site", "use up to 60 lower-case letters, digits and hyphens")
+        add(
+          entry.keyPosition, "\"\(name)\" is not a valid site name",
+          "use up to 60 lower-case letters, digits and hyphens")
       } else if name == DNSConfiguration.witnessName {
         add(entry.keyPosition, "the witness is not a site", "remove it here, and write dns.witness: ADDRESS")
       }
@@ -83,7 +85,9 @@ extension Reader {
         "site \(site.name) has no \(family.words) address, so clients with only that family cannot reach it")
     }
     if sites.count < 2, problems.count == before {
-      add(field.position, "sites names \(sites.isEmpty ? "no site" : "one site")", "for instance \(Self.sitesShape)")
+      add(
+        field.position, "sites needs at least two entries, but lists \(sites.isEmpty ? "no site" : "one site")",
+        "for instance \(Self.sitesShape)")
     }
     return problems.count == before ? sites : nil
   }
@@ -140,14 +144,14 @@ extension Reader {
     if dns.whenSplit == .majority, voters != 3, let field = fields["when_split"] {
       add(
         field.position, "\(field.path): majority needs three voters, and there are \(voters)",
-        "have two sites and witness: ADDRESS at a third place, or three sites")
+        "use three sites, or two sites and witness: ADDRESS at a third location")
     }
     guard let field = fields["witness"], let witness = dns.witness else { return }
     if dns.whenSplit == .serve {
       add(
         field.keyPosition, "a witness has no meaning with when_split: serve", "add when_split: majority, or remove it")
     } else if let site = dns.sites.first(where: { $0.addresses.contains(witness) }) {
-      add(field.position, "\(field.path) is an address of site \(site.name)", "the witness belongs at a third place")
+      add(field.position, "\(field.path) is an address of site \(site.name)", "run the witness at a third location")
     } else if witness.family != dns.sites[0].addresses[0].family {
       add(field.position, "\(field.path) is \(witness.family.words), and the sites' first addresses are not")
     }

@@ -53,7 +53,8 @@ extension Reader {
         let field = places[listener.name]
       else { continue }
       add(
-        field.keyPosition, "\(field.path): the ACME CA verifies \(name) by plain HTTP, which this listener lacks",
+        field.keyPosition,
+        "\(field.path): the ACME CA verifies \(name) over plain HTTP, but this listener has no plain HTTP port",
         listener.mode == .http
           ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use files")
     }
@@ -100,7 +101,7 @@ extension Reader {
     }
     // Tools name the files and folders of wildcard certificates like `*.example.org`.
     if text.contains("/*/") || (name.contains("*") && name.split(separator: ".").count < 3) {
-      add(field.position, "\(field.path) takes no patterns", "name the directory, or list the files")
+      add(field.position, "\(field.path) does not support wildcards", "name the directory, or list the files")
       return nil
     }
     return tlsPath(field, for: .listener, example: Self.folderExample)

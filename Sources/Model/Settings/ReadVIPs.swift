@@ -48,7 +48,7 @@ extension Reader {
       guard let prefix = vipAddress(item, interface) else { continue }
       let address = prefix.address
       if let owner = owners[address] {
-        let place = owner == name ? "there twice" : "an address of VIP \"\(owner)\" too"
+        let place = owner == name ? "listed twice" : "an address of VIP \"\(owner)\" too"
         add(item.position, "\(item.path): \(address) is \(place)", "an address belongs to one VIP")
       }
       owners[address] = name
@@ -113,7 +113,7 @@ extension Reader {
           item.position, "\(field.path): \(text) is a witness, which never \(holds)",
           "remove it here, or change its role")
       } else if nodes.contains(node) {
-        add(item.position, "\(field.path): \(text) is there twice", "keep one")
+        add(item.position, "\(field.path): \(text) is listed twice", "keep one")
       }
       nodes.append(node)
     }

@@ -121,7 +121,7 @@ final class Reader {
     return pairs.compactMap { pair in
       guard NodeName.isValid(pair.key) else {
         add(
-          pair.keyPosition, "\"\(pair.key.abbreviated)\" cannot name a \(what)",
+          pair.keyPosition, "\"\(pair.key.abbreviated)\" is not a valid \(what) name",
           "1 to 63 letters, digits, - _ . are allowed, a letter or digit first")
         return nil
       }
@@ -165,7 +165,7 @@ final class Reader {
     guard let field, let text = self.text(field, "the name of a \(what)", example: what) else { return nil }
     guard NodeName.isValid(text) else {
       add(
-        field.position, "\(field.path): \"\(text.abbreviated)\" cannot name a \(what)",
+        field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid \(what) name",
         "1 to 63 letters, digits, - _ . are allowed, a letter or digit first")
       return nil
     }
@@ -254,7 +254,7 @@ final class Reader {
     if let text = field.text {
       if let found = choices.first(where: { $0.key == text }) { return found.value }
       if let meant = meant[text] {
-        let remedy = "did you mean \(meant)? there are \((all + besides).joined(separator: ", "))"
+        let remedy = "did you mean \(meant)? choose from \((all + besides).joined(separator: ", "))"
         add(field.position, "\(field.path) cannot be \"\(text.abbreviated)\"", remedy)
         return nil
       }

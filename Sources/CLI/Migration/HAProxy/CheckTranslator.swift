@@ -3,7 +3,7 @@
 struct CheckTranslator {
   private static let kinds =
     "httpchk tcp-check redis-check smtpchk pgsql-check mysql-check ldap-check ssl-hello-chk external-check"
-  private static let byScript = "check: {script: PATH} can test anything."
+  private static let byScript = "For a custom check, use check: {script: PATH}."
 
   let backend: Section
   let servers: [Server]
@@ -20,7 +20,8 @@ struct CheckTranslator {
       check["port"] = check["port"] ?? checked.shared("port") { $0.number("port", 1...65_535) }
       if ports.distinct.count > 1 {
         backend.head.note(
-          .incomplete, "The servers are checked on different ports, and a pool has one. \(Self.byScript)")
+          .incomplete,
+          "The servers are checked on different ports, but a pool has only one check port. \(Self.byScript)")
       }
     }
     if check["script"] == nil {
@@ -107,7 +108,7 @@ struct CheckTranslator {
     option.note(
       .incomplete,
       "The check reads the greeting and does not sign in, which MySQL counts against max_connect_errors. "
-        + "Set skip_name_resolve there, or call mysqladmin ping from check: {script: PATH}.")
+        + "Set skip_name_resolve in MySQL, or call mysqladmin ping from check: {script: PATH}.")
     return Self.dialogue([("expect", Self.hex("0000000a"))])
   }
 
@@ -176,7 +177,7 @@ struct CheckTranslator {
     for step in steps("http-check", into: &check) {
       if step[1] == "expect" { expectation(step.take(), into: &expect) }
       if step[1] == "disable-on-404" {
-        step.note(.incomplete, "A 404 takes the server down, and its clients leave. `afloat server` drains it.")
+        step.note(.incomplete, "A 404 marks the server down instead of draining it. To drain it, use `afloat server`.")
       }
       guard step[1] == "send" else { continue }
       method = step.take().words.value(after: "meth") ?? method
@@ -192,7 +193,8 @@ struct CheckTranslator {
       } else {
         line.note(
           name.lowercased().isOne(of: "connection user-agent") ? .missing : .incomplete,
-          "\(name): a check sends only Host. check: {tcp: {send, expect}} can send a whole request.")
+          "\(name): Host is the only header you can set in a check. For a raw request, use check: {tcp: {send, expect}}."
+        )
       }
     }
     if !path.hasPrefix("/") || path.contains(" ") || !method.isToken {
@@ -201,7 +203,8 @@ struct CheckTranslator {
     }
     if check["host"] == nil {
       option.note(
-        .changed, "The check speaks HTTP/1.1, with the server's address as Host. check: {host} names another.")
+        .changed,
+        "The check speaks HTTP/1.1, with the server's address as Host. Set check: {host} to change that header.")
     }
     check.merge(Mapping(["http": .text(path), "method": .text(method.uppercased()), "expect": expect.value]))
     return check
@@ -220,7 +223,8 @@ struct CheckTranslator {
       expect["status"] = ranges
     } else {
       line.note(
-        .incomplete, "A check can only expect statuses and one text, so this line is skipped. \(Self.byScript)")
+        .incomplete,
+        "A check can only expect status codes and one body pattern, so this line is skipped. \(Self.byScript)")
     }
   }
 

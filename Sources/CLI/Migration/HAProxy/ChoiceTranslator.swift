@@ -32,19 +32,20 @@ struct ChoiceTranslator {
     case "uri" where backend.isHTTP:
       hash = "uri"
       if line.words(from: 2) != ["whole"] {
-        line.note(loss, "Afloat hashes the whole target with its query, so one path can reach several servers.")
+        line.note(loss, "Afloat hashes the whole URI including the query, so one path can reach several servers.")
       }
     case let name where name.isOne(of: "hdr cook") && backend.isHTTP && sample.argument.isToken:
       hash = .of([name == "hdr" ? "header" : "cookie": .text(sample.argument)])
-      line.note(.changed, "A request without this value is hashed by its source, not balanced by round robin.")
+      line.note(.changed, "A request without this value is hashed by its source address, not balanced by round robin.")
       if line.words.contains("use_domain_only") { line.note(loss, "Afloat hashes the whole value.") }
     default:
       line.note(
-        loss, "Afloat cannot hash this, so it hashes the source. Headers, cookies and the URI are possible too.")
+        loss,
+        "Afloat cannot hash this, so it hashes the source address. It can also hash a header, a cookie or the URI.")
       return .of(["hash": "source"])
     }
     if !sample.converters.isEmpty { line.note(loss, "Afloat hashes the value without its converters.") }
-    line.note(.changed, "Afloat's hash chooses other servers than HAProxy's did, so clients may move once.")
+    line.note(.changed, "Afloat's hash differs from HAProxy's, so clients may change servers once, at the migration.")
     return .of(["hash": hash])
   }
 
@@ -60,8 +61,8 @@ struct ChoiceTranslator {
     guard servers.count > 1, let other = others.first(where: isPartner) else { return }
     line.note(
       .incomplete,
-      "Each pool chooses its server independently, so a client may get another host than in \(other.name). "
-        + "Use one pool if they must agree."
+      "Each pool chooses its server independently, so a client may reach a different host here than in \(other.name). "
+        + "Use a single pool if it must be the same host."
     )
   }
 
@@ -74,7 +75,8 @@ struct ChoiceTranslator {
     let marked = servers.filter { $0.options.has("cookie") }
     guard line[0] == "appsession" || line.words.contains("dynamic") || !marked.isEmpty else {
       line.note(
-        .changed, "No server has a cookie value, so HAProxy keeps no client on its server. Afloat sends no cookie.")
+        .changed, "No server has a cookie value, so sessions were not sticky in HAProxy either. Afloat sends no cookie."
+      )
       return nil
     }
     guard line[1].isToken else {
@@ -86,12 +88,13 @@ struct ChoiceTranslator {
         .incomplete,
         "Existing sessions end at the migration, since Afloat does not remove HAProxy's prefix from their cookies.")
     } else {
-      line.note(.changed, "Afloat uses its own cookie values, so clients are balanced anew at the migration.")
+      line.note(.changed, "Afloat uses its own cookie values, so clients may change servers once, at the migration.")
     }
     guard line.words.contains("insert") else { return Self.cookieOfServer(line[1]) }
     if servers.count > 1, let other = others.first(where: { $0.isHTTP && $0.lines.all("cookie").last?[1] == line[1] }) {
       line.note(
-        .incomplete, "On one site, this pool and \(other.name) overwrite each other's cookie. Give each its own name.")
+        .incomplete,
+        "On the same domain, this pool and \(other.name) overwrite each other's cookie. Use different cookie names.")
     }
     return .of(["cookie": insertedCookie(line)])
   }
@@ -99,7 +102,9 @@ struct ChoiceTranslator {
   private func insertedCookie(_ line: Directive) -> YAML? {
     line.note(.changed, "The cookie is always HttpOnly, is set only when it changes, and reaches the servers.")
     for word in line.words where word.isOne(of: "domain maxidle postonly preserve") {
-      line.note(word == "domain" ? loss : .missing, "\(word): the cookie has only name, max_age, secure and same_site.")
+      line.note(
+        word == "domain" ? loss : .missing,
+        "\(word): not supported. The affinity cookie's options include name, max_age, secure and same_site.")
     }
     let text = line.words(from: 2).joined(separator: " ").lowercased()
     let site = ["strict", "lax", "none"].first { text.contains("samesite=\($0)") }
@@ -123,7 +128,8 @@ struct ChoiceTranslator {
       for rule in rules {
         rule.note(
           .changed,
-          "\(isCookie ? "A mark in the cookie" : "A hash of the source") replaces the stick table, for every request.")
+          "\(isCookie ? "A server ID in the cookie" : "A source address hash") replaces the stick table, for every request."
+        )
         noteSharing(rule) { !tables($0).isDisjoint(with: tables(backend)) }
       }
       if !isCookie, let line = backend.lines.all("balance").last, line[1].isOne(of: "leastconn first") {
@@ -135,7 +141,7 @@ struct ChoiceTranslator {
       rule.note(
         .incomplete,
         Sample(rule[2]).name.isOne(of: "dst dst_port int str be_id be_name always_true")
-          ? "HAProxy kept all clients on one server; now all servers get some. Mark all but one as backup, and import again."
+          ? "HAProxy kept all clients on one server; Afloat uses all servers. Mark all but one as backup, and import again."
           : "Clients lose their affinity. The nearest equivalents are affinity by source or cookie, and balance: {hash}."
       )
     }

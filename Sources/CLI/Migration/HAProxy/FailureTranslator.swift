@@ -29,7 +29,9 @@ struct FailureTranslator {
     }
     let observing = servers.compactMap { $0.options.all("observe").last?.line }
     for line in observing {
-      line.note(.changed, "observe: five failures within 10 s eject any server of the pool for 30 s. See passive.")
+      line.note(
+        .changed,
+        "observe: five failures within 10 s eject any server of the pool for 30 s. The pool's passive key tunes this.")
     }
     if observing.isEmpty { pool["passive"] = "none" }
     return pool
@@ -76,7 +78,8 @@ struct FailureTranslator {
     let isSticky = backend.lines.contains { $0[0].isOne(of: "cookie appsession stick") }
     if !isHash && !isSticky { return 0 }
     if !isHash {
-      line.note(.changed, "New clients wait for the retries on the same server too, as returning ones do.")
+      line.note(
+        .changed, "Afloat first retries on the same server for all clients, not only for those with a sticky session.")
     }
     let interval = Int(Int32(line[2]) ?? -1)
     return min(max(interval > 0 ? interval - 1 : attempts + interval, 0), attempts)

@@ -56,7 +56,9 @@ struct Forwarding {
         || proxy.lines.contains { Self.writes("for", $0) && Self.isOwnValue($0[3], of: $0[2]) }
     }
     let adding = addsClient(frontend) ? [true] : backends.map(addsClient).distinct
-    if adding.count > 1 { frontend.head.note(.changed, "The servers of all its backends get X-Forwarded-For.") }
+    if adding.count > 1 {
+      frontend.head.note(.changed, "X-Forwarded-For is now sent to all backends of this frontend, not just some.")
+    }
     return Mapping([
       "style": adding.contains(true) ? "x-forwarded-for" : "none", "trust": .list([.text("0.0.0.0/0"), .text("::/0")]),
     ])
@@ -86,6 +88,7 @@ struct Forwarding {
     guard let value = edit.value, own == nil || edit.bindValue != own, value != own?.text(for: bind) else { return }
     line.note(
       .incomplete,
-      "Servers do not get this value. Routes may write it with forwarded: {style: x-forwarded-for} or none.")
+      "Servers do not get this value. To set it in a route, change the listener's forwarded: {style} to x-forwarded-for or none."
+    )
   }
 }

@@ -35,7 +35,8 @@ struct HAProxyParser {
         directive.note(
           directive.mayGuard
             ? .open : keyword.isOne(of: "server server-template bind default_backend") ? .incomplete : .missing,
-          "This branch is not taken. Import with HAProxy's environment variables.")
+          "This line is in an inactive .if branch. If it should apply, import again with HAProxy's environment variables set."
+        )
       } else if keyword.isOne(of: Self.sectionKeywords) {
         current = directive
         sections.append(Section(head: directive, inherited: try defaults(of: directive)))
@@ -46,10 +47,11 @@ struct HAProxyParser {
         }
       } else {
         throw TranslationFault(
-          place, "this line is in no section of HAProxy or keepalived", "is this a haproxy.cfg or a keepalived.conf?")
+          place, "this line is outside any HAProxy or keepalived section", "is this a haproxy.cfg or a keepalived.conf?"
+        )
       }
     }
-    if !branches.isEmpty { throw TranslationFault(place, "an .if has no end", "add .endif") }
+    if !branches.isEmpty { throw TranslationFault(place, "an .if is not closed", "add .endif") }
   }
 
   private func defaults(of head: Directive) throws(TranslationFault) -> [Directive] {
@@ -57,7 +59,8 @@ struct HAProxyParser {
       return head[0].isOne(of: "frontend backend listen") ? sections.last { $0.kind == "defaults" }?.lines ?? [] : []
     }
     guard let named = sections.last(where: { $0.kind == "defaults" && $0.name == name }) else {
-      throw TranslationFault(place, "there are no defaults \"\(name)\"", "name the file that holds them first")
+      throw TranslationFault(
+        place, "there is no defaults section \"\(name)\"", "pass the file that defines it before this file")
     }
     return named.lines
   }

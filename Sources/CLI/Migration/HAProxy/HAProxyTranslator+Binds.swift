@@ -92,7 +92,8 @@ extension HAProxyTranslator {
       guard let entries = draft.entries(of: list.value, for: line), !entries.contains(where: { $0.contains("verify") })
       else {
         line.note(
-          .closed, "\(list.value) is unreadable or verifies clients by name, so this bind is left out. Use crt.")
+          .closed,
+          "\(list.value) is unreadable or has verify options in its entries, so this bind is left out. Use crt.")
         return nil
       }
       files += entries.compactMap(\.fields.first)
@@ -124,7 +125,7 @@ extension HAProxyTranslator {
     }
     if verify != "none", let authorities {
       line.note(.changed, "In mode http, servers get the client's certificate in Client-Cert.")
-      line.note(.changed, "A request gets 421 if its Host is not the name of its TLS connection.")
+      line.note(.changed, "A request gets 421 if its Host differs from the SNI name of its TLS connection.")
       let file = path(authorities, base: "ca-base", for: line)
       if draft.surroundings.names(file) != nil {
         line.note(.incomplete, "client_ca takes one file, and \(file) is a directory. Join its certificates into one.")

@@ -29,7 +29,9 @@ extension HAProxyTranslator {
       let common = usable(frontend).last { $0[1] == status }?[2]
       for case (let backend, let line?) in zip(backends, own) where line.take()[2] != common {
         if status != "503" || !addSorryPage(of: backend, line) {
-          line.note(.missing, "Afloat's own errors show the listener's page. Only routes that deny show this one.")
+          line.note(
+            .missing,
+            "This page is used only by deny rules. Errors that Afloat generates use the listener's error page.")
         }
       }
     }
@@ -43,7 +45,10 @@ extension HAProxyTranslator {
     guard pool["when_all_down"] ?? page == page else { return false }
     pool["when_all_down"] = page
     draft.pools[name] = .map(pool)
-    line.note(.changed, "The page is copied into when_all_down of the pool. A full queue shows the listener's page.")
+    line.note(
+      .changed,
+      "The page is copied into when_all_down of the pool. When the queue is full, clients get the listener's error page."
+    )
     return true
   }
 }

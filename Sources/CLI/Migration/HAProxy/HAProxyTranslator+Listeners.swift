@@ -48,7 +48,7 @@ extension HAProxyTranslator {
       if let place { groups[place].binds.append(bind) } else { groups.append(([bind], body)) }
     }
     if groups.isEmpty, frontend.kind == "frontend" {
-      frontend.head.note(.missing, "No bind is left, so there is no listener.")
+      frontend.head.note(.missing, "No bind of this frontend could be imported, so it gets no listener.")
     }
     if !groups.isEmpty { noteDifferences(frontend, used, isHTTP: isHTTP) }
     for (index, (binds, body)) in groups.enumerated() {
@@ -81,7 +81,7 @@ extension HAProxyTranslator {
     let differences =
       isHTTP
       ? [
-        "Hosts are compared without case and port, and paths decoded and without dot segments.",
+        "Host matching ignores case and port. Paths are decoded and their dot segments resolved before matching.",
         "If there are rules on paths, a path with a % that lacks two hex digits gets 400.",
         "Messages with LF as a line end, folded headers, padded chunk sizes, or both a length and chunks are refused.",
         "Afloat's own responses have different bodies and headers. An oversized request head gets 431 or 414, "
@@ -89,8 +89,8 @@ extension HAProxyTranslator {
         "Servers get HTTP/1.1 without Proxy-* headers, and header names keep their case.",
         "Plain ports take HTTP/2 only with http2: yes. HTTP/1.1 without Host gets 400.",
         "A POST may get 502 if its server closes a keep-alive connection at that moment. reuse: never in a pool prevents that.",
-        "A client that half-closes waits one second for a response. Body timeouts apply to each KiB.",
-      ] : ["A connection without a server, or past its time-out, ends with a reset."]
+        "After a client half-closes, Afloat waits one second for the response. Body timeouts apply to each KiB.",
+      ] : ["A connection is reset if no server is available or if it times out."]
     for text in differences {
       frontend.head.note(.changed, "All listeners in mode \(isHTTP ? "http" : "tcp"): \(text)")
     }
@@ -103,7 +103,7 @@ extension HAProxyTranslator {
       line.note(
         .changed,
         "Listeners do not queue clients: each serves at least 20,000 and refuses those beyond its limit. "
-          + "max_connections protects a server."
+          + "To limit the load on a server, set its max_connections."
       )
     }
     let connections = lines.compactMap { $0.number($0[1], 1...1_000_000)?.integer }.min() ?? 0

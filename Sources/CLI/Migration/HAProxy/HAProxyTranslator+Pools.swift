@@ -38,7 +38,7 @@ extension HAProxyTranslator {
     let active = servers.filter { !$0.options.has("backup") }
     if active.contains(where: { $0.options.has("check") }) {
       backups.first?.line.note(
-        .changed, "After Afloat's start, this backup may get clients until the first checks have ended.")
+        .changed, "Just after Afloat starts, this backup may get traffic until the first health checks finish.")
     }
     var ranks = ([active] + (usesAll ? [backups] : backups.map { [$0] })).filter { !$0.isEmpty }
     if let first = active.first, ranks.count > 1, ranks[1].allSatisfy({ terms($0) == terms(first) }) {
@@ -48,8 +48,8 @@ extension HAProxyTranslator {
       for server in rank where server.portRule != rank[0].portRule {
         server.line.note(
           .incomplete,
-          "This server is left out: all servers of a pool must derive their port from the client's in the same "
-            + "way, or none. Give each a port."
+          "This server is left out: a pool cannot mix fixed ports, omitted ports and different port "
+            + "offsets. Give each server a fixed port."
         )
       }
       return rank.filter { $0.portRule == rank[0].portRule }
@@ -88,7 +88,7 @@ extension HAProxyTranslator {
       let options = Options(defaults + [(line, place + 1)])
       guard let server = server(line, address: line[place], options, backend) else {
         line.note(
-          .incomplete, "A server needs an IP address or a host name, and a TCP port. Afloat reads no SRV records.")
+          .incomplete, "A server needs an IP address or a host name, and a TCP port. SRV records are not supported.")
         continue
       }
       if let twin = servers.first(where: { $0.host == server.host && $0.port == server.port }) {
@@ -105,7 +105,8 @@ extension HAProxyTranslator {
     if address.host == "*", address.port.port != nil {
       address.host = "127.0.0.1"
       line.note(
-        .incomplete, "HAProxy connects to the address that the client used, Afloat to 127.0.0.1. Name the right one.")
+        .incomplete,
+        "HAProxy connects to the address that the client used, Afloat to 127.0.0.1. Set the server's real address.")
     }
     guard IPAddress(address.host)?.isHost ?? (HostName.isValid(address.host) && !address.host.hasPrefix("_")) else {
       return nil
@@ -126,7 +127,8 @@ extension HAProxyTranslator {
     let weights = servers.map { server -> YAML in
       let weight = server.options.number("weight", 0...1000) ?? "1"
       guard server.options.has("disabled") else { return weight }
-      server.line.note(.changed, "The server has weight 0. `afloat server` sets a weight or maintenance at run time.")
+      server.line.note(
+        .changed, "This disabled server gets weight 0. Use `afloat server` to change its weight or state at run time.")
       return "0"
     }
     let host = backend.lines.last { $0.fixedHost != nil }?.take().fixedHost
@@ -134,7 +136,10 @@ extension HAProxyTranslator {
     for (server, weight) in zip(servers, weights) {
       if server.line[0] == "server-template" {
         server.line.note(
-          .incomplete, "This is one server. A pool with servers: {dns, port} alone uses all addresses of a name.")
+          .incomplete,
+          "This template becomes a single server. "
+            + "To use all addresses of a DNS name, give it its own pool with servers: {dns, port}."
+        )
       }
       let options = server.options
       let address = YAML.text(server.host.withPort(server.port))
@@ -170,14 +175,15 @@ extension HAProxyTranslator {
     } else if verifies && name == nil {
       line.note(
         .incomplete,
-        "HAProxy verified the chain only; Afloat also wants \(host ?? server.host) in the certificate. Set tls: {name} to its name."
+        "HAProxy verified the chain only; Afloat also requires \(host ?? server.host) in the certificate. "
+          + "If the certificate has another name, set tls: {name}."
       )
     }
     if options["check-sni"] ?? name != name {
-      line.note(.incomplete, "check-sni: checks send the name of tls: {name}.")
+      line.note(.incomplete, "check-sni: checks use the same SNI name as traffic, set by tls: {name}.")
     }
     if options["ssl-max-ver"]?.isOne(of: "SSLv3 TLSv1.0 TLSv1.1") == true {
-      line.note(.incomplete, "Afloat speaks no TLS before 1.2. Let the server offer it.")
+      line.note(.incomplete, "Afloat requires TLS 1.2 or later. Enable it on the server.")
     }
     let authorities = options["ca-file"].flatMap { verifies && $0 != "@system-ca" ? $0 : nil }
     return .of([
@@ -203,12 +209,13 @@ extension HAProxyTranslator {
     servers.first { $0.options.has("ssl") }?.line
       .note(.changed, "A response without a length is cut off unless the server ends it with close_notify.")
     for server in servers where server.options.takes("proto", "fcgi") {
-      server.line.note(.incomplete, "Afloat speaks no FastCGI. Put a web server in front of this one.")
+      server.line.note(.incomplete, "Afloat does not support FastCGI. Put a web server in front of this server.")
     }
     let closing = backend.closing
     if backend.lines.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
     if closing?[1].isOne(of: "httpclose forceclose") == true {
-      closing?.note(.changed, "reuse: never closes the connections to servers. Clients keep theirs.")
+      closing?.note(
+        .changed, "With reuse: never, server connections close after each request. Client connections stay open.")
     }
     return pool
   }

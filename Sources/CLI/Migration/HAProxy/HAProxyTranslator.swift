@@ -51,7 +51,7 @@ final class HAProxyTranslator {
       if !addresses.allSatisfy({ ["", "53"].contains($0?.port) && system.contains($0?.host ?? "") }) {
         section.head.noteBlock(
           .incomplete,
-          "Afloat asks the system's resolver, which has other name servers. Make sure that it resolves the servers' names."
+          "Afloat uses the system resolver, whose name servers differ from these. Make sure that it resolves the servers' names."
         )
       }
     }
@@ -80,7 +80,7 @@ final class HAProxyTranslator {
       if target == "stdout" {
         line.take()
       } else {
-        line.note(.changed, "All listeners log there, as afloat with local0.info.")
+        line.note(.changed, "All listeners log to this target, with the tag afloat and priority local0.info.")
       }
       return
     }

@@ -40,7 +40,8 @@ struct KeepalivedParser {
         if name.after("^").map({ $0 == host }) ?? (name != host) {
           let skipped = directive(written.fields)
           skipped.note(
-            .needless, "This line is not for \(host). Name the file once for each member to read it for each.")
+            .needless,
+            "This line does not apply to \(host). To import the other members' lines, pass the file once per member.")
           try draft.register(skipped)
           continue
         }
@@ -52,7 +53,8 @@ struct KeepalivedParser {
       let tokens = Self.tokens(try expanded(line, place))
       if let first = tokens.first, first.hasPrefix("~") || first.hasPrefix("$") || line.contains("{{") {
         throw TranslationFault(
-          place, "this is a template, a loop or a definition of several lines", "write its lines out")
+          place, "this is a template, a loop or a multi-line definition", "replace it with the lines that it expands to"
+        )
       }
       if tokens.count == 2, tokens[0].hasPrefix("include") {
         try include(tokens[1].hasPrefix("/") ? tokens[1] : file.path.folder + tokens[1], place)

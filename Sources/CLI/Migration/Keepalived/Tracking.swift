@@ -16,7 +16,7 @@ struct Tracking {
         guard let definition = node.take(kind, use.take()[0]),
           let subject = definition.children.take("script") ?? definition.children.take("process")
         else {
-          use.note(.incomplete, "No \(kind) of this name says what to track. Add it to requires of the VIP.")
+          use.note(.incomplete, "No usable \(kind) block has this name. Add the check under the VIP's requires key.")
           continue
         }
         if givesWayToBalancer(definition, subject) { continue }
@@ -37,16 +37,17 @@ struct Tracking {
     // The name of a script says nothing once its text is known.
     let words = line.words(from: 1).flatMap(\.fields).dropFirst(body.isEmpty ? 0 : 1)
     let command = (line[0] == "process" ? "pidof " : "") + words.joined(separator: " ")
-    let remedy = "The VIP requires the balancer instead. Put any other tests into a script under requires."
+    let remedy = "The VIP tracks Afloat's balancer instead. Put any other tests into a script under requires."
     switch Reliance(code: [command] + body, statistics: draft.statistics) {
     case .independent: return false
     case .process:
-      definition.noteBlock(.changed, "This watches HAProxy, so the VIP requires the balancer in its place.")
+      definition.noteBlock(
+        .changed, "This tracks HAProxy. The VIP now tracks Afloat's balancer instead, under requires.")
     case .statistics:
       definition.noteBlock(
         .incomplete, "This polls HAProxy's statistics, which are gone once HAProxy stops, so it is left out. \(remedy)")
     case .unclear:
-      definition.noteBlock(.incomplete, "This may fail without HAProxy, so all of it is left out. \(remedy)")
+      definition.noteBlock(.incomplete, "This may fail without HAProxy, so the whole check is left out. \(remedy)")
     }
     return true
   }
@@ -70,7 +71,7 @@ struct Tracking {
   private func weighed(_ requirement: Mapping, _ use: Directive, _ definition: Directive?) -> Mapping? {
     let words = use.take().words + (definition?.children.take("weight")?.words ?? [])
     if words.contains("reverse") {
-      use.note(.incomplete, "A requirement cannot be reversed. Require a script with the opposite status.")
+      use.note(.incomplete, "A requirement cannot be reversed. Require a script with the opposite exit status.")
       return nil
     }
     var requirement = requirement
@@ -117,7 +118,10 @@ struct Tracking {
         for line in ["notify_\(state.lowercased())", "notify"].compactMap({ block.children.take($0) }) {
           if concernsHAProxy(line) {
             line.note(
-              .incomplete, "This may start HAProxy, whose ports are Afloat's now. Put its other work into on_change.")
+              .incomplete,
+              "This may start HAProxy, whose ports Afloat now uses, so it is left out. "
+                + "Move the script's other commands to on_change."
+            )
             continue
           }
           line.note(

@@ -102,7 +102,7 @@ struct VRRPTranslator {
   private func addresses(of instance: Directive) -> [Address] {
     ["virtual_ipaddress", "virtual_ipaddress_excluded"].flatMap(instance.children.inside).compactMap { line in
       guard let prefix = line.take()[0].addressPrefix, prefix.address.isHost, !prefix.address.isLoopback else {
-        line.note(.incomplete, "This is not an address for a VIP.")
+        line.note(.incomplete, "This is not a valid VIP address, so it is left out.")
         return nil
       }
       let device = line.words.value(after: "dev")
@@ -161,7 +161,7 @@ struct VRRPTranslator {
     let priorities = twins.mapValues { Double(Int($0.take("priority")?[1] ?? "") ?? 100) }
     let assumed = hasMaster ? 0 : 100.5
     if !hasMaster, twins.count < members.count {
-      instance.note(.changed, "The order in prefer is a guess. Name the other nodes' keepalived.conf too.")
+      instance.note(.changed, "The node order in prefer is a guess. Import the other nodes' keepalived.conf files too.")
     }
     let ranked = members.sorted { priorities[$0] ?? assumed > priorities[$1] ?? assumed }
     let lines = twins[ranked[0]] ?? instance.children
@@ -177,7 +177,7 @@ struct VRRPTranslator {
     let blocks = (head === group[0] ? group : [head] + group).map { $0.take() }
     for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
     {
-      line.note(.needless, "The group's first instance gives the order of the nodes.")
+      line.note(.needless, "The group's first instance sets the node preference for the whole group.")
     }
     let interfaces = addresses.map(\.interface).distinct
     let parts = interfaces.flatMap { name in addresses.filter { $0.interface == name }.chunks(of: Self.maximumAddresses)
@@ -185,7 +185,8 @@ struct VRRPTranslator {
     if parts.count > 1 {
       head.note(
         .changed,
-        "A VIP has one interface and 16 addresses. These VIPs share their node preference and requirements; move them together."
+        "This becomes several VIPs, as each has one interface and at most 16 addresses. "
+          + "They share their node preference and requirements; move them together."
       )
     }
     let tracking = Tracking(node: node, blocks: blocks, replacesHAProxy: replacesHAProxy, draft: draft)

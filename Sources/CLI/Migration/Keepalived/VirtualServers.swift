@@ -36,7 +36,9 @@ struct VirtualServers {
     }
     guard let port = binds.first?.ports.lowerBound, let servers = servers(lines, port: port) else {
       return block.noteBlock(
-        .incomplete, "A listener needs single addresses with ports, and servers. Firewall marks have no equivalent.")
+        .incomplete,
+        "This block is left out: it needs an IP address (not a range), a port and a real_server. Firewall marks have no equivalent."
+      )
     }
     block.note(
       .open,
@@ -49,7 +51,7 @@ struct VirtualServers {
     var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
     if let line = lines.take("persistence_timeout"), line[1] != "0" {
       pool["affinity"] = "source"
-      line.note(.changed, "A hash of the source keeps clients on their servers, without a time limit.")
+      line.note(.changed, "A source address hash keeps clients on their servers, without a time limit.")
     }
     let name = draft.pools.add("lvs-\(block[1])-\(block[2])", .map(pool))
     let listener = Mapping(
@@ -108,7 +110,7 @@ struct VirtualServers {
       ])
       url.take("digest")?.note(.incomplete, "The nearest equivalent is expect: {body_contains}.")
       for other in lines.all("url").dropFirst() {
-        other.noteBlock(.incomplete, "A check asks for one path; a script can ask for more.")
+        other.noteBlock(.incomplete, "An http check requests only one path. To test more, use check: {script: PATH}.")
       }
     } else if checker[0] == "SMTP_CHECK" {
       check["tcp"] = .of(["expect": .text("220")])

@@ -23,8 +23,9 @@ struct ActionReader {
     switch line[0] {
     case "use_backend":
       return line[1].contains("%")
-        ? .close("A route names a fixed pool. Write one use_backend for each.") : .backend(line[1])
-    case "use-server": return .close("Routes choose pools. Give this server a backend of its own.")
+        ? .close("Dynamic backend names are not supported. Write one use_backend line per backend.") : .backend(line[1])
+    case "use-server":
+      return .close("A route can select a pool, but not a single server. Give this server a backend of its own.")
     case "monitor-uri": return .answer(Self.respond(200))
     case "stats":
       line.note(.missing, Advice.statistics)
@@ -53,21 +54,26 @@ struct ActionReader {
       return isOfResponse ? nil : .alter(.header(first.lowercased()))
     case _ where Self.harmless.contains(where: verb.hasPrefix):
       return skip(Advice.on(option: verb).kind, Advice.on(option: verb).text)
-    case _ where isOfResponse: return skip(.open, "Afloat passes every response on. Let the servers do this.")
+    case _ where isOfResponse:
+      return skip(.open, "Afloat does not support this action on responses. Do it on the backend servers.")
     case "deny": return .deny(reply(words, usual: 403) ?? errorPage(403))
     case "reject", "silent-drop", "tarpit":
       if proxy.isHTTP { line.note(.changed, "Afloat responds to such requests at once, with an error status.") }
       return .deny(reply(words, usual: verb == "tarpit" ? 500 : 403) ?? errorPage(403))
     case "return":
       return reply(words, usual: 200).map { .answer($0) }
-        ?? .close("respond sends fixed text of up to 16 KiB; static sends files.")
+        ?? .close(
+          "This response cannot be imported. In a route, use respond for fixed text of up to 16 KiB, or static for files."
+        )
     case "redirect": return redirect(Array(words.dropFirst()))
     case "replace-path", "replace-uri", "replace-pathq":
       return rewrite(PrefixRewrite(pattern: first, replacement: second))
     case "set-path", "set-uri", "set-pathq": return rewrite(verb == "set-path" ? PrefixRewrite(format: first) : nil)
     case "set-src":
       line.note(
-        .incomplete, "The client is the connection's source, or the one in a PROXY header (proxy_protocol of a bind).")
+        .incomplete,
+        "set-src is not supported. The client address comes from the connection or from a PROXY header (proxy_protocol of a bind)."
+      )
       return .alter(.source)
     case "auth":
       return .close("Afloat has no password authentication. Use tls: {client_ca}, or let the servers authenticate.")
@@ -95,7 +101,9 @@ struct ActionReader {
       let pattern = ["^([^ :]*) ", "^([^ ]*) ", "^([^ ]+) "].compactMap(line[1].after).first
       guard let pattern, let replacement = line[2].after("\\1 ") else { return rewrite(nil) }
       return rewrite(PrefixRewrite(pattern: pattern, replacement: replacement, groups: 1))
-    default: return .close("Afloat matches no raw lines. Write it as http-request deny or use_backend with an ACL.")
+    default:
+      return .close(
+        "Afloat cannot match raw request lines. Rewrite this rule as http-request deny or use_backend with an ACL.")
     }
   }
 
@@ -106,7 +114,9 @@ struct ActionReader {
 
   /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
   private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
-    guard let rewrite else { return .close("rewrite: {prefix: {from, to}} replaces only the start of a path.") }
+    guard let rewrite else {
+      return .close("Afloat can rewrite only a path prefix, with rewrite: {prefix: {from, to}}.")
+    }
     if rewrite.from == rewrite.to { return skip(.needless, "This leaves the path as it is.") }
     if !rewrite.from.isEmpty {
       line.note(.changed, "Afloat rewrites \(rewrite.from) only as whole segments at the start of a path.")
@@ -128,7 +138,9 @@ struct ActionReader {
     if !isOfResponse, lower == "host" {
       if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
         return .close(
-          "Only a named server can get a different Host header, through its host key. Set a fixed one in the backend.")
+          "Afloat can set Host only to a fixed value per server (its host key). "
+            + "Set a fixed Host in a backend without server-template."
+        )
       }
     } else if !isOfResponse, let format, Forwarding.isOwnValue(format, of: name) {
       // The listener adds the value behind the routes' edits.
@@ -147,11 +159,11 @@ struct ActionReader {
       let value = format.flatMap(Self.fieldValue)
       if format != nil, value == nil {
         if isOfResponse {
-          return skip(.incomplete, "Routes write fixed values only. Let the servers send this header.")
+          return skip(.incomplete, "Routes can set only fixed header values. Let the servers send this header.")
         }
         line.note(
           .incomplete,
-          "Routes write fixed values, so \(name) is removed to prevent spoofing. Let the servers read "
+          "Routes can set only fixed header values, so \(name) is removed to prevent spoofing. Let the servers read "
             + (format == "%[src]" || format == "%ci" ? "the last X-Forwarded-For" : "X-Forwarded-* or Client-Cert")
             + ", as forwarded: {style} writes it."
         )
@@ -214,7 +226,9 @@ struct ActionReader {
       case "errorfile": return rawAnswer(value)
       case "hdr":
         let content = rest.popFirst().flatMap(Self.fieldValue)
-        if content == nil { line.note(.incomplete, "\(value): routes write fixed values only.") }
+        if content == nil {
+          line.note(.incomplete, "\(value): routes can set only fixed header values, so this header is left out.")
+        }
         if !value.lowercased().isOne(of: Self.ofOneHop) { headers[value] = content.map(YAML.text) }
       default: text = nil
       }
@@ -249,9 +263,9 @@ struct ActionReader {
       let status = Int(words.value(after: "code") ?? "302")
     else {
       return .close(
-        "A redirect leads to a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
+        "A redirect target must be a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
     }
-    if to.contains("{host}") { line.note(.changed, "The target has the host in lower case and without its port.") }
+    if to.contains("{host}") { line.note(.changed, "In the redirect target, the host is lower-cased and has no port.") }
     var route = Mapping(["redirect": .of(["to": .text(to), "status": .number(status)])])
     let cookie =
       words.value(after: "set-cookie").map { $0 + "; path=/;" }

@@ -86,7 +86,7 @@ struct ConditionReader {
     case "ssl_sni" where !isHTTP && bind.tls == nil, "ssl_fc_sni" where !isHTTP && bind.tls != nil:
       return serverNames(comparison)
     case "ssl_fc_sni" where isHTTP:
-      line.note(.changed, "A listener in mode http compares the Host in place of the name in the handshake.")
+      line.note(.changed, "A listener in mode http matches the Host header instead of the SNI name.")
       return bind.tls == nil ? Bounds(false) : host(comparison)
     default: return nil
     }

@@ -89,10 +89,10 @@ final class RouteCompiler {
     switch rule.action {
     case .close, .alter: return [(bounds.possibly, rule.action)]
     case .allow:
-      rule.line.note(.closed, "\(cause) Requests that depend on it go on to the later rules.")
+      rule.line.note(.closed, "\(cause) Requests that only this condition would allow fall through to the later rules.")
       return certain
     case .edit(var edit) where !edit.isOfResponse || edit.value == nil:
-      rule.line.note(.incomplete, "\(cause) Where the rule depends on it, \(edit.name) is removed.")
+      rule.line.note(.incomplete, "\(cause) \(edit.name) is removed whenever this condition would decide.")
       (edit.value, edit.bindValue, edit.replaces) = (nil, nil, true)
       return certain + [(bounds.possibly, .edit(edit))]
     case .edit:
@@ -100,7 +100,10 @@ final class RouteCompiler {
       return certain
     case .backend(let name) where !guards(name):
       rule.line.note(
-        .open, "\(cause) Requests that depend on it go to the later backends. Match a host, path, header or source.")
+        .open,
+        "\(cause) Requests that only this condition would match fall through to the later backends. "
+          + "Match a host, path, header or source."
+      )
       return certain
     default:
       return certain + [(bounds.possibly, .close("\(cause) Match a host, path, header or source, or remove the line."))]
@@ -128,12 +131,13 @@ final class RouteCompiler {
     case .alter(let subject): run.treatment.altered.insert(subject)
     case .limit(let limit):
       if run.treatment.rateLimit != nil {
-        rule.line.note(.open, "A route has one rate_limit, and an earlier rule has set it.")
+        rule.line.note(.open, "This limit is left out: a route has only one rate_limit, and an earlier rule sets it.")
       }
       run.treatment.rateLimit = run.treatment.rateLimit ?? limit
     case .rewrite(let rewrite):
       guard run.treatment.rewrite == nil else {
-        return try apply(.close("A route rewrites a path once."), of: rule, to: &run)
+        return try apply(
+          .close("A route can rewrite the path only once, and an earlier rule already does."), of: rule, to: &run)
       }
       run.treatment.rewrite = rewrite
     case .backend(let name):
@@ -171,7 +175,8 @@ final class RouteCompiler {
       if edit.value == nil {
         line.note(
           .incomplete,
-          "Routes write fixed values, and this one varies between requests on one bind. \(edit.name) is removed there.")
+          "Routes can set only fixed header values, so \(edit.name) is removed on binds where its value varies per request."
+        )
         edit.replaces = true
       }
     }
@@ -183,10 +188,10 @@ final class RouteCompiler {
       [Rule(line: rule.line, proxy: frontend, phase: .fallback, action: action)]
     }
     guard let backend = book.translator.backends[name] else {
-      return end(.close("There is no enabled backend \(name). Name the file that holds it too."))
+      return end(.close("There is no enabled backend \(name). Also import the file that defines it."))
     }
     if backend.isHTTP, !isHTTP {
-      return end(.close("A listener has one mode. Give the HTTP backend a frontend of its own."))
+      return end(.close("A tcp listener cannot use an HTTP backend. Give the HTTP backend a frontend of its own."))
     }
     // A `listen` section, and defaults that both sides share, run their rules once.
     let front = book.rules(of: frontend)
@@ -236,7 +241,9 @@ final class RouteCompiler {
     }
     rule.line.note(
       .open,
-      "Afloat treats \(counter.sample.name) as 0. The nearest equivalents are rate_limit and connections_per_source.")
+      "Afloat does not track \(counter.sample.name) and treats it as 0. "
+        + "The nearest equivalents are rate_limit and connections_per_source."
+    )
     return []
   }
 

@@ -35,7 +35,9 @@ final class RuleBook {
   func noteUnreached(_ proxy: Section) {
     for rule in rules(of: proxy) where !rule.line.isTaken {
       rule.line.note(
-        .missing, "No request reaches this rule. Rules are part of routes, so add it to any new route to its pool.")
+        .missing,
+        "No request reaches this rule, so it is left out. If you add a route to this pool later, add the rule to that route."
+      )
     }
   }
 
