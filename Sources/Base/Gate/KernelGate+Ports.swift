@@ -8,23 +8,27 @@ extension KernelGate {
   /// Sockets of this network namespace on `port`, TCP and UDP, serve others than members only while `slot` is open.
   package borrowing func guardPort(_ port: UInt16, by slot: Int) throws(GateFault) {
     let code = afloat_gate_guard_port(gate, port, UInt32(slot))
-    guard code == 0 else { throw GateFault(ports: "guard port \(port)", code: -code) }
+    guard code == 0 else { throw GateFault(ports: "add port \(port) to the kernel gate", code: -code) }
   }
 
   package borrowing func releasePort(_ port: UInt16) throws(GateFault) {
     let code = afloat_gate_release_port(gate, port)
-    guard code == 0 else { throw GateFault(ports: "stop guarding port \(port)", code: -code) }
+    guard code == 0 else { throw GateFault(ports: "remove port \(port) from the kernel gate", code: -code) }
   }
 
   /// Guarded ports are always open to this address.
   package borrowing func admitMember(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_admit(gate, address.mappedBytes)
-    guard code == 0 else { throw GateFault(ports: "let \(address) through to guarded ports", code: -code) }
+    guard code == 0 else {
+      throw GateFault(ports: "exempt \(address) from the kernel gate for service ports", code: -code)
+    }
   }
 
   package borrowing func dismissMember(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_dismiss(gate, address.mappedBytes)
-    guard code == 0 else { throw GateFault(ports: "stop letting \(address) through to guarded ports", code: -code) }
+    guard code == 0 else {
+      throw GateFault(ports: "stop exempting \(address) from the kernel gate for service ports", code: -code)
+    }
   }
 
   /// Attaches it for this network namespace, in the place of an earlier agent's if there is one, beside other programs.

@@ -23,7 +23,7 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
       case ETIME: " (the kernel's clock could not be read precisely enough: this machine stalls too often)"
       case EXDEV:
         " (child processes are in another time namespace: start Afloat inside that namespace, with `unshare --fork`)"
-      case EBUSY: " (another program has an ingress qdisc there, or the first priority of clsact)"
+      case EBUSY: " (another program has an ingress qdisc on the interface, or a clsact filter at the first priority)"
       default: ""
       }
     description = cause + remedy
@@ -84,12 +84,12 @@ package struct KernelGate: ~Copyable, @unchecked Sendable {
   package borrowing func guardAddress(_ address: IPAddress, by slot: Int) throws(GateFault) {
     precondition((0..<GateDeadlines.slotCount).contains(slot))
     let code = afloat_gate_guard(gate, address.mappedBytes, UInt32(slot))
-    guard code == 0 else { throw GateFault("guard \(address)", code: -code) }
+    guard code == 0 else { throw GateFault("add \(address) to the kernel gate", code: -code) }
   }
 
   package borrowing func release(_ address: IPAddress) throws(GateFault) {
     let code = afloat_gate_release(gate, address.mappedBytes)
-    guard code == 0 else { throw GateFault("stop guarding \(address)", code: -code) }
+    guard code == 0 else { throw GateFault("remove \(address) from the kernel gate", code: -code) }
   }
 
   package enum Direction: Sendable { case input, output }
@@ -103,7 +103,7 @@ package struct KernelGate: ~Copyable, @unchecked Sendable {
   package borrowing func outcome(of frame: [UInt8], _ direction: Direction) throws(GateFault) -> [UInt8]? {
     var result = [UInt8](repeating: 0, count: frame.count)
     let code = afloat_gate_try(gate, direction == .output ? 1 : 0, frame, UInt32(frame.count), &result)
-    guard code >= 0 else { throw GateFault("try a frame on the kernel gate", code: -code) }
+    guard code >= 0 else { throw GateFault("run a test frame through the kernel gate", code: -code) }
     return code == 1 ? result : nil
   }
 

@@ -56,7 +56,7 @@ package struct ControlSocket: ~Copyable, Sendable {
 
   private borrowing func sendPacket(_ packet: [UInt8], _ descriptors: [Int32]) throws(SystemError) -> Bool {
     let raw = descriptor.raw
-    return try retryingCall("send to the other process") {
+    return try retryingCall("send to another Afloat process") {
       packet.withUnsafeBytes {
         afloat_send_packet(raw, $0.baseAddress, $0.count, descriptors, Int32(descriptors.count), 0)
       }
@@ -78,7 +78,7 @@ package struct ControlSocket: ~Copyable, Sendable {
         descriptorCount = AFLOAT_MAXIMUM_DESCRIPTORS
         guard
           let length = try retryingCall(
-            "receive from the other process",
+            "receive from another Afloat process",
             { afloat_receive_packet(raw, buffer.baseAddress, room, &raws, &descriptorCount, 0) })
         else { blocked = true; return }
         ended = length == 0
@@ -87,7 +87,7 @@ package struct ControlSocket: ~Copyable, Sendable {
     }
     if let failure { throw failure }
     if blocked { return nil }
-    if ended { throw SystemError("receive from the other process", code: ECONNRESET) }
+    if ended { throw SystemError("receive from another Afloat process", code: ECONNRESET) }
     var descriptors = FileDescriptorList(owning: Array(raws.prefix(Int(descriptorCount))))
     if packet[0] == 0 { return ControlPacket(bytes: Array(packet.dropFirst()), descriptors: descriptors) }
     guard let file = descriptors.takeFirst() else {

@@ -22,7 +22,7 @@ extension Files {
 
   package static func changeGroup(_ path: String, to name: String) throws(SystemError) {
     guard let group = getgrnam(name)?.pointee.gr_gid else { throw SystemError("find the group \(name)", code: ENOENT) }
-    try checkedCall("give \(path) to the group \(name)") { chown(path, uid_t.max, group) }
+    try checkedCall("change the group of \(path) to \(name)") { chown(path, uid_t.max, group) }
   }
 }
 

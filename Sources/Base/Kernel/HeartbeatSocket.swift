@@ -22,7 +22,7 @@ package struct HeartbeatSocket: ~Copyable, Sendable {
     receiveBufferByteCount: Int32 = 1 << 20,
     loopback: Bool = false
   ) throws(SystemError) {
-    guard group.address.isMulticast else { throw SystemError("listen to the group \(group)", code: EINVAL) }
+    guard group.address.isMulticast else { throw SystemError("listen to the multicast group \(group)", code: EINVAL) }
     var address = SocketAddress(group)
     // A group of the link alone means nothing without the link.
     if let interface, !address.isV4 { address.storage.sin6_scope_id = interface }
@@ -42,11 +42,13 @@ package struct HeartbeatSocket: ~Copyable, Sendable {
   /// `receive` on another thread.
   package borrowing func join(interface index: UInt32, source: IPAddress, joins: Bool = true) throws(SystemError) {
     var from = SocketAddress(Endpoint(address: source, port: 0))
-    guard from.isV4 == group.isV4 else { throw SystemError("send to the group as \(source)", code: EAFNOSUPPORT) }
+    guard from.isV4 == group.isV4 else {
+      throw SystemError("send to the multicast group from \(source)", code: EAFNOSUPPORT)
+    }
     var to = group
     let raw = descriptor.raw
-    let what = joins ? "join the group \(group.address) on" : "send through"
-    try checkedCall("\(what) interface \(index) as \(source)") {
+    let what = joins ? "join the multicast group \(group.address) on" : "send through"
+    try checkedCall("\(what) interface \(index) with source address \(source)") {
       joins
         ? afloat_heartbeat_join(raw, &to.storage, index, &from.storage)
         : afloat_heartbeat_join(raw, nil, index, &from.storage)

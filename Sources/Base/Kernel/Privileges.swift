@@ -47,7 +47,7 @@ package enum Privileges {
 
   /// Keeps this process's memory from core files and from other processes of its user. Call after `drop`.
   package static func forbidDumps() throws(SystemError) {
-    if afloat_forbid_dumps() != 0 { throw .last("forbid core files") }
+    if afloat_forbid_dumps() != 0 { throw .last("disable core dumps") }
   }
 
   /// Who runs the children on a machine without a user `afloat`.

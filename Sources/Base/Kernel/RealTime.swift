@@ -48,7 +48,7 @@ extension Privileges {
     let priority = afloat_fifo_priority()
     guard priority > 0, afloat_set_normal() == 0 else { return try work() }
     defer {
-      if afloat_set_fifo(priority) != 0 { Console.error("\(SystemError.last("get real-time scheduling back"))") }
+      if afloat_set_fifo(priority) != 0 { Console.error("\(SystemError.last("restore real-time scheduling"))") }
     }
     return try work()
   }

@@ -26,7 +26,7 @@ package struct SharedMemory: ~Copyable, @unchecked Sendable {
     let raw = file.raw
     let size = try checkedCall("get the size of a memory file") { lseek(raw, 0, SEEK_END) }
     guard size >= off_t(byteCount) else {
-      throw SystemError("map \(byteCount) bytes of a file of \(size)", code: EINVAL)
+      throw SystemError("map \(byteCount) bytes of a \(size)-byte memory file", code: EINVAL)
     }
     let address = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_SHARED, raw, 0)
     guard let address, address != MAP_FAILED else { throw .last("map shared memory") }

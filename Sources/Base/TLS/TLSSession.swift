@@ -199,7 +199,8 @@ package struct TLSSession {
       let result = SSL_get_verify_result(ssl)
       let remedy =
         switch Int32(result) {
-        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: " (it is not for \(name): set tls.name)"
+        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
+          " (it is not valid for \(name): set tls.name)"
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT...X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
           " (tls.ca must contain its CA, and the server must send its intermediate certificates)"
         default: ""

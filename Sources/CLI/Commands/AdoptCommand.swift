@@ -10,7 +10,7 @@ struct AdoptCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "adopt", abstract: "Take the virtual IPs over from running keepalived daemons, or give them back.",
     discussion: """
-      First start the agents beside keepalived, with `adopt: keepalived` under `cluster:` in their file; they only watch. \
+      First start the agents beside keepalived, with `adopt: keepalived` under `cluster:` in their file; they claim no VIP yet. \
       This command takes over each VIP on the node that holds it. It stops keepalived on every node, the holders last. \
       The agents continue if the command is interrupted; run it again to follow their progress.
       Exit status: 0 done, 1 failed or not finished, 2 refused.
@@ -23,18 +23,20 @@ struct AdoptCommand: ParsableCommand {
   @Argument(help: "The program that holds the addresses.")
   var program: Predecessor
 
-  @Flag(help: "Only show the holders now and afterwards, and the obstacles.")
+  @Flag(help: "Only show each VIP's current and future holder, and any obstacles to the adoption.")
   var check = false
 
   @Flag(help: "Give the VIPs back, and start keepalived again.")
   var undo = false
 
   @Option(
-    help: ArgumentHelp("With --undo: give all VIPs back on this node, not on their former holders.", valueName: "node"))
+    help: ArgumentHelp(
+      "With --undo: hand all VIPs to keepalived on the given node, not on their former holders.", valueName: "node"))
   var to: String?
 
   @Flag(
-    help: "Accept the listed losses. If the adoption is waiting, skip unreachable members (they must be powered off).")
+    help:
+      "Override non-fatal obstacles. If the adoption is waiting, skip unreachable members (they must be powered off).")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions

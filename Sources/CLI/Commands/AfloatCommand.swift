@@ -21,7 +21,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat top                    rates and latencies, live
         afloat events -f              follow the event log
       Maintain:
-        afloat drain n1               move all work off n1, and wait for that
+        afloat drain n1               move all work off n1, and wait until it is empty
         afloat undrain n1             put it back into service
         afloat rolling --label app …  restart or reboot one server after another
         afloat move web n2            hand the virtual IP or service web to n2
@@ -30,7 +30,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat service db restart     restart its databases in a safe order
         afloat server app/s1 drain    no new clients for a server
         afloat apply                  send the edited file to all members
-        afloat config rollback --all  restore the previous configuration on all
+        afloat config rollback --all  roll back the configuration on all members
         afloat reload                 load this node's file, on this node alone
         afloat members remove n3      take a member out of the cluster
         afloat key rotate             give the cluster a new key
@@ -44,7 +44,7 @@ package struct AfloatCommand: ParsableCommand {
         afloat import haproxy.cfg keepalived.conf
         afloat check afloat.yaml
         afloat doctor                 check this host and its network for problems
-        afloat dns setup              the records for your DNS host, and a check
+        afloat dns setup              print and check the records for your DNS host
         afloat agent --config afloat.yaml
         afloat adopt keepalived       take the virtual IPs over from keepalived
 

@@ -67,7 +67,7 @@ struct AgentClient {
         return try JSONDecoder().decode(Value.self, from: Data(bytes))
       } catch {
         throw ClientFault.unreachable(
-          "cannot understand the agent's response to \(path): is it of the same version? (\(error))")
+          "cannot understand the agent's response to \(path): does it run the same Afloat version? (\(error))")
       }
     }
   }

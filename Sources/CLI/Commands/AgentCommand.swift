@@ -14,7 +14,7 @@ package struct AgentCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "This node's name among the members (default: node: in the file, else the host's name).", valueName: "name"))
+      "This node's name among the members (default: the file's node setting, else the host name).", valueName: "name"))
   package var node: String?
 
   @Option(help: ArgumentHelp("The state directory, for drains, overrides and events.", valueName: "directory"))

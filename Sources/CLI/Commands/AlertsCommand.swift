@@ -21,8 +21,8 @@ struct AlertsCommand: ParsableCommand {
   struct Test: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Send a test alert from this node's agent.",
-      discussion: "Any node may become the sender, so run this on each. Exit status 1 if a receiver fails.")
-    @Argument(help: "Its name in afloat alerts (default: all receivers).") var receiver: String?
+      discussion: "Any node may have to send alerts, so run this on every node. Exit status 1 if a receiver fails.")
+    @Argument(help: "The receiver, as afloat alerts lists it (default: all receivers).") var receiver: String?
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {

@@ -17,7 +17,7 @@ struct CertificatesCommand: ParsableCommand {
   @Flag(help: "List every certificate, not only the first \(Views.usualCertificateCount).")
   var all = false
 
-  @Flag(help: "Print the certificate of the authority behind api.tls: auto, for curl --cacert or Prometheus.")
+  @Flag(help: "Print the CA certificate used by api.tls: auto, for curl --cacert or Prometheus.")
   var ca = false
 
   @OptionGroup var connection: ConnectionOptions

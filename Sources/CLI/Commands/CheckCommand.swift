@@ -41,7 +41,7 @@ struct CheckCommand: ParsableCommand {
     if file == LocalNode.usualConfiguration, !Files.exists(file),
       Files.exists("\(LocalNode.usualStateDirectory)/\(ZoneTerms.keyFile)")
     {
-      let words = "there is no \(file), and this server of a zone needs none"
+      let words = "\(file) does not exist; a server that has joined a zone needs none"
       return Terminal.write(json ? Self.encode(Report(file: file, ok: true, warnings: [words])) : words + "\n")
     }
     do throws(SettingsError) {
@@ -60,7 +60,7 @@ struct CheckCommand: ParsableCommand {
         + configuration.bindWarnings(NetlinkConnection.ownAddresses())
         + configuration.networkWarnings(NetlinkConnection.ownNetworks())
         + configuration.handoverWarnings(NetlinkConnection.ownNetworks())
-        + loaded.absentKeys.map { "the key \($0) is missing on this machine" }
+        + loaded.absentKeys.map { "the key file \($0) is missing on this machine" }
       let text = json ? nil : ConfigurationSummary.text(loaded.configuration, file: file, warnings: remarks)
       Terminal.write(text ?? Self.encode(Report(file: file, ok: true, warnings: remarks)))
       return

@@ -9,7 +9,7 @@ struct ConfigCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config", abstract: "List, show, compare and restore accepted configurations.",
     discussion: """
-      Each node keeps its own last 20. Keys are not stored with them, and URLs of webhooks are hidden.
+      Each node keeps its last 20 configurations. Keys are not stored with them, and URLs of webhooks are hidden.
       These commands also work while the agent is down.
       """,
     subcommands: [List.self, Show.self, Diff.self, Rollback.self])
@@ -40,13 +40,13 @@ struct ConfigCommand: ParsableCommand {
           number, accepted, Cell(entry.serial?.description ?? "-"), Cell(entry.author ?? "-"),
           Cell(entry.applied?.description ?? "-"), mark)
       }
-      Terminal.write(entries.isEmpty ? "no accepted configuration is kept\n" : table.text(.ofOutput))
+      Terminal.write(entries.isEmpty ? "the configuration history is empty\n" : table.text(.ofOutput))
     }
   }
 
   struct Show: ParsableCommand, ConfigSubcommand {
     static let configuration = CommandConfiguration(abstract: "Print an accepted configuration.")
-    @Argument(help: "Its number (default: the current one).") var number: Int?
+    @Argument(help: "The configuration's number (default: the current one).") var number: Int?
     @OptionGroup var options: ConfigSourceOptions
 
     func run(_ source: ConfigSource) throws {
@@ -58,8 +58,8 @@ struct ConfigCommand: ParsableCommand {
   struct Diff: ParsableCommand, ConfigSubcommand {
     static let configuration = CommandConfiguration(
       abstract: "Show the differences between two accepted configurations.")
-    @Argument(help: "The earlier one (default: the one before the current one).") var from: Int?
-    @Argument(help: "The later one (default: the current one).") var to: Int?
+    @Argument(help: "The earlier configuration's number (default: the one before the current one).") var from: Int?
+    @Argument(help: "The later configuration's number (default: the current one).") var to: Int?
     @OptionGroup var options: ConfigSourceOptions
 
     func run(_ source: ConfigSource) throws {
@@ -86,10 +86,10 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Write an accepted configuration back to the file, and reload.",
       discussion: """
-        It becomes the newest of the list, so that another rollback undoes this one. If the agent is down or has refused
+        The restored configuration becomes the newest, so a second rollback undoes it. If the agent is down or has refused
         its file, the default is the last accepted one. With --all it works like afloat apply, and has its exit statuses.
         """)
-    @Argument(help: "Its number (default: the one before the current one).") var number: Int?
+    @Argument(help: "The configuration's number (default: the one before the current one).") var number: Int?
     @Option(help: ArgumentHelp("The file to write, if no agent runs.", valueName: "file"))
     var config: String = LocalNode.usualConfiguration
     @Flag(

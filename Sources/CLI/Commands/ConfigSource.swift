@@ -60,13 +60,13 @@ struct ConfigSource {
   }
 
   func newest() throws -> Int {
-    guard let newest = try list().last else { throw CommandFailure("no accepted configuration is kept") }
+    guard let newest = try list().last else { throw CommandFailure("the configuration history is empty") }
     return newest.number
   }
 
   func before(_ number: Int) throws -> Int {
     guard let before = try list().last(where: { $0.number < number }) else {
-      throw CommandFailure("no configuration before \(number) is kept")
+      throw CommandFailure("the history has no configuration older than number \(number)")
     }
     return before.number
   }

@@ -21,7 +21,7 @@ package enum ConfigurationSummary {
         "  heartbeat \(Quantities.text(cluster.heartbeat)), dead after \(Quantities.text(dead)) without one, \(way)")
       if configuration.expectsServers {
         let shares = cluster.drainShares.sorted { $0.key < $1.key }.map { "\($0.value) of \($0.key)" }
-        let drains = shares.isEmpty ? "" : "; drained at once: \(shares.joined(separator: ", "))"
+        let drains = shares.isEmpty ? "" : "; max_draining: \(shares.joined(separator: ", "))"
         lines.append("  servers join on TCP port \(cluster.zonePort)\(drains)")
       }
     } else {
@@ -36,7 +36,7 @@ package enum ConfigurationSummary {
       let preferred = vip.prefer.map { $0.map(\.text).joined(separator: ", ") } ?? "spread"
       lines.append(
         "VIP \(vip.name): \(addresses) on \(vip.interface), prefers \(preferred), failback \(words(vip.failback))"
-          + (vip.lease.map { ", needs a majority every \(Quantities.text($0))" } ?? ""))
+          + (vip.lease.map { ", needs a majority (lease \(Quantities.text($0)))" } ?? ""))
     }
     lines += configuration.services.map { words($0, configuration) }
     for listener in configuration.listeners {
@@ -53,7 +53,7 @@ package enum ConfigurationSummary {
     for pool in configuration.pools where !detours.contains(pool.name) {
       lines.append(
         "pool \(pool.name): \(servers(of: pool)), \(words(pool.balance)), \(words(pool.affinity)), \(words(pool.check))"
-          + (used.contains(pool.name) ? "" : "; no route goes there until afloat switch sends one")
+          + (used.contains(pool.name) ? "" : "; unused until afloat switch points a route to it")
       )
     }
     lines += configuration.dns.map(Self.lines) ?? []
@@ -137,13 +137,13 @@ package enum ConfigurationSummary {
         "PostgreSQL \(service.cluster) on \(Words.count(databases, "member")), "
           + "each write reaches \(Words.count(copies, "replica")) before it is acknowledged"
       case .unit: service.units.joined(separator: ", ")
-      case .run: "led by \(service.programs?.promote ?? "")"
+      case .run: "promote hook \(service.programs?.promote ?? "")"
       }
     let ports = service.ports.map(String.init).joined(separator: ", ")
     return "service \(service.name): \(what)"
       + (ports.isEmpty ? "" : ", port\(service.ports.count == 1 ? "" : "s") \(ports) on the leader only")
       + ", lease \(Quantities.text(service.lease))"
-      + (service.isAutomatic ? "" : ", another node leads it only after afloat move \(service.name) NODE")
+      + (service.isAutomatic ? "" : ", manual failover with afloat move \(service.name) NODE")
   }
 
   private static func words(_ failback: Failback) -> String {

@@ -15,7 +15,7 @@ struct DoctorCommand: ParsableCommand {
       Checks the configuration and its key, privileges, the state directory, real-time scheduling, scheduling latency, the
       kernel gate, clocks, ports, interfaces and the firewall's rules. It also checks that heartbeats pass to and from
       each member.
-      It changes nothing. Run it as root, before the agent is started or beside one that runs.
+      It changes nothing. Run it as root, with or without a running agent.
 
       Without a running agent, it can check only incoming heartbeats. Run it on two nodes at the same time to test the
       path between them in both directions, by multicast and unicast.
@@ -28,7 +28,7 @@ struct DoctorCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "This node's name among the members (default: that of the agent, else node: in the file, else the host's name).",
+      "This node's name among the members (default: the running agent's, else the file's node setting, else the host name).",
       valueName: "name"))
   var node: String?
 
@@ -39,7 +39,7 @@ struct DoctorCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The agent's state directory (default: that of the agent that runs here, else /var/lib/afloat).",
+      "The agent's state directory (default: the running agent's, else /var/lib/afloat).",
       valueName: "directory"))
   var stateDir: String?
 

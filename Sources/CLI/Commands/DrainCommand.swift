@@ -10,7 +10,7 @@ internal import Settings
 struct DrainCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "drain",
-    abstract: "Empty a node for maintenance: virtual IPs, its servers in every pool, its connections.",
+    abstract: "Empty a node for maintenance: move its virtual IPs, and drain its servers and connections.",
     discussion: """
       Waits until the node is empty and even slow clients have received their responses. Ctrl-C stops watching, not the
       drain. The drain survives restarts of the agent and ends with `afloat undrain`.
@@ -27,7 +27,8 @@ struct DrainCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "How long it may take: a duration such as 10m, or none (default: balancer.drain_timeout).", valueName: "duration")
+      "How long the drain may take: a duration such as 10m, or none (default: balancer.drain_timeout).",
+      valueName: "duration")
   )
   var deadline: String?
 
@@ -37,10 +38,10 @@ struct DrainCommand: ParsableCommand {
     ))
   var onDeadline: String?
 
-  @Flag(help: "Only say what would happen.")
+  @Flag(help: "Only show what would happen.")
   var check = false
 
-  @Flag(help: "Do not wait.")
+  @Flag(help: "Do not wait for the drain to finish.")
   var detach = false
 
   @Flag(help: "The drain ends when the node has rebooted.")
@@ -49,7 +50,7 @@ struct DrainCommand: ParsableCommand {
   @Flag(help: "The drain ends when the node has rebooted and its health checks pass.")
   var untilHealthy = false
 
-  @Flag(help: "Wait while the drain is refused, as when cluster.max_draining others are drained.")
+  @Flag(help: "If the drain is refused (for example by cluster.max_draining), wait until it is allowed.")
   var queue = false
 
   @Option(help: ArgumentHelp("With --queue: give up after this long, up to 24h.", valueName: "duration"))
@@ -74,13 +75,13 @@ struct DrainCommand: ParsableCommand {
       } else if let span = Quantities.duration(deadline), span > .zero {
         milliseconds = span.milliseconds
       } else {
-        throw ValidationError("--deadline \(deadline) is neither a duration such as 10m nor none")
+        throw ValidationError("--deadline \(deadline) is invalid: use a duration such as 10m, or none")
       }
     }
     var atDeadline: APIDrainRequest.OnDeadline?
     if let onDeadline {
       guard let known = APIDrainRequest.OnDeadline(rawValue: onDeadline) else {
-        throw ValidationError("--on-deadline \(onDeadline) is neither fail nor force")
+        throw ValidationError("--on-deadline \(onDeadline) is invalid: use fail or force")
       }
       atDeadline = known
     }
@@ -146,7 +147,7 @@ struct DrainCommand: ParsableCommand {
   /// Returns once the node is empty. `printsResult`: --json prints the drain at its end.
   static func watch(_ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true) throws {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the drain goes on (afloat status shows it, afloat undrain ends it)\n")
+      say: "\nstopped watching; the drain continues (afloat status shows it, afloat undrain ends it)\n")
     let started = Clock.monotonic
     var progress = DrainProgress(node: answer.node, isTerminal: Terminal.outputIsTerminal, views: connection.views)
     if !connection.json {
@@ -169,7 +170,7 @@ struct DrainCommand: ParsableCommand {
       } catch let fault as ClientFault {
         // The agent may be restarting, which does not end the drain.
         guard Clock.monotonic - lastContact < .seconds(60) else {
-          throw CommandFailure("stopped watching: \(fault); the drain is recorded and goes on")
+          throw CommandFailure("stopped watching: \(fault); the drain is recorded and continues")
         }
       }
       Terminal.pause(.milliseconds(200))

@@ -9,10 +9,10 @@ internal import Settings
 
 struct EventsCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "events", abstract: "Show the log of transitions: what happened, why, and how long each step took.",
+    commandName: "events", abstract: "Show the event log: what happened, why, and how long each step took.",
     discussion: """
       A terminal gets the newest \(newestOnTerminal) events, a pipe and --json get up to 200, unless --since
-      or --limit asks for others. Times are in UTC.
+      or --limit is given. Times are in UTC.
       Example: afloat events --since 15:20
       """)
 
@@ -70,7 +70,8 @@ struct EventsCommand: ParsableCommand {
       Terminal.write(connection.json ? try jsonLines(fresh) : connection.views.events(fresh))
       guard follow else {
         if self.limit == nil, since == nil, limit == events.count {
-          Terminal.write("showing the newest \(events.count); --limit 200 or --since 10m shows others\n", toError: true)
+          Terminal.write(
+            "showing the newest \(events.count) events; use --limit 200 or --since 10m for more\n", toError: true)
         }
         return
       }

@@ -24,7 +24,7 @@ struct ImportCommand: ParsableCommand {
 
   @Argument(
     help: ArgumentHelp(
-      "HAProxy's files or directories in their order, and keepalived.conf of one or more nodes.", valueName: "file"))
+      "HAProxy's files or directories in load order, and keepalived.conf of one or more nodes.", valueName: "file"))
   var files: [String]
 
   @Option(
@@ -34,7 +34,7 @@ struct ImportCommand: ParsableCommand {
 
   @Option(
     name: .shortAndLong,
-    help: ArgumentHelp("Write this file, and its scripts into scripts/ beside it.", valueName: "file"))
+    help: ArgumentHelp("Write the result to this file, and its scripts to scripts/ next to it.", valueName: "file"))
   var output: String?
 
   @Flag(help: "Replace files that exist.")
@@ -125,13 +125,13 @@ struct ImportCommand: ParsableCommand {
   /// The result goes through the reader that the agent uses.
   private func errors(in translation: Translation) -> [String] {
     guard let yaml = translation.yaml else {
-      return ["afloat: the files hold no frontend and no VRRP instance that Afloat can run"]
+      return ["afloat: the files contain no frontend and no VRRP instance that Afloat can run"]
     }
     do {
       _ = try Configuration.parse(Array(yaml.utf8), file: output ?? "afloat.yaml")
       return []
     } catch {
-      return ["afloat: the result needs these corrections:"] + error.lines
+      return ["afloat: the generated configuration needs these corrections:"] + error.lines
     }
   }
 

@@ -7,7 +7,7 @@ internal import Control
 struct ListenersCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "listeners",
-    abstract: "Show where clients connect, and how many do.")
+    abstract: "Show the listeners: addresses and connection counts.")
 
   @OptionGroup var connection: ConnectionOptions
 

@@ -23,7 +23,7 @@ struct PauseCommand: ParsableCommand {
     try connection.order(Endpoints.pause, APIPauseRequest(service: service, by: Operator.name)) { answer in
       answer.changed
         ? "\(answer.service) is paused: nothing is started, stopped or promoted until afloat resume \(answer.service)"
-        : "\(answer.service) was paused already"
+        : "\(answer.service) was already paused"
     }
   }
 }
@@ -34,7 +34,7 @@ struct ResumeCommand: ParsableCommand {
     discussion: """
       On its first start, a service elects a leader only if at most one node holds
       data. If several do, --from names the node whose data is kept. The data of
-      the others is not touched, and they stay out until you have removed it.
+      the others is not touched, and they cannot join until you remove it.
       If all nodes with every acknowledged write are lost for good, --accept-loss
       promotes another node; the others become its replicas. It also completes a
       restore: the restored data is kept, and the replicas are rewound.
@@ -47,7 +47,7 @@ struct ResumeCommand: ParsableCommand {
   @Option(help: ArgumentHelp("The node whose data is kept.", valueName: "node"))
   var from: String?
 
-  @Flag(help: "With --from: give up the writes that this node lacks.")
+  @Flag(help: "With --from: discard the writes that the chosen node does not have.")
   var acceptLoss = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -84,7 +84,8 @@ extension ConnectionOptions {
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }
     if !answer.pending.isEmpty {
       Terminal.write(
-        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply it once reachable")
+        Words.printable(
+          "not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply the change once reachable")
           + "\n")
     }
   }

@@ -13,7 +13,7 @@ struct PoolsCommand: ParsableCommand {
       REQ/S is smoothed over some seconds. 5XX, P50 and P99 (times from a request to
       the first byte of its response) are counted since the balancer started; for the
       current values see afloat top. CONNECTIONS and REQUESTS are up to half a second old.
-      With --json, responses are counted by their first digit, 1 to 5, and times are
+      With --json, responses are counted by status class, 1 to 5, and times are
       in milliseconds; null where the balancer has no statistics.
       """)
 

@@ -12,8 +12,8 @@ struct RecoverCommand: ParsableCommand {
     commandName: "recover", abstract: "Recover the cluster after a majority of its voters is lost for good.",
     discussion: """
       Run it on one surviving node only, with its agent stopped. The other survivors follow once they can reach it.
-      The disks of the lost nodes must never start again: together they would be a majority of their own, and a virtual IP or a
-      service would have two holders. Wipe or destroy them. A node with an empty state directory may join safely.
+      Never boot the lost nodes from their old disks: together they would form a second majority, and a virtual IP or a
+      service would have two holders. Wipe or destroy the disks. A node with an empty state directory may join safely.
       Example: afloat recover n2 n3
       """)
 
@@ -23,7 +23,7 @@ struct RecoverCommand: ParsableCommand {
   @Option(help: ArgumentHelp("The agent's state directory.", valueName: "directory"))
   var stateDir: String = "/var/lib/afloat"
 
-  @Flag(help: "Confirm that the lost disks never start again. For scripts: it skips the prompt.")
+  @Flag(help: "Confirm that the lost nodes will never boot from their old disks. Skips the prompt.")
   var yesTheyNeverStartAgain = false
 
   func run(_ open: (_ stateDirectory: String) throws -> OfflineVoters) throws {
@@ -53,16 +53,16 @@ package enum Recovery {
     if !isPromised {
       let question = """
         The votes of \(list(gone)) are lost, and \(rest) \(survivors.count == 1 ? "decides" : "decide") from now on.
-        Acknowledged writes that only the lost disks have are lost. If these disks ever start again, virtual IPs and services can
-        have two holders: wipe or destroy them.
-        Type "\(promise)" to go on:\u{20}
+        Acknowledged writes stored only on the lost disks are gone. If a node ever boots from them, virtual IPs and services can
+        have two holders: wipe or destroy the disks.
+        Type "\(promise)" to continue:\u{20}
         """
       guard ask(question) == promise else { throw CommandFailure("not confirmed: nothing was changed") }
     }
     try offline.keep(survivors)
     return
-      "\(rest) \(survivors.count == 1 ? "votes" : "vote") from now on: start the agent, then put new machines in the place "
-      + "of \(list(gone)), with the same names\n"
+      "\(rest) \(survivors.count == 1 ? "is the only voter" : "are the only voters") from now on: start the agent, then "
+      + "replace \(list(gone)) with new machines of the same names\n"
   }
 
   private static func survivors(of offline: OfflineVoters, lost: [String]) throws(CommandFailure) -> [NodeName] {
@@ -79,7 +79,8 @@ package enum Recovery {
     let survivors = offline.voters.filter { !lost.contains($0.text) }
     if offline.areQuorum(survivors) {
       throw CommandFailure(
-        "\(list(survivors.map(\.text))) are a majority without \(list(lost)): start them, and change members: instead")
+        "\(list(survivors.map(\.text))) are a majority without \(list(lost)): start them, and edit cluster.members instead"
+      )
     }
     return survivors
   }

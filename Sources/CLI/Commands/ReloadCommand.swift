@@ -17,16 +17,16 @@ struct ReloadCommand: ParsableCommand {
       Exit status: 0 applied, 2 refused.
       """)
 
-  @Flag(help: "Only say what would change.")
+  @Flag(help: "Only show what would change.")
   var check = false
 
   @Flag(help: "Check the file on every member, then apply it everywhere or nowhere.")
   var all = false
 
-  @Flag(help: "With --all: the members' files may differ.")
+  @Flag(help: "With --all: allow the members' files to differ.")
   var allowDifferent = false
 
-  @Flag(help: "Apply the file although it has no listeners, or a pool in use loses its last server.")
+  @Flag(help: "Apply the file even if it has no listeners, or a pool in use loses its last server.")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -47,7 +47,7 @@ struct ReloadCommand: ParsableCommand {
     Terminal.write(
       alike.map { text, members in "\(members.map(\.key).sorted().joined(separator: ", ")): \(text)" }.sorted().joined()
     )
-    for name in answer.skipped { Terminal.write("\(name): not asked, since the file adds or removes it\n") }
+    for name in answer.skipped { Terminal.write("\(name): skipped, since the file adds or removes this member\n") }
   }
 
   func run() throws {

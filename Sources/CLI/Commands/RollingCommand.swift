@@ -27,10 +27,11 @@ struct RollingCommand: ParsableCommand {
   var label: String? { labels.first }
 
   @Option(
-    parsing: .upToNextOption, help: ArgumentHelp("These nodes, in this order; this node goes last.", valueName: "name"))
+    parsing: .upToNextOption,
+    help: ArgumentHelp("These nodes, in this order; the local node goes last.", valueName: "name"))
   var node: [String] = []
 
-  @Option(help: ArgumentHelp("Nodes at a time, within cluster.max_draining (default: 1).", valueName: "count"))
+  @Option(help: ArgumentHelp("How many nodes at a time, up to cluster.max_draining (default: 1).", valueName: "count"))
   var parallel: Int?
 
   @Option(help: ArgumentHelp("The timeout for each step of a node (default: 10m).", valueName: "duration"))
@@ -42,7 +43,7 @@ struct RollingCommand: ParsableCommand {
   @Flag(help: "Only show the plan.")
   var check = false
 
-  @Flag(help: "Do not watch.")
+  @Flag(help: "Do not watch the run's progress.")
   var detach = false
 
   @Flag(help: "Show the last run, without watching.")
@@ -69,11 +70,13 @@ struct RollingCommand: ParsableCommand {
   func validate() throws {
     if labels.count > 1 { throw ValidationError("give --label once") }
     guard [starts, status, resume, cancel].count(where: { $0 }) <= 1 else {
-      throw ValidationError("--status, --resume, --cancel and the options of a new run exclude each other")
+      throw ValidationError("--status, --resume, --cancel and the options of a new run are mutually exclusive")
     }
     if skip, !resume { throw ValidationError("--skip needs --resume") }
     guard starts else { return }
-    guard node.isEmpty != (label == nil) else { throw ValidationError("name the nodes by either --label or --node") }
+    guard node.isEmpty != (label == nil) else {
+      throw ValidationError("select the nodes with either --label or --node")
+    }
     guard reboot == command.isEmpty else { throw ValidationError("give either --reboot or a command after --") }
     if let timeout, Quantities.duration(timeout) == nil {
       throw ValidationError("--timeout \(timeout) is not a duration such as 10m")

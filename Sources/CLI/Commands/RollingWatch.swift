@@ -19,7 +19,7 @@ struct RollingWatch {
 
   mutating func untilItsEnd() throws -> APIRolling {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the run goes on (afloat rolling watches it, afloat rolling --cancel ends it)\n")
+      say: "\nstopped watching; the run continues (afloat rolling watches it, afloat rolling --cancel ends it)\n")
     while true {
       let run = try fetch(after: cursor)
       show(run)
@@ -38,11 +38,13 @@ struct RollingWatch {
       do {
         let run = try connection.client(timeout: .seconds(5)).get(
           Endpoints.rolling.query(["after": cursor?.description]))
-        guard run.id == id else { throw CommandFailure("the run is over, and another has begun (see afloat events)") }
+        guard run.id == id else {
+          throw CommandFailure("the watched run has ended, and a new run has started (see afloat events)")
+        }
         return run
       } catch ClientFault.unreachable(let words) {
         guard Clock.monotonic < deadline else {
-          throw CommandFailure("stopped watching: \(words); the run goes on when the agent starts")
+          throw CommandFailure("stopped watching: \(words); the run continues when the agent starts")
         }
         if !hasSaid { say("the agent does not respond; the run continues when it is back") }
         hasSaid = true

@@ -12,9 +12,9 @@ struct ServiceCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "service", abstract: "Restart the databases of a service, or rebuild a replica.",
     discussion: """
-      restart takes the replicas one after another, moves the service, and then
+      restart cycles the replicas one after another, moves the service, and then
       restarts the old leader. If max_connections or the like was lowered, the
-      leader goes first. With a node, only that database restarts, in its role.
+      leader goes first. If you name a node, only its database restarts, in place.
       reinit replaces the data of a replica by a new copy of the leader's.
       Both wait until the databases stream again. If you interrupt the command,
       the current step still finishes.
@@ -28,7 +28,7 @@ struct ServiceCommand: ParsableCommand {
   @Argument(help: "The action.")
   var action: APIServiceCommand.Kind
 
-  @Argument(help: "The member; reinit needs one.")
+  @Argument(help: "The member to act on; required for reinit.")
   var node: String?
 
   @OptionGroup var connection: ConnectionOptions
@@ -121,7 +121,7 @@ struct ServiceCommand: ParsableCommand {
         guard try state().leader == leader else { throw error }
       }
     }
-    say("\(leader) restarts as the leader: \(refusal)")
+    say("\(leader) restarts without a handover: \(refusal)")
   }
 
   private func command(_ node: String) throws {
@@ -138,7 +138,9 @@ struct ServiceCommand: ParsableCommand {
         say("\(node) has \(percent) % of the data")
       }
       if member.commandRuns == true { deadline = Clock.monotonic + Self.resultTimeout }
-      if Clock.monotonic >= deadline { throw failure("\(node) has not done the \(action.rawValue) (\(member.reason))") }
+      if Clock.monotonic >= deadline {
+        throw failure("\(node) has not completed the \(action.rawValue) (\(member.reason))")
+      }
       guard let count = member.commandsDone, count > before.commandsDone ?? 0 else { return false }
       if let error = member.commandError { throw failure("the \(action.rawValue) of \(node) failed: \(error)") }
       return true

@@ -46,7 +46,8 @@ struct SwitchCommand: ParsableCommand {
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }
     if !answer.pending.isEmpty {
       Terminal.write(
-        Words.printable("not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply it once reachable")
+        Words.printable(
+          "not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply the change once reachable")
           + "\n")
     }
   }

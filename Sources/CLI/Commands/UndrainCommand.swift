@@ -14,7 +14,7 @@ struct UndrainCommand: ParsableCommand {
   @Argument(help: "A member, or a server of the zone (default: this node).")
   var node: String?
 
-  @Flag(help: "Move the virtual IPs that prefer this node back to it. Exit status 1 if one stays.")
+  @Flag(help: "Move the virtual IPs that prefer this node back to it. Exit status 1 if any of them does not move.")
   var rebalance = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -31,7 +31,9 @@ struct UndrainCommand: ParsableCommand {
   private func show(_ answer: APIUndrainAnswer) {
     Terminal.write(
       Words.printable("\(answer.node) \(answer.changed ? "is back in service" : "was not drained")") + "\n")
-    if let lifted = answer.lifted { Terminal.write("  " + Words.printable("this ends the drain by \(lifted)") + "\n") }
+    if let lifted = answer.lifted {
+      Terminal.write("  " + Words.printable("this ends the drain requested by \(lifted)") + "\n")
+    }
     for vip in answer.moved ?? [] {
       Terminal.write("  " + Words.printable("VIP \(vip) is back on \(answer.node)") + "\n")
     }

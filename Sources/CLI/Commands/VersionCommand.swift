@@ -5,7 +5,7 @@ internal import Control
 internal import Kernel
 
 struct VersionCommand: ParsableCommand {
-  static let configuration = CommandConfiguration(commandName: "version", abstract: "Say which version this is.")
+  static let configuration = CommandConfiguration(commandName: "version", abstract: "Print the version.")
 
   @Flag(help: "Print as JSON.")
   var json = false

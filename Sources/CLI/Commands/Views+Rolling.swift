@@ -10,11 +10,11 @@ extension Views {
       lines.append("  \(node.name): \(node.phase)" + (node.note.map { ": \($0)" } ?? ""))
       guard node.drained, ["failed", "skipped"].contains(node.phase) else { continue }
       lines.append(
-        "  \(node.name) stays drained" + (run.state == .stopped ? "" : " (afloat undrain \(node.name) ends that)"))
+        "  \(node.name) stays drained" + (run.state == .stopped ? "" : " until you run afloat undrain \(node.name)"))
     }
     if run.state == .stopped {
       lines += [
-        "afloat rolling --resume          continues at that node, once you have repaired it",
+        "afloat rolling --resume          continues at the failed node, once you have repaired it",
         "afloat rolling --resume --skip   continues without it",
         "afloat rolling --cancel          ends the run",
       ]

@@ -58,7 +58,7 @@ package struct Views {
   private func switches(_ listeners: [APIListener]) -> String {
     let switched = listeners.flatMap { listener in listener.switched.sorted { $0.key < $1.key } }
     let lines = switched.map { route, pool -> String in
-      let words = " route \(route) goes to pool \(pool) (afloat switch \(route) --back ends that)"
+      let words = " route \(route) goes to pool \(pool) (undo with afloat switch \(route) --back)"
       return style.paint("switched", .warning) + Words.printable(words) + "\n"
     }
     return lines.isEmpty ? "" : "\n" + lines.joined()
@@ -129,7 +129,7 @@ package struct Views {
     var text = table.text(style)
     for vip in vips where vip.keptForClients == true {
       text +=
-        "this node has handed \(Words.printable(vip.name)) over and keeps its address, fenced, until its clients here are gone\n"
+        "this node has handed over VIP \(Words.printable(vip.name)), but keeps the address (fenced) until its connections close\n"
     }
     for vip in vips {
       guard let why = vip.ineligible, vip.follows == nil else { continue }
@@ -198,7 +198,7 @@ package struct Views {
   package func drains(_ drains: [APIDrain]) -> String {
     drains.map { drain in
       var line = style.paint("drain", .quiet) + " \(Words.printable(drain.node)): " + phase(drain)
-      line += ", asked by \(Words.printable(drain.by)) \(Words.ago(drain.since, now: now))"
+      line += ", requested by \(Words.printable(drain.by)) \(Words.ago(drain.since, now: now))"
       if !drain.reason.isEmpty { line += " (\(Words.printable(drain.reason)))" }
       if drain.phase == .draining, let deadline = drain.deadline {
         line += ", deadline \(Words.until(deadline, now: now))"

@@ -21,7 +21,7 @@ extension Views {
     var text = style.paint(diagnosis.verdict.rawValue, tone)
     text +=
       (parts.isEmpty
-        ? ": nothing found that keeps Afloat from working\(place)" : ": " + parts.joined(separator: ", ") + place)
+        ? ": no problems found\(place)" : ": " + parts.joined(separator: ", ") + place)
     text += "\n\n"
     let width = Finding.Area.allCases.map(\.rawValue.count).max() ?? 0
     var last: Finding.Area?

@@ -83,13 +83,13 @@ package struct Doctor: Sendable {
   /// A server without a file has neither elector nor balancer, so powers, the gate and stalls do not matter to it.
   private func examineBareServer(_ folder: String) -> Diagnosis {
     var findings = [
-      Finding(.configuration, .ok, "there is no \(configurationFile), and this server of a zone needs none")
+      Finding(.configuration, .ok, "\(configurationFile) does not exist; a server that has joined a zone needs none")
     ]
     findings += judgeAgent(nil) + StateFolderLook.look(folder)
     if agent == nil {
       findings.append(
         Finding(
-          .members, .warning, "this server is unreachable for the core members until its agent runs",
+          .members, .warning, "the core members cannot reach this server until its agent runs",
           "systemctl start afloat"))
     }
     return Diagnosis(node: agent?.node, findings: findings, stalls: [], members: [])
@@ -207,7 +207,7 @@ package struct Doctor: Sendable {
             switch error.code {
             case SystemError.addressInUse: "ss -ltnp shows the program that uses the port"
             case SystemError.accessDenied: "ports below 1024 need root or CAP_NET_BIND_SERVICE"
-            default: "correct bind: in listener \(listener.name)"
+            default: "fix the bind setting of listener \(listener.name)"
             }
           findings.append(Finding(.listeners, .failure, "listener \(listener.name): \(error)", remedy))
         }
@@ -226,7 +226,7 @@ package struct Doctor: Sendable {
       }
     }
     if findings.isEmpty, !good.isEmpty {
-      findings.append(Finding(.listeners, .ok, "\(Spoken.list(good)) can be listened on"))
+      findings.append(Finding(.listeners, .ok, "can listen on \(Spoken.list(good))"))
     }
     return findings
   }
@@ -251,7 +251,7 @@ package struct Doctor: Sendable {
       findings.append(
         Finding(
           .agent, .warning,
-          "another program uses the heartbeat port, UDP \(cluster.group.port) (an agent with another socket?)",
+          "another program uses the heartbeat port, UDP \(cluster.group.port) (perhaps an agent with a different --socket path)",
           "name the agent's socket with --socket, or find the program with ss -lnup"))
     }
     // Both at once, for the same time; who is slow to speak must be able to.

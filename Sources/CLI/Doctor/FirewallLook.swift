@@ -34,7 +34,7 @@ package enum FirewallLook {
         add("heartbeats to \(group)", .udp(port: group.port), to: group.address, true)
         if group.address.family == .v4 {
           add(
-            "membership reports (IGMP), by which switches learn of the group,", .igmp, to: IPAddress(v4: 0xe000_0016),
+            "IGMP membership reports (needed for IGMP snooping)", .igmp, to: IPAddress(v4: 0xe000_0016),
             false)
         }
       }
@@ -50,17 +50,17 @@ package enum FirewallLook {
             ))
         }
         if usesGroup {
-          get("heartbeats of \(peer.name) to \(group)", .udp(port: group.port), at: group.address, true)
+          get("heartbeats from \(peer.name) to \(group)", .udp(port: group.port), at: group.address, true)
         }
         get(
-          "\(usesGroup ? "unicast heartbeats" : "heartbeats") of \(peer.name) to \(Endpoint(address: address, port: group.port))",
+          "\(usesGroup ? "unicast heartbeats" : "heartbeats") from \(peer.name) to \(Endpoint(address: address, port: group.port))",
           .udp(port: group.port), at: address, !usesGroup)
         add(
           "\(usesGroup ? "unicast heartbeats" : "heartbeats") to \(Endpoint(address: other, port: group.port))",
           .udp(port: group.port), to: other, !usesGroup)
         guard path == 0 else { continue }
-        get("the agents' channel from \(peer.name) (TCP port \(group.port))", .tcp(port: group.port), at: address, true)
-        add("the agents' channel to \(peer.name) (TCP port \(group.port))", .tcp(port: group.port), to: other, true)
+        get("agent connections from \(peer.name) (TCP port \(group.port))", .tcp(port: group.port), at: address, true)
+        add("agent connections to \(peer.name) (TCP port \(group.port))", .tcp(port: group.port), to: other, true)
       }
     }
     return packets
@@ -86,8 +86,9 @@ package enum FirewallLook {
       }
     }
     let remedy =
-      "let UDP and TCP port \(cluster.group.port) pass from and to the members"
-      + (cluster.transport == .multicast ? ", UDP also to the group \(cluster.group.address), and IGMP out" : "")
+      "allow UDP and TCP port \(cluster.group.port) from and to the members"
+      + (cluster.transport == .multicast
+        ? ", UDP to the multicast group \(cluster.group.address), and outgoing IGMP" : "")
     return order.compactMap { rule in
       guard let blame = blames[rule] else { return nil }
       let what = blame.what.prefix(namedRules).joined(separator: ", ")
@@ -117,7 +118,7 @@ package enum FirewallLook {
     } else if Files.exists("/proc/net/netfilter/nf_log") {
       findings.append(
         Finding(
-          .firewall, .note, "the rules of nftables could not be read: there is no program nft here",
+          .firewall, .note, "the rules of nftables could not be read: nft is not installed",
           "apt install nftables, or check the firewall by hand"))
     }
     // nft does not print the matches of these rules, and a host with ufw often has no nft at all.
@@ -134,7 +135,7 @@ package enum FirewallLook {
     ] {
       guard let names = try? Files.readIfThere(tables), !names.isEmpty else { continue }
       do {
-        guard let path = tool(save) else { throw LookFault("there is no program \(save) here") }
+        guard let path = tool(save) else { throw LookFault("\(save) is not installed") }
         chains += IPTables.read(String(decoding: try run(path, []), as: UTF8.self), family: family)
         seen.append(save.replacingSuffix)
       } catch {
@@ -148,7 +149,7 @@ package enum FirewallLook {
       findings.append(
         Finding(
           .firewall, .ok,
-          "no rule of \(Spoken.list(seen)) blocks heartbeats, the agents' channel or a listener's clients (\(count) rules read)"
+          "no rule of \(Spoken.list(seen)) blocks heartbeats, agent connections or a listener's clients (\(count) rules read)"
         )
       )
     }

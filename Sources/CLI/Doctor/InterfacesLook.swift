@@ -90,7 +90,7 @@ package enum InterfacesLook {
         findings.append(
           Finding(
             .interfaces, .failure, "interface \(name) does not exist; this machine has \(known)",
-            "correct cluster.interface (or the VIP's interface), the same on every node"))
+            "correct cluster.interface (or the VIP's interface); the name must be the same on every node"))
         continue
       }
       var faults = judgeLink(interface)
@@ -141,7 +141,7 @@ package enum InterfacesLook {
         Finding(
           .interfaces, .failure,
           "\(name) does not have the address \(own.addresses[path]) of \(own.name) (it has \(present.isEmpty ? "none" : present))",
-          "give it that address, correct cluster.members, or say with --node which member this is"))
+          "give it that address, correct cluster.members, or select the right member with --node"))
     }
     if cluster.transport == .multicast, interface.takesMulticasts == false {
       faults.append(
@@ -161,7 +161,7 @@ package enum InterfacesLook {
       faults.append(
         Finding(
           .interfaces, cluster.transport == .multicast ? .warning : .note,
-          "\(member.name)'s address \(address) is outside the subnets of \(name): multicasts do not pass routers",
+          "\(member.name)'s address \(address) is outside the subnets of \(name): multicast does not cross routers",
           "correct the address or the interface, or set cluster.transport: unicast"))
     }
     return faults
@@ -197,8 +197,8 @@ package enum InterfacesLook {
             Finding(
               .interfaces, .warning,
               "the address \(prefix.address) of VIP \(vip.name) is on this machine already, but Afloat did not add it",
-              "remove it from the system's network configuration (keepalived's may stay, with cluster.adopt): "
-                + "the election gives it to its holder"
+              "remove it from the system's network configuration (unless keepalived manages it and cluster.adopt is set): "
+                + "Afloat adds it on the elected holder"
             ))
         }
       }
@@ -232,7 +232,7 @@ package enum InterfacesLook {
         Finding(
           .interfaces, .warning,
           "rp_filter is strict on \(name), and \(twin) is in the same network: "
-            + "packets are dropped if they arrive on an interface other than the route's",
+            + "packets are dropped if they arrive on an interface other than the return route's",
           "sysctl -w net.ipv4.conf.all.rp_filter=2 net.ipv4.conf.\(name).rp_filter=2"))
     }
     return faults

@@ -44,7 +44,7 @@ package enum KernelLook {
       return [
         Finding(
           .kernel, .failure,
-          "Linux \(release) is older than \(oldest.major).\(oldest.minor): processes cannot be watched (pidfd)",
+          "Linux \(release) is older than \(oldest.major).\(oldest.minor): Afloat cannot supervise its processes without pidfd",
           "use Linux 5.10 or later")
       ]
     }
@@ -77,7 +77,7 @@ package enum KernelLook {
           let gate = try KernelGate()
           if let left { return .loaded(why: left) }
           guard let loopback = try NetlinkConnection().links().first else {
-            return .loaded(why: "a fresh network namespace has no interface")
+            return .loaded(why: "the test network namespace has no interface")
           }
           try gate.attach(to: loopback)
           return .attached
@@ -103,9 +103,10 @@ package enum KernelLook {
   static func judge(fences: [(vip: String, fence: String)]) -> Finding? {
     let open = fences.filter { $0.fence != "kernel-gate" }.map(\.vip)
     guard !fences.isEmpty else { return nil }
-    if open.isEmpty { return Finding(.kernel, .ok, "every VIP is behind the kernel gate") }
+    if open.isEmpty { return Finding(.kernel, .ok, "every VIP is protected by the kernel gate") }
     return Finding(
-      .kernel, .warning, "not behind the kernel gate: VIP \(Spoken.list(open))", "the agent's own warnings say why")
+      .kernel, .warning, "not protected by the kernel gate: VIP \(Spoken.list(open))",
+      "see the warnings in afloat status for the cause")
   }
 
   /// Clocks that are further apart make the times in events and logs of two nodes useless.
@@ -140,7 +141,7 @@ package enum KernelLook {
       findings.append(
         Finding(
           .clocks, .warning, "the clock source is \(source): reading it is slow, or coarse",
-          "find why the kernel distrusts the processor's counter (dmesg | grep -i clocksource)"))
+          "find out why the kernel does not use the CPU's counter, such as the TSC (dmesg | grep -i clocksource)"))
     }
     if clocks.suspended > .seconds(1) {
       findings.append(

@@ -28,7 +28,7 @@ package enum ListenerLook {
       let ports = Set(closed.map(\.endpoint.port)).sorted().map(String.init)
       return Finding(
         .firewall, .failure, "\(rule) drops the clients of listener \(listener.name) at \(closed[0].endpoint)",
-        "let TCP port \(Spoken.list(ports)) pass to the VIPs")
+        "allow TCP port \(Spoken.list(ports)) to the VIPs")
     }
   }
 }

@@ -299,7 +299,8 @@ struct Probing {
       let group = cluster.group
       switch reason {
       case .wrongCluster:
-        findings.append(Finding(.members, .note, "another cluster uses the group \(group) too (\(count) datagrams)"))
+        findings.append(
+          Finding(.members, .note, "another cluster uses the multicast group \(group) too (\(count) datagrams)"))
       default:
         findings.append(
           Finding(

@@ -119,9 +119,9 @@ package enum ReachWords {
       switch most.key {
       case "unknown key", "wrong key or altered":
         "copy the correct key file to the other node (was afloat keygen run on both?)"
-      case "other cluster": "give both the same cluster.name"
-      case "unknown protocol version": "install the same version of Afloat on both"
-      default: "look for a program that sends to the heartbeats' port"
+      case "other cluster": "give both nodes the same cluster.name"
+      case "unknown protocol version": "install the same version of Afloat on both nodes"
+      default: "look for a program that sends to the heartbeat port"
       }
     return Finding(
       .members, .failure, "\(reach.name): its heartbeats arrive and are refused (\(most.key))", remedy)
@@ -133,7 +133,7 @@ package enum ReachWords {
     guard let state = reach.state else {
       return [
         Finding(
-          .members, .warning, "\(reach.name): the agent here does not know this member",
+          .members, .warning, "\(reach.name): the local agent does not know this member",
           "afloat reload: the agent runs an older configuration")
       ]
     }
@@ -168,7 +168,7 @@ package enum ReachWords {
     if setting.usesMulticasts, faults.isEmpty { faults += judgeInterfaces(reach, setting) }
     for (loss, which) in [
       (reach.lossIn, "of its heartbeats are lost on the way here"),
-      (reach.lossOut, "of this node's heartbeats are lost on the way there"),
+      (reach.lossOut, "of this node's heartbeats are lost on the way to that node"),
     ] {
       guard let loss, loss >= lossWorthWords else { continue }
       faults.append(
@@ -223,12 +223,12 @@ package enum ReachWords {
         faults.append(
           Finding(
             .members, reach.hearsUnicasts == true ? .warning : .failure,
-            "\(reach.name): afloat doctor there does not receive this node's multicasts to \(setting.way)",
+            "\(reach.name): afloat doctor on that node does not receive this node's multicasts to \(setting.way)",
             multicastRemedy(at: reach.name, from: "this node")))
       } else if !setting.usesMulticasts, reach.hearsUnicasts == false {
         faults.append(
           Finding(
-            .members, .failure, "\(reach.name): afloat doctor there receives no probes from this node",
+            .members, .failure, "\(reach.name): afloat doctor on that node receives no probes from this node",
             "check the firewalls of \(reach.name) and this node (UDP port \(setting.port))"))
       }
       if !faults.isEmpty { return faults }
@@ -245,7 +245,7 @@ package enum ReachWords {
       Finding(
         .members, .note,
         "\(reach.name): its heartbeats arrive here by \(way); the other direction cannot be checked without an agent here",
-        "start the agent and check again, or run `afloat doctor` there at the same time")
+        "start the agent and check again, or run `afloat doctor` on that node at the same time")
     ]
   }
 
@@ -260,14 +260,15 @@ package enum ReachWords {
           + "but none of its heartbeats arrives",
         "check the firewalls of both nodes (UDP port \(setting.port)), the switch"
           + (setting.usesMulticasts ? " (IGMP snooping without a querier)" : "")
-          + ", and cluster.group and cluster.interface of both")
+          + ", and cluster.group and cluster.interface on both nodes")
     case .refused:
       return Finding(
         .members, setting.agentRuns ? .warning : .note,
         "\(reach.name): the host answers at \(address), but no agent runs there",
         setting.agentRuns
           ? "start its agent"
-          : "start its agent, or run `afloat doctor` there at the same time: both then test the path between them")
+          : "start its agent, or run `afloat doctor` on that node at the same time: both then test the path between them"
+      )
     case .failed:
       return Finding(
         .members, .failure,
@@ -292,8 +293,8 @@ package enum ReachWords {
     return Finding(
       .members, .warning,
       "\(reach.name): \(reach.addresses.first ?? reach.name) \(what) on TCP port \(setting.port): "
-        + "drains and server states do not reach it",
-      "let TCP port \(setting.port) pass between the members")
+        + "drains and server overrides cannot be sent to that node",
+      "allow TCP port \(setting.port) between the members")
   }
 
   private static func multicastRemedy(at hearer: String, from sender: String) -> String {

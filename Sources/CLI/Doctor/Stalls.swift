@@ -76,7 +76,7 @@ package enum Stalls {
     let usual = span(figures.map(\.p99Milliseconds).max() ?? 0)
     let realTime = figures.allSatisfy(\.isRealTime)
     let measured =
-      "a timer woke \(Spoken.span(most)) late at worst (core \(worst.core)), 99% within \(Spoken.span(usual))"
+      "worst timer latency \(Spoken.span(most)) (core \(worst.core)), 99% within \(Spoken.span(usual))"
       + (realTime ? "" : ", without real-time scheduling")
     guard let timing else { return Finding(.scheduling, .ok, measured) }
     let detection = timing.heartbeat * Int64(timing.deadAfter)
@@ -90,13 +90,14 @@ package enum Stalls {
       + "or set cluster.heartbeat to \(better)ms or more"
     if usual >= detection {
       return Finding(
-        .scheduling, .failure, "\(measured): longer than peers wait for this node (\(against)); it would lose its VIPs",
+        .scheduling, .failure,
+        "\(measured): longer than the failure detection time (\(against)); it would lose its VIPs",
         remedy)
     }
     if most >= timing.heartbeat {
       let consequence =
         most >= detection
-        ? "longer than peers wait for this node"
+        ? "longer than the failure detection time"
         : "the worst delay is longer than a heartbeat, so peers would need longer than configured to detect a failure of this node"
       return Finding(.scheduling, .warning, "\(measured): \(consequence) (\(against))", remedy)
     }

@@ -43,7 +43,7 @@ package enum StateFolderLook {
       return [
         Finding(
           .state, .failure, "\(path) is on a file system that is mounted read-only",
-          "mount it for writing, or give the agent another directory with --state-dir")
+          "remount it read-write, or give the agent another directory with --state-dir")
       ]
     }
     if let fault = facts.fault {

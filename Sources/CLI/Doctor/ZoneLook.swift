@@ -22,8 +22,8 @@ package enum ZoneLook {
       return [
         Finding(
           .firewall, isSure ? .failure : .note,
-          "\(rule) \(isSure ? "drops" : "may drop") connections of servers to TCP port \(port) (checked for \(source))",
-          "let TCP port \(port) pass from the zone's servers")
+          "\(rule) \(isSure ? "drops" : "may drop") connections from servers to TCP port \(port) (checked for \(source))",
+          "allow TCP port \(port) from the zone's servers")
       ]
     }
     return []
@@ -37,7 +37,7 @@ package enum ZoneLook {
       }
       return Finding(
         .members, level, "\(member.name) has no contact with this server: \(fault)",
-        "check that its agent runs, and that both firewalls let TCP to \(member.address) pass")
+        "check that its agent runs, and that both firewalls allow TCP to \(member.address)")
     }
   }
 }

@@ -15,7 +15,7 @@ struct DNSSetupCommand: ParsableCommand {
       Asks the parent's name servers for the delegation, each site for the DNS zone, and a resolver for every name. It
       changes nothing, needs no running agent, and takes at most 20 s. The checks need the package libldns3.
 
-      Exit status: 0 all is right, 1 there is a problem, 2 the file is wrong (or wrong usage).
+      Exit status: 0 no problems, 1 problems found, 2 invalid configuration or usage.
       """)
 
   /// Questions that are still open after this time count as unanswered.

@@ -44,9 +44,9 @@ struct DNSSetupReport: Encodable {
       lines.append("; The active site writes the names to \(update.server), so \(update.zone) needs no delegation.")
     } else if plan.mode == .healthChecks {
       lines.append(
-        "; With dns.port: none, your DNS host answers. Give each name failover records with these health checks:")
+        "; With dns.port: none, your DNS host serves the names. Create failover records with these health checks:")
       lines += healthChecks.map { ";   \($0.name) at \($0.site): \($0.url)" }
-      if healthChecks.isEmpty { lines.append(";   none, since this file has no name or no HTTP listener") }
+      if healthChecks.isEmpty { lines.append(";   none, since this file has no DNS name or no HTTP listener") }
     }
     if plan.dns.isWitness {
       lines.append("; A witness has no names configured. Run this on a site to get their records too.")
@@ -75,7 +75,8 @@ struct DNSSetupReport: Encodable {
       if let remedy = finding.remedy { text += "         \(style.paint("do:", .quiet)) \(Words.printable(remedy))\n" }
     }
     let sum =
-      problemCount == 0 ? style.paint("all is right", .good) : style.paint(Words.count(problemCount, "problem"), .bad)
+      problemCount == 0
+      ? style.paint("all checks passed", .good) : style.paint(Words.count(problemCount, "problem"), .bad)
     return text + "\n\(sum)\n"
   }
 

@@ -13,8 +13,8 @@ struct ExplainCommand: ParsableCommand {
     commandName: "explain", abstract: "Explain the state of a VIP, service, server or node, and what would change it.",
     discussion: "It shows this node's view. Examples: afloat explain vip web; afloat explain server app/s1")
 
-  @Argument(help: "The kind of thing.") var kind: Kind
-  @Argument(help: "Its name; POOL/SERVER for a server.") var name: String
+  @Argument(help: "The type of object to explain.") var kind: Kind
+  @Argument(help: "The object's name; POOL/SERVER for a server.") var name: String
   @OptionGroup var connection: ConnectionOptions
 
   func run() throws {

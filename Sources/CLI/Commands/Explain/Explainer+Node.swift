@@ -19,10 +19,10 @@ extension Explainer {
         result.changes = [
           dns.names.isEmpty
             ? "if it fails, the sites keep their majority while they can reach each other"
-            : "if it fails, another site takes its names (see afloat dns)"
+            : "if it fails, another site takes over its DNS names (see afloat dns)"
         ]
       } else if status.membership == nil {
-        result.changes = ["if it fails, no node takes over; cluster: and vips: in the file would change that"]
+        result.changes = ["if it fails, no node takes over; configure cluster: and vips: for failover"]
       }
     } else {
       throw unknown("node", name, among: status.members.isEmpty ? [status.node] : status.members.map(\.name))
@@ -58,18 +58,18 @@ extension Explainer {
     let states: [Condition.Code] = [.memberDead, .memberDrained]
     result.why += result.conditions.filter { !states.contains($0.code) && !result.why.contains($0.text) }.map(\.text)
     if let version = member.version, version != status.version {
-      result.why.append("it runs afloat \(version), this node \(status.version)")
+      result.why.append("it runs afloat \(version), but this node runs \(status.version)")
     }
     guard isHeard(member) else {
       result.changes = [
-        "it is back once its heartbeats are accepted (run systemctl status afloat and afloat doctor there)"
+        "it rejoins once its heartbeats are accepted (run systemctl status afloat and afloat doctor on \(name))"
       ]
       return result
     }
     let held = status.vips.filter { $0.holder == name }
     if !status.vips.isEmpty {
       let more = status.vips.filter { $0.holder != name && $0.eligible.contains(name) }
-      result.why.append("VIPs that it holds: \(list(held.map(\.name))); that it could take: \(list(more.map(\.name)))")
+      result.why.append("VIPs that it holds: \(list(held.map(\.name))); also eligible for: \(list(more.map(\.name)))")
     }
     for service in status.services {
       result.why += service.members.filter { $0.name == name }.map { "service \(service.name) on \(part($0))" }
@@ -88,7 +88,8 @@ extension Explainer {
   private func hearing(of member: APIMember) -> [String] {
     var lines = member.fault.map { [$0] } ?? []
     if member.isSelf {
-      lines.append("this is the local node; its longest stall was \(Words.milliseconds(member.worstStallMilliseconds))")
+      lines.append(
+        "this is the local node; its longest scheduling stall was \(Words.milliseconds(member.worstStallMilliseconds))")
     } else if let silence = member.lastHeardMilliseconds {
       let limit =
         member.detectionMilliseconds.map { "; it counts as dead after \(Words.milliseconds($0)) without a heartbeat" }
@@ -121,8 +122,8 @@ extension Explainer {
     if server.address == nil { result.why.append("another server has taken over its address") }
     result.changes = [
       server.heard
-        ? "afloat label changes its labels, and so its pools"
-        : "it is back once its agent reports (run afloat status there); afloat forget \(server.name) removes it"
+        ? "afloat label changes its labels, which determine its pools"
+        : "it returns once its agent reconnects (run afloat status on that server); afloat forget \(server.name) removes it"
     ]
     return result
   }

@@ -14,13 +14,13 @@ extension Explainer {
       ? begin("vip", name, state: "disputed", "\(title) has several holders: \(list(vip.holders))")
       : begin(
         "vip", name, state: vip.holder == nil ? "vacant" : "held", "\(title) is held by \(vip.holder ?? "no member")")
-    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (afloat explain on \($0) has the cause)" } ?? ""
+    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (run afloat explain on \($0) for the cause)" } ?? ""
     result.why =
       ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
       + result.conditions.map(\.text)
       + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
     if vip.holder == nil, vip.keepalived != nil {
-      (result.state, result.summary, result.why) = ("watched", "\(title) is left to keepalived", [vip.cause])
+      (result.state, result.summary, result.why) = ("watched", "\(title) is still managed by keepalived", [vip.cause])
       result.changes = ["afloat adopt keepalived takes it over; --check shows the result first"]
       return result
     }
@@ -42,7 +42,7 @@ extension Explainer {
     addPreference(rules.vips[name], holder: vip.holder, able: successors(of: vip), to: &result)
     for member in status.members
     where member.role == "voter" && !(isHeard(member) && vip.eligible.contains(member.name)) {
-      result.why.append("\(member.name) may not take it: \(obstacle(of: member, vip))")
+      result.why.append("\(member.name) is not eligible: \(obstacle(of: member, vip))")
       if drain(of: member.name) != nil {
         result.changes.append("afloat undrain \(member.name) lets that node take it again")
       }
@@ -79,7 +79,7 @@ extension Explainer {
     if let drain = drain(of: member.name) { return words(drain) }
     if member.isSelf, let cause = vip.ineligible { return cause }
     return member.state == .starting
-      ? "it is starting" : "it reports itself ineligible (afloat explain there has the cause)"
+      ? "it is starting" : "it reports itself ineligible (run afloat explain on that node for the cause)"
   }
 
   // MARK: Services
@@ -143,7 +143,7 @@ extension Explainer {
     if service.paused { return "\(vacant), since it is paused" }
     if !hasMajority(without: service.leader) { return "\(vacant), since no majority is left" }
     if rules.services[service.name]?.automatic == false {
-      return "\(vacant) until an afloat move, since failover is manual"
+      return "\(vacant) until you run afloat move, since failover is manual"
     }
     guard !able.isEmpty else { return "\(vacant), since no other node is ready" }
     if service.acknowledgements == nil { return "service \(service.name) goes to \(able.joined(separator: " or "))" }

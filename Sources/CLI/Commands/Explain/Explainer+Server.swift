@@ -12,18 +12,20 @@ extension Explainer {
     let found = all.filter { $0.name == path || $0.server.name == path }
     guard let (name, pool, server) = found.first else { throw unknown("server", path, among: all.map(\.name)) }
     guard found.count == 1 else {
-      throw APIError(error: "several pools have that server (choose from \(list(found.map(\.name))))")
+      throw APIError(error: "several pools have a server with that name (choose from \(list(found.map(\.name))))")
     }
     var result = begin(
       "server", name, state: server.state.rawValue, "server \(name) (\(server.address)) is \(words(server.state))")
     // Users cannot put "@" into the name of a pool.
     if pool.name.contains("@") {
       result.why = ["it forwards to site \(server.name), and is down while that site is unreachable"]
-      result.changes = ["it gets clients while that site is active and this one may not serve them (see afloat dns)"]
+      result.changes = [
+        "it gets clients while site \(server.name) is active and the local site may not serve them (see afloat dns)"
+      ]
       return result
     }
     let rule = rules.pools[pool.name]
-    if rule?.checked == false { result.why.append("pool \(pool.name) has check: none") }
+    if rule?.checked == false { result.why.append("pool \(pool.name) has no health check (check: none)") }
     if !server.lastCheck.isEmpty { result.why.append("last check: \(server.lastCheck)") }
     if let rule { result.changes += healthChanges(of: server, rule) }
     addOrders(of: server, to: &result)
@@ -70,7 +72,7 @@ extension Explainer {
       return [
         "it comes up after \(Words.count(rule.rise, "passed check")) in a row (checked every \(span(rule.downMilliseconds)))"
       ]
-    case .down, .starting: return ["it gets clients once the balancer finds it working"]
+    case .down, .starting: return ["it gets clients once the balancer marks it as up"]
     case .drain, .maint: return []
     }
   }
@@ -78,18 +80,18 @@ extension Explainer {
   private func addOrders(of server: APIServer, to result: inout Explanation) {
     let (command, nodeDrain) = ("afloat server \(result.name)", drain(of: server.member))
     if let nodeDrain {
-      result.why.insert(words(nodeDrain) + ", and the server runs there", at: 0)
+      result.why.insert(words(nodeDrain) + ", and the server runs on that node", at: 0)
       result.changes.append("afloat undrain \(nodeDrain.node) ends that drain")
     } else if server.state == .drain || server.state == .maint {
       result.why.insert("an operator ran \(command) \(server.state.rawValue)", at: 0)
-      result.changes.append("\(command) ready puts it back")
+      result.changes.append("\(command) ready puts it back into service")
     } else {
       result.changes.append(
-        server.state == .down ? "\(command) maint keeps it out" : "\(command) drain takes it out gracefully")
+        server.state == .down ? "\(command) maint keeps it out of service" : "\(command) drain takes it out gracefully")
     }
     if server.weight == 0 {
       result.why.append("its weight is 0, so it gets no new clients")
-      result.changes.append("\(command) weight 100 gives it a share")
+      result.changes.append("\(command) weight 100 gives it a share of new clients")
     }
   }
 }

@@ -24,7 +24,7 @@ package struct Explanation: Encodable, Equatable, Sendable {
   func text(_ views: Views) -> String {
     let history = events.map { "\(Words.ago($0.time, now: views.now)): \($0.kind): \($0.cause)" }
     var text = views.style.paint(Words.printable(summary), .strong) + " (seen from \(Words.printable(seenFrom)))\n"
-    for (title, lines) in [("Why", why), ("What would change it", changes), ("Last events here", history)]
+    for (title, lines) in [("Why", why), ("What would change it", changes), ("Recent events on this node", history)]
     where !lines.isEmpty {
       text += "\n\(views.style.paint(title, .quiet))\n" + lines.map { "  - \(Words.printable($0))\n" }.joined()
     }
@@ -113,12 +113,13 @@ package struct Explainer {
     guard let holder, let best = rule.order.first, best != holder else { return }
     let better = rule.order.prefix { $0 != holder }.first(where: able.contains)
     guard let wait = rule.failbackMilliseconds else {
-      if let better { return result.why.append("\(better) ranks higher, but failback is never") }
-      return result.changes.append("it stays on \(holder) when \(best) is ready again, since failback is never")
+      if let better { return result.why.append("\(better) ranks higher, but failback is set to never") }
+      return result.changes.append("it stays on \(holder) when \(best) is ready again, since failback is set to never")
     }
     if let better {
       result.why.append(
-        "\(better) ranks higher; failback waits \(wait > 0 ? "for \(span(wait)), and " : "")after an afloat move")
+        "\(better) ranks higher; failback \(wait > 0 ? "waits for \(span(wait)), and " : "")is suspended after an afloat move"
+      )
     } else {
       result.changes.append(
         "it returns to \(best) " + (wait > 0 ? "\(span(wait)) after" : "as soon as") + " that node is ready")

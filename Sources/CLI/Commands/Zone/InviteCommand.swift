@@ -8,9 +8,9 @@ internal import Settings
 
 struct InviteCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "invite", abstract: "Print the command by which servers or members join.",
+    commandName: "invite", abstract: "Print the join command for new servers or members.",
     discussion: """
-      Run it on a core member. Any number of machines can join with the line until it expires, so keep it secret.
+      Run it on a core member. Any number of machines can join with the printed command until it expires, so keep it secret.
       With --member it admits one machine as a member, for ten minutes, and needs root.
       Example: afloat invite --label app --for 1h
       """)
@@ -20,7 +20,7 @@ struct InviteCommand: ParsableCommand {
 
   @Option(
     name: .customLong("for"),
-    help: ArgumentHelp("How long it is valid, from 1s to 366d (default: 1h).", valueName: "duration"))
+    help: ArgumentHelp("How long the invitation is valid, from 1s to 366d (default: 1h).", valueName: "duration"))
   var duration: String?
 
   @Flag(help: "Revoke all earlier invitations. Servers that have joined stay.")
@@ -28,14 +28,14 @@ struct InviteCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "Let a join take the name of this server once it is unreachable, and revoke its key. Its labels are the default.",
+      "Let a new machine replace the named server once that is unreachable. Revokes the old key; keeps the labels by default.",
       valueName: "name"))
   var replace: String?
 
   @Flag(help: "Invite a member, which holds VIPs and votes, instead of servers.")
   var member = false
 
-  @Flag(help: "With --member: the new member only votes. It holds no VIP, has no data, and cannot apply.")
+  @Flag(help: "With --member: the new member only votes. It holds no VIP, has no data, and cannot run afloat apply.")
   var witness = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -52,7 +52,7 @@ struct InviteCommand: ParsableCommand {
     _ = try seconds()
     if witness, !member { throw ValidationError("--witness needs --member") }
     if member, !label.isEmpty || duration != nil || revoke || replace != nil {
-      throw ValidationError("--label, --for, --revoke and --replace are for servers, and do not go with --member")
+      throw ValidationError("--label, --for, --revoke and --replace are for servers, and cannot be used with --member")
     }
   }
 

@@ -35,19 +35,19 @@ package struct JoinReport: Encodable {
     labels = membership.labels
     heardBy = membership.core.filter { $0.fault == nil }.map(\.name)
     missing = membership.core.compactMap { member in
-      member.fault.map { "\(member.name) (\(member.address)) has no contact with it: \($0)" }
+      member.fault.map { "\(member.name) (\(member.address)) has no contact with this server: \($0)" }
     }
     pools = membership.seen?.pools ?? pools
     guard let pools else {
-      return missing.append("the core has not reported this server's pools yet (afloat members shows them)")
+      return missing.append("the core members have not reported this server's pools yet (afloat members shows them)")
     }
     let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
     missing += idle.filter { !isDrained || $0.value != .drain }.map { pool, state in
       let remedy =
         state == .maint
-        ? "afloat server \(pool)/NAME ready on a core member ends that; afloat pools shows the name"
-        : "does the application run? afloat pools on a core member shows the check"
-      return "its state in pool \(pool) is \(state.rawValue) (\(remedy))"
+        ? "to enable it, run afloat server \(pool)/NAME ready on a core member; afloat pools shows the name"
+        : "is the application running? afloat pools on a core member shows the last health check"
+      return "this server's state in pool \(pool) is \(state.rawValue) (\(remedy))"
     }
     servingMilliseconds = pools.isEmpty || !idle.isEmpty ? nil : servingMilliseconds ?? Double(elapsed.milliseconds)
   }

@@ -7,7 +7,7 @@ internal import Kernel
 
 struct LabelCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "label", abstract: "Change the labels of servers; pools follow.",
+    commandName: "label", abstract: "Change the labels of servers, and with them their pool membership.",
     discussion: "Run it on a core member. Example: afloat label web-117 web-118 --add canary --remove app")
 
   @Argument(help: "The servers.")
@@ -23,7 +23,9 @@ struct LabelCommand: ParsableCommand {
 
   func validate() throws {
     if add.isEmpty, remove.isEmpty { throw ValidationError("name a label with --add or --remove") }
-    if let both = add.first(where: remove.contains) { throw ValidationError("\(both) is both added and removed") }
+    if let both = add.first(where: remove.contains) {
+      throw ValidationError("label \(both) is given to both --add and --remove")
+    }
   }
 
   func run() throws {

@@ -11,7 +11,7 @@ struct LeaveCommand: ParsableCommand {
     commandName: "leave", abstract: "Take this server out of its zone.",
     discussion: """
       Drains it first and waits until it is empty. Its name is free afterwards.
-      Exit status: 0 left, 1 failed, 2 usage; 3 to 5 as for `afloat drain`, and then it has not left.
+      Exit status: 0 left, 1 failed, 2 usage; 3 to 5 as for `afloat drain`, and the server stays in the zone.
       """)
 
   @Flag(help: "Do not drain first.")
@@ -51,7 +51,7 @@ struct LeaveCommand: ParsableCommand {
     }
     do { try DrainCommand.watch(answer, connection, printsResult: false) } catch let status as ExitCode {
       throw CommandFailure(
-        "this server has not left, since it is not empty (afloat leave --now does not wait)",
+        "this server has not left, since its drain has not finished (afloat leave --now does not wait)",
         exitStatus: status.rawValue)
     }
   }
@@ -66,7 +66,7 @@ struct LeaveCommand: ParsableCommand {
     let answer = APIZoneAnswer(
       names: [],
       warnings: [
-        "the core members were not told: they list this server until afloat forget NAME "
+        "the core members were not notified: they list this server until you run afloat forget NAME "
           + "(do not run that if this machine is a clone: it would remove the original)"
       ])
     if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }

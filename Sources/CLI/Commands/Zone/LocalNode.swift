@@ -25,8 +25,8 @@ struct LocalNode {
     isUsual = Self.isSame(stateDirectory, Self.usualStateDirectory) && client.socket == AgentClient.defaultSocket
     if let named, !Self.isSame(named, stateDirectory) {
       throw CommandFailure(
-        "the agent behind \(client.socket) keeps its state in \(stateDirectory), not in \(named) "
-          + "(leave --state-dir out, or name another agent with --socket)")
+        "the agent on \(client.socket) keeps its state in \(stateDirectory), not in \(named) "
+          + "(omit --state-dir, or name another agent with --socket)")
     }
     if case .failure(let fault) = answer, Self.isLocked(stateDirectory + "/afloat.lock") {
       throw CommandFailure("an agent uses \(stateDirectory), but \(fault)")

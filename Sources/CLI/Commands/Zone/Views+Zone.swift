@@ -20,7 +20,7 @@ extension Views {
 
   /// `servers: 212 alive, 2 drained, 1 silent: web-117, 40 s`, then labels and old keys.
   package func zone(_ zone: APIZoneSummary) -> String {
-    guard zone.total > 0 else { return "no servers (afloat invite adds some)\n" }
+    guard zone.total > 0 else { return "no servers (add them with afloat invite)\n" }
     let counts: [(count: Int, state: APIZoneServer.State)] = [
       (zone.alive, .alive), (zone.starting, .starting), (zone.draining, .draining), (zone.drained, .drained),
       (zone.silent, .silent),
@@ -37,7 +37,7 @@ extension Views {
     if !labels.isEmpty { text += "labels: \(Words.few(labels, limit: Self.namedLabelCount))\n" }
     if zone.oldKey > 0 {
       text +=
-        "old key: \(Words.count(zone.oldKey, "server")) without the new one yet (afloat members --state old_key)\n"
+        "old key: \(Words.count(zone.oldKey, "server")) still waiting for the new cluster key (afloat members --state old_key)\n"
     }
     return text
   }
