@@ -39,7 +39,8 @@ def test_servers_that_start_inside_a_batch_job_follow_and_lead(stage):
     begin_batch(system, leader)
     replica = system.others(leader)[0]
     replica.reboot()
-    system.wait_for_status(leader, f"^DEGRADED.*{replica.name} is not eligible to lead .it streams, but accepts no connections")
+    system.wait_for_status(leader, f"^DEGRADED.*{replica.name} is not eligible to lead .the replica is streaming, "
+                                   "but accepts no connections")
     saved = replica.path(f"{DATA}/afloat_marks").read_text()
     system.sql(leader, "insert into batch values (0); select pg_switch_wal();" * 3)
     system.wait(lambda: replica.path(f"{DATA}/afloat_marks").read_text() != saved, "a later position of the saved marks")
@@ -149,7 +150,7 @@ def test_disks_that_fill_together_leave_a_leader(stage):
     system.wait(lambda: not abandoned.path(f"{DATA}/afloat.new").exists(), "the removal of an abandoned copy")
     for machine in [leader, *system.others(leader)]:
         system.shell(machine, f"fallocate -l $(($(df -B1 --output=avail {DATA} | tail -1) - 24000000)) /var/lib/postgresql/ballast")
-    system.wait_for_status(leader, f"^DEGRADED.*{leader.name} leads, and is not healthy .the disk of {DATA} is full")
+    system.wait_for_status(leader, f"^DEGRADED.*{leader.name} is the leader, but is not healthy .the disk of {DATA} is full")
     assert system.holder() is leader
     assert system.rows(system.fail_over(leader)) == 1
     system.wait(lambda: system.ask("select 1").returncode == 0, "a read through the VIP")

@@ -105,7 +105,7 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     system.sql(leader, "insert into judged values (2)")
     leader.cut_power()
     copy.boot()
-    wait_until(lambda: f"{leader.name} went on without it" in system.explain(copy), 60, "a reason", every=0.2)
+    wait_until(lambda: f"{leader.name} stopped waiting for it" in system.explain(copy), 60, "a reason", every=0.2)
     assert system.holder() is None
 
     assert copy.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False).returncode != 0

@@ -42,7 +42,7 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
 
     stranger = f"runuser -u postgres -- timeout 20 pg_receivewal -D /tmp --synchronous -d application_name={prompt.name} >/dev/null 2>&1 &"
     system.shell(leader, stranger)
-    system.wait_for_status(delayed, f"^DEGRADED.*calls itself {prompt.name}")
+    system.wait_for_status(delayed, f"^DEGRADED.*uses the member name {prompt.name}")
 
     system.sql(leader, "alter role afloat nologin password 'changed-by-policy'")
     at_once(lambda one: one.run("sh", "-ec", f"cat > {ETC}/pg_hba.conf; systemctl reload {UNIT}",
@@ -54,7 +54,7 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
 
     sleepers = [system.lan.client.start("psql", f"host={VIP} user=judge dbname=postgres", "-c", "select pg_sleep(200)", log="psql")
                 for _ in range(12)]
-    system.wait_for_status(prompt, "all ordinary connections are in use")
+    system.wait_for_status(prompt, "all non-superuser connection slots are in use")
     prompt.reboot()
     system.wait_until_ok()
     for sleeper in sleepers:

@@ -14,7 +14,7 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
 
     own = replica.path(f"{ETC}/conf.d/own.conf")
     for text, reason in {
-        "shared_buffers = 900GB": "shared_buffers is 900GB, and this machine has",
+        "shared_buffers = 900GB": "shared_buffers is 900GB, but this machine has",
         "shared_preload_libraries = timescaledb": "the library timescaledb is not installed",
         "ssl_ca_file = '/etc/none.pem'": "ssl_ca_file /etc/none.pem is missing",
         "wal_level = minimal": "wal_level must be replica or logical",
@@ -23,10 +23,10 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
         system.wait_for_status(other, f"^DEGRADED.*{replica.name}: PostgreSQL would not start again.*{reason}")
     own.unlink()
     system.shell(leader, f"install -d -o postgres /srv/new; echo \"data_directory = '/srv/new'\" > {ETC}/conf.d/own.conf")
-    system.wait_for_status(other, "^DEGRADED.*data_directory is /srv/new, and the server runs in")
+    system.wait_for_status(other, "^DEGRADED.*data_directory is /srv/new, but the server runs in")
     system.shell(leader, f"rm {ETC}/conf.d/own.conf")
     system.configure("settings: {session_preload_libraries: auto_explian}")
-    system.wait_for_status(other, "^DEGRADED.*previous ones stay: the library auto_explian is not installed")
+    system.wait_for_status(other, "^DEGRADED.*previous settings stay: the library auto_explian is not installed")
     system.configure("")
     system.sql(leader, "alter role judge set session_preload_libraries = hints")
     system.wait_for_status(other, "^DEGRADED.*sessions that use session_preload_libraries would be refused: the library hints")

@@ -28,7 +28,7 @@ def test_a_leader_whose_firewall_closes_its_port_hands_over(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
     leader.host.run("nft", CLOSE.replace("tcp dport", "iif != lo tcp flags syn tcp dport"))
-    system.wait_for_status(leader, "^CRITICAL.*no replica reaches the port")
+    system.wait_for_status(leader, "^CRITICAL.*no replica can reach the port")
     system.wait(lambda: system.holder() not in (leader, None), "another leader")
     system.write(1)
 

@@ -159,14 +159,15 @@ import Testing
     #expect(sources.status.verdict == .ok, "one that has just come may still be heard there")
     sources.view.elector!.members[1].paths = paths(false)
     #expect(sources.status.verdict == .degraded)
-    #expect(sources.status.reasons == ["n2 is unreachable on eth1 (12 s): heartbeats have one interface left"])
+    #expect(sources.status.reasons == ["n2 is unreachable on eth1 (12 s): heartbeats continue on one interface"])
     sources.view.elector!.members[2].paths = paths(false, ago: nil)
     #expect(
-      sources.status.reasons == ["all members are unreachable on eth1 (12 s): heartbeats have one interface left"])
+      sources.status.reasons == ["all members are unreachable on eth1 (12 s): heartbeats continue on one interface"])
     #expect(sources.members[2].paths[1] == APIPath(interface: "eth1", heard: false))
     // A member that is heard nowhere has no interface that is missing: it is dead, or others hear it.
     sources.view.elector!.members[1].paths[0].isHeard = false
-    #expect(sources.status.reasons == ["n3 is unreachable on eth1 (never reached): heartbeats have one interface left"])
+    #expect(
+      sources.status.reasons == ["n3 is unreachable on eth1 (never reached): heartbeats continue on one interface"])
   }
 
   @Test func `one server down degrades, all down is critical`() throws {
@@ -224,7 +225,7 @@ import Testing
     #expect(sources.status.verdict == .ok)
     sources.view.balancer!.pools[0].servers[1].state = .drain
     #expect(sources.status.verdict == .critical)
-    #expect(sources.status.reasons == ["pool app takes no new clients: its servers that are up have weight 0"])
+    #expect(sources.status.reasons == ["pool app takes no new clients: all its healthy servers have weight 0"])
   }
 
   @Test func `a pool whose name is being looked up for the first time is not lost yet`() throws {

@@ -42,7 +42,7 @@ import Testing
     let cut = faults([deaf(2, to: 1), deaf(1, to: 2)]).links.map(\.message)
     #expect(cut.count == 1 && cut[0].hasPrefix("n1 and n2 receive no heartbeats from each other"))
     #expect(
-      faults((2...30).map { deaf(1, to: $0) }).links.map(\.message).dropFirst(3) == ["29 links are broken in all"])
+      faults((2...30).map { deaf(1, to: $0) }).links.map(\.message).dropFirst(3) == ["29 links are broken in total"])
   }
 
   @Test func `a node does not blame the member that it cannot hear`() {

@@ -26,7 +26,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     #expect(
       admission.refusal(of: n1)?.description
         == "cannot drain n1: n2 is draining or drained already, and cluster.max_draining is 1 (undrain n2 first, or override "
-        + "with --force --yes: then only n3 could hold the VIPs, pool app would have 1 of 3 servers)"
+        + "with --force --yes: then only n3 would be left to hold the VIPs, pool app would have 1 of 3 servers)"
     )
     #expect(admission.refusal(of: n2) == nil)
     #expect(DrainAdmission(members: members(), drains: [n2: drain], maximumDraining: 2).refusal(of: n1) == nil)
@@ -60,8 +60,8 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     let outage = PoolLoss(pool: "app", total: 2, left: 0, missing: ["n2 is down (status 500)"], standIn: nil)
     #expect(
       refusal(outage)
-        == "cannot drain n1: pool app has no other server that works: n2 is down (status 500) (repair one first, or override "
-        + "with --force --yes: the clients of pool app are then not served)")
+        == "cannot drain n1: pool app has no other working server: n2 is down (status 500) (restore a server first, or override "
+        + "with --force --yes: the clients of pool app will not be served)")
     #expect(refusal(PoolLoss(pool: "app", total: 2, left: 0, missing: ["n2 is down"], standIn: "sorry")) == nil)
     #expect(refusal(PoolLoss(pool: "app", total: 2, left: 1, missing: [], standIn: nil)) == nil)
     let single = PoolLoss(pool: "app", total: 1, left: 0, missing: [], standIn: nil)

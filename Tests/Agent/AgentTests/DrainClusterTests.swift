@@ -236,7 +236,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
       return true
     }
     await eventually("it is in the log") {
-      cluster.nodes[2].recorded.contains("drained n1: no VIP and no connection is left")
+      cluster.nodes[2].recorded.contains("drained n1: no VIPs or connections remain")
     }
 
     try await cluster.restart(0)
@@ -281,7 +281,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
     let answer = try await cluster.requests[0].setServer(APIServerRequest(pool: "app", server: "n2", state: .maint))
     #expect(answer.pending == ["n3"])
     let drain = try await cluster.requests[1].drain(APIDrainRequest(node: "n3"))
-    #expect(drain.steps.last == "recorded on 2 of 3 nodes (n3 will follow once reachable)")
+    #expect(drain.steps.last == "recorded on 2 of 3 nodes (n3 will be updated once reachable)")
     try await cluster.restart(2)
     await eventually("n3 caught up") {
       cluster.nodes[2].isDraining == true

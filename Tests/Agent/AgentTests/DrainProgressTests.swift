@@ -37,7 +37,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
   @Test func `waits for a node that says nothing, unless it is dead`() {
     let silent = progress { $0.reports[n3] = nil }
     #expect(silent.blockers(of: n1).map(\.node) == ["n3"])
-    #expect(silent.blockers(of: n1).map(\.detail) == ["its agent does not report"])
+    #expect(silent.blockers(of: n1).map(\.detail) == ["no status from its agent"])
     let stale = progress { $0.now = $0.now + .milliseconds(3_001) }
     #expect(stale.blockers(of: n1).count == 3)
     let dead = progress {
@@ -80,7 +80,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
       $0.members[0].alive = false
       $0.reports[n1] = nil
     }
-    #expect(gone.blockers(of: n1).map(\.detail) == ["its agent does not report"])
+    #expect(gone.blockers(of: n1).map(\.detail) == ["no status from its agent"])
   }
 
   @Test func `waits for a node that has not heard of it`() {
@@ -115,7 +115,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
         .init(pool: "app", server: "n1", member: n1, state: .drain, connections: 0, quiet: .milliseconds(1_500))
       ]
     }
-    #expect(used.blockers(of: n1).map(\.detail) == ["used a moment ago"])
+    #expect(used.blockers(of: n1).map(\.detail) == ["had traffic a moment ago"])
     let quiet = progress {
       $0.reports[n2]!.report.servers = [
         .init(pool: "app", server: "n1", member: n1, state: .drain, connections: 0, quiet: .seconds(2))
@@ -129,7 +129,7 @@ private func progress(_ change: (inout DrainProgress) -> Void = { _ in }) -> Dra
       $0.reports[n1]!.report.vipsHeld = nil
       $0.reports[n2]!.report.servers = nil
     }
-    #expect(blind.blockers(of: n1).map(\.detail) == ["its elector does not report", "its balancer does not report"])
+    #expect(blind.blockers(of: n1).map(\.detail) == ["no status from its elector", "no status from its balancer"])
   }
 
   @Test func `says when nobody else can take a VIP`() {

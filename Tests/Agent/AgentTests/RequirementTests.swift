@@ -259,7 +259,7 @@ private final class Answers: @unchecked Sendable {
     try Scripts.copy("/bin/sleep", to: folder.appendingPathComponent(name).path)
     watch.watch([file, process, .interface("lo"), .interface("no-such-if")])
     #expect(await answers.wait(file, false, "it does not exist") != nil)
-    #expect(await answers.wait(process, false, "no process of that name runs") != nil)
+    #expect(await answers.wait(process, false, "no such process is running") != nil)
     #expect(await answers.wait(.interface("no-such-if"), false, "it does not exist") != nil)
     #expect(await answers.wait(.interface("lo"), true) != nil)
     try "".write(toFile: folder.path + "/ready", atomically: true, encoding: .utf8)

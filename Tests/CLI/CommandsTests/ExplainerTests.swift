@@ -30,7 +30,7 @@ import Testing
   }
 
   @Test("the successor is the best eligible node") func successor() throws {
-    #expect(try explainer().vip("web").why.contains("n3 ranks higher, but failback is never"))
+    #expect(try explainer().vip("web").why.contains("n3 ranks higher, but failback is set to never"))
     #expect(
       try explainer { $0.vips[0].eligible = ["n1", "n2"] }.vip("web").changes[0] == "if n1 fails, n2 takes VIP web")
   }

@@ -18,7 +18,7 @@ import Testing
     let status = APIStatus(verdict: .ok, reasons: [], cluster: nil, node: "n1", version: "1", listeners: [listener])
     #expect(
       Self.views.status(status).contains(
-        "switched route web/default goes to pool green (afloat switch web/default --back ends that)\n"))
+        "switched route web/default goes to pool green (undo with afloat switch web/default --back)\n"))
   }
 
   @Test("a node that keeps an address for its clients says so") func kept() {
@@ -31,7 +31,7 @@ import Testing
     }
     #expect(
       text(true).contains(
-        "this node has handed web over and keeps its address, fenced, until its clients here are gone"))
+        "this node has handed over VIP web, but keeps the address (fenced) until its connections close"))
     #expect(text(false) == text(nil) && !text(nil).contains("fenced"))
   }
 

@@ -56,7 +56,7 @@ private final class Folder: Sendable {
     ([], "name the members whose disks are lost for good (voters are n1, n2 and n3)"),
     (["n4"], "n4 is not a voter (voters are n1, n2 and n3)"),
     (["n1", "n2"], "n1 is this node, so its disk is not lost"),
-    (["n3"], "n1 and n2 are a majority without n3: start them, and change members: instead"),
+    (["n3"], "n1 and n2 are a majority without n3: start them, and edit cluster.members instead"),
   ])
   func refusesWhatIsNoLossOfAMajority(_ lost: [String], words: String) {
     let refused = run(lost, isPromised: true)

@@ -89,7 +89,7 @@ import Testing
         app/s2       192.0.2.22:8080  down          50            0         7         3  connection refused
         app/s3       192.0.2.23:8080  starting     100            0         0         0  not checked
 
-        drain n2: draining, asked by anna on n1 12 s ago (new kernel), deadline in 9 m
+        drain n2: draining, requested by anna on n1 12 s ago (new kernel), deadline in 9 m
           waits for server app/n2 on n1: 3 connections
           waits for VIP web on n2: no successor is eligible
 
@@ -324,6 +324,6 @@ import Testing
 
         """)
     let fine = Diagnosis(node: nil, findings: [], stalls: [], members: [])
-    #expect(Self.plain.diagnosis(fine) == "OK: nothing found that keeps Afloat from working\n\n")
+    #expect(Self.plain.diagnosis(fine) == "OK: no problems found\n\n")
   }
 }

@@ -198,7 +198,7 @@ struct FirewallTests {
     #expect(found.count == 1 && found[0].level == .failure)
     #expect(
       found.first?.message
-        == #""rule number 0" in chain input of table inet filter drops heartbeats of n2 to 239.255.70.76:7076"#)
+        == #""rule number 0" in chain input of table inet filter drops heartbeats from n2 to 239.255.70.76:7076"#)
     #expect(FirewallLook.judge(multicast, Self.cluster(.unicast)) == [], "nobody sends there then")
     let unicast = try Self.nft([
       Self.match(Self.field("ip", "daddr"), #""192.0.2.11""#) + ", " + Self.match(Self.field("udp", "dport"), "7076")
@@ -208,6 +208,6 @@ struct FirewallTests {
       FirewallLook.judge(unicast, Self.cluster()).map(\.level) == [.warning], "only what stands in for multicasts")
     #expect(FirewallLook.judge(unicast, Self.cluster(.unicast)).map(\.level) == [.failure])
     let all = FirewallLook.judge(try Self.nft([Self.drop]), Self.cluster())
-    #expect(all.count == 1 && all[0].message.hasSuffix("the agents' channel from n2 (TCP port 7076)"))
+    #expect(all.count == 1 && all[0].message.hasSuffix("agent connections from n2 (TCP port 7076)"))
   }
 }

@@ -66,7 +66,7 @@ struct HostJudgementTests {
     ),
     (
       interface("eth0", addresses: ["192.0.2.11/30"]) { $0.arpIgnore = 1 }, .warning,
-      "n2's address 192.0.2.12 is outside the subnets of eth0: multicasts do not pass routers"
+      "n2's address 192.0.2.12 is outside the subnets of eth0: multicast does not cross routers"
     ),
     (
       interface("eth0", addresses: ["192.0.2.11/24", "192.0.2.100/24"]), .warning,
@@ -122,12 +122,12 @@ struct HostJudgementTests {
     #expect(Stalls.judge([Self.stall(0.08, 1.25)], timing).level == .ok)
     #expect(
       Stalls.judge([Self.stall(0.08, 1.25)], timing).message
-        == "a timer woke 1.2 ms late at worst (core 1), 99% within 0.08 ms (heartbeat 10.0 ms, dead after 30.0 ms)"
+        == "worst timer latency 1.2 ms (core 1), 99% within 0.08 ms (heartbeat 10.0 ms, dead after 30.0 ms)"
     )
     let late = Stalls.judge([Self.stall(0.1, 2), Self.stall(0.2, 14)], timing)
     #expect(late.level == .warning && late.message.contains("longer than a heartbeat"))
     #expect(late.remedy?.contains("cluster.heartbeat to 50ms or more") == true)
-    #expect(Stalls.judge([Self.stall(0.2, 40)], timing).message.contains("longer than peers wait for this node"))
+    #expect(Stalls.judge([Self.stall(0.2, 40)], timing).message.contains("longer than the failure detection time"))
     let hopeless = Stalls.judge([Self.stall(35, 80, realTime: false)], timing)
     #expect(hopeless.level == .failure && hopeless.message.contains("without real-time scheduling"))
     #expect(hopeless.remedy?.contains("CAP_SYS_NICE") == true)

@@ -57,11 +57,11 @@ struct ReachTests {
     (healthy { $0.lossIn = 0.3 }, beside, .warning, "n2: 30 % of its heartbeats are lost on the way here"),
     (
       healthy { $0.lossOut = 0.05 }, beside, .warning,
-      "n2: 5 % of this node's heartbeats are lost on the way there"
+      "n2: 5 % of this node's heartbeats are lost on the way to that node"
     ),
     (
       healthy { $0.channel = .silent }, beside, .warning,
-      "n2: 192.0.2.12 does not answer connections on TCP port 7076: drains and server states do not reach it"
+      "n2: 192.0.2.12 does not answer connections on TCP port 7076: drains and server overrides cannot be sent to that node"
     ),
     (
       reach { ($0.state, $0.agentHears, $0.channel) = (.dead, false, .refused) }, beside, .warning,
@@ -93,7 +93,7 @@ struct ReachTests {
     ),
     (
       reach { ($0.multicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, false, false) }, alone, .failure,
-      "n2: afloat doctor there does not receive this node's multicasts to 239.255.70.76:7076"
+      "n2: afloat doctor on that node does not receive this node's multicasts to 239.255.70.76:7076"
     ),
     (
       reach { ($0.unicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, true, true) }, alone, .warning,
@@ -105,14 +105,14 @@ struct ReachTests {
     ),
     (
       reach { ($0.unicastProbes, $0.hearsUnicasts) = (10, false) }, unicast, .failure,
-      "n2: afloat doctor there receives no probes from this node"
+      "n2: afloat doctor on that node receives no probes from this node"
     ),
     (
       reach { $0.refused = ["unknown key": 300] }, alone, .failure,
       "n2: its heartbeats arrive and are refused (unknown key)"
     ),
     (
-      reach { $0.channel = .connects }, beside, .warning, "n2: the agent here does not know this member"
+      reach { $0.channel = .connects }, beside, .warning, "n2: the local agent does not know this member"
     ),
   ]
 

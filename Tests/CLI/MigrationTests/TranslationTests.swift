@@ -181,17 +181,17 @@ import Testing
       ("server b 192.0.2.22:80 check cookie b\ncookie S insert domain example.org", "domain"),
       (
         "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver b 192.0.2.22:1",
-        "one pool"
+        "a single pool"
       ),
       ("server b 192.0.2.22:80\noption httpchk", "all servers"), ("server b 192.0.2.22:80 track x/b", "script"),
       ("server b 192.0.2.22:443 check ssl ca-file /c.pem", "tls: {name}"),
       ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(host)", "tls: {name}"),
-      ("option httpchk\nhttp-check send hdr X-Token 1", "whole request"),
+      ("option httpchk\nhttp-check send hdr X-Token 1", "raw request"),
       ("option tcp-check\ntcp-check connect\ntcp-check connect port 81", "script"),
       ("http-response set-header X-Server %s", "servers send"), ("unique-id-header X-Id", "X-Request-ID"),
       ("http-request set-header X-Forwarded-Host %[hdr(host)]", "trust"),
       ("option forwarded\nhttp-request set-header X-Forwarded-Proto https", "style"),
-      ("resolvers consul\nnameserver a 192.0.2.9:8600", "resolver"), ("log-forward logs", "other means"),
+      ("resolvers consul\nnameserver a 192.0.2.9:8600", "resolver"), ("log-forward logs", "separate service"),
       ("http-request use-service prometheus-exporter if { path /metrics }", "/metrics"),
     ])
   func losses(_ line: String, _ equal: String) throws {

@@ -61,8 +61,8 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
   func refusals() {
     #expect(fault { _ in } == nil)
     #expect(fault { $0.node = name("n9") } == "this node, n9, is not among the members")
-    #expect(fault { $0.keys = [] } == "one or two keys of 32 bytes are needed")
-    #expect(fault { $0.keys = [[1]] } == "one or two keys of 32 bytes are needed")
+    #expect(fault { $0.keys = [] } == "cluster.key must be one or two keys of 32 bytes")
+    #expect(fault { $0.keys = [[1]] } == "cluster.key must be one or two keys of 32 bytes")
     #expect(fault { $0.heartbeat = .zero } == "heartbeat and dead_after must be positive")
     #expect(fault { $0.vips[0].addresses = [AddressPrefix("2001:db8::1/64")!] } == nil)
     #expect(

@@ -80,8 +80,8 @@ import Testing
   @Test(arguments: [
     ("drain/n1 1 n2\n", "line 2 of the override state: four words were expected"),
     ("drain/n1 x n2 -\n", "line 2 of the override state: the second word must be a number, and the third a node name"),
-    ("drain/n1 1 n2 reason=x\n", "override drain/n1: not a drain"),
-    ("drain/n1/n2 1 n2 since=1\n", "override drain/n1/n2: not a drain"),
+    ("drain/n1 1 n2 reason=x\n", "override drain/n1: not a valid drain record"),
+    ("drain/n1/n2 1 n2 since=1\n", "override drain/n1/n2: not a valid drain record"),
     ("server/app/s1 1 n1 state=gone\n", "override server/app/s1: the state must be drain, maint or ready"),
     ("server/app/s1 1 n1 state=drain \n", "override server/app/s1: not a list of fields"),
     ("server/app/s1 1 n1 state=%64rain\n", "override server/app/s1: not in canonical form"),

@@ -87,7 +87,7 @@ import Testing
     let changes = try parse(cluster + vips).changes(
       to: parse(other.replacing("name: zone-a", with: "name: zone-a\n  heartbeat: 20ms")))
     #expect(changes == ["member n3 is removed", "member n4 is new", "cluster: heartbeat 10ms → 20ms"])
-    #expect(try parse(web).changes(to: parse(cluster + web)).contains("a cluster instead of a standalone balancer"))
+    #expect(try parse(web).changes(to: parse(cluster + web)).contains("the standalone balancer becomes a cluster"))
   }
 
   @Test(

@@ -37,7 +37,7 @@ import Testing
     let expected = """
       1:1: cluster needs "name" (the name that its members share)
       2:3: unknown key "nam" in cluster (did you mean "name"?)
-      3:21: cluster.interface[1]: eth0 is there twice (keep one)
+      3:21: cluster.interface[1]: eth0 is listed twice (keep one)
       4:8: cluster.key must be file:PATH, not the key itself or another kind of source (for instance file:cluster.key, relative to this file)
       5:14: cluster.heartbeat must be a duration, not "10" (write a whole number with its unit: 10ms; units are ms, s, m, h)
       6:15: cluster.dead_after must be a whole number, not "3" (from 2 to 100, without quotes)
@@ -47,11 +47,11 @@ import Testing
       11:9: cluster.members.n1 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
       12:9: cluster.members.n2 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
       13:19: cluster.members.n3.address: fe80::1 is a link-local address (write a global or unique local one, for instance 2001:db8::11)
-      14:5: "bad name" cannot name a member (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)
+      14:5: "bad name" is not a valid member name (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)
       16:21: vips.web.addresses[0]: 192.0.2.100 has no prefix length (for instance 192.0.2.100/24)
       16:34: vips.web.addresses[1]: 192.0.2.0/24 is the address of the network itself (write a host's address, for instance 192.0.2.100/24)
       16:58: vips.web.prefer: "n4" is not a member (did you mean "n1"?)
-      16:66: vips.web.prefer: n1 is there twice (keep one)
+      16:66: vips.web.prefer: n1 is listed twice (keep one)
       16:81: vips.web.failback cannot be "later" (choose never, at_once, or a duration such as 5m)
       16:88: "fence" is not supported yet (remove it)
       17:3: vips.mail needs "addresses" (for instance [192.0.2.100/24])
@@ -63,13 +63,13 @@ import Testing
       20:15: listeners.tcp.bind: 0.0.0.0:80 is bound by listener "web" too (an address and port belong to one listener)
       20:40: listeners.tcp.pool: pool "app" uses cookie affinity, which a tcp listener does not support (use affinity: source, or mode: http)
       20:45: "served_by_header" has no meaning in a tcp listener (remove it, or use mode: http)
-      20:87: "idle" has no meaning in a tcp listener (tunnel is the idle time-out of a connection in mode tcp)
+      20:87: "idle" has no meaning in a tcp listener (use timeouts.tunnel, the idle timeout in mode tcp)
       20:93: listeners.tcp.timeouts.idle must be a duration, not "5" (write a whole number with its unit: 60s; units are ms, s, m, h)
       23:14: pools.app.balance cannot be "roundrobin" (did you mean "round_robin"?)
       25:19: pools.app.servers.s1: "192.0.2.21" has no port (for instance 192.0.2.21:80)
       25:35: pools.app.servers.s2: "-pp.example.org" is not an address or the name of a host (for instance 192.0.2.21:8080)
       25:61: pools.app.servers.s3: "99999" is not a port (a port is a number from 1 to 65535)
-      26:19: pools.app.check.http: "healthz" is not a path (it starts with / and has no spaces, for instance /healthz)
+      26:19: pools.app.check.http: "healthz" is not a path (it must start with / and have no spaces, for instance /healthz)
       26:28: unknown key "evry" in pools.app.check (did you mean "every"?)
       26:55: pools.app.check.expect.status must be a status or a range of them, not "2xx" (for instance 200-399)
       27:1: unknown key "alert" at the top level (did you mean "alerts"?)
@@ -121,7 +121,7 @@ import Testing
       ("node: n9\n" + cluster, "1:7: node: \"n9\" is not among the members (did you mean \"n1\"?)"),
       (
         "node: a b\n" + cluster,
-        "1:7: node: \"a b\" cannot name a node (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)"
+        "1:7: node: \"a b\" is not a valid node name (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)"
       ),
       (
         "balancer: {threads: many}\n" + web,
@@ -147,7 +147,7 @@ import Testing
       ),
       (
         "log: {access: {format: json}}\n" + web,
-        "1:7: log.access does not say where lines go (add to: FILE, stdout, syslog or none)"
+        "1:7: log.access has no destination (add to: FILE, stdout, syslog or none)"
       ),
       ("log: 3\n" + web, "1:6: log must be a map, not \"3\" ({level: info, format: text})"),
       (
@@ -255,7 +255,7 @@ import Testing
       ("addresses: []", "20: vips.web.addresses has 0 addresses (from 1 to 16)"),
       (
         "addresses: [192.0.2.9/24, 192.0.2.9/24]",
-        "35: vips.web.addresses[1]: 192.0.2.9 is there twice (an address belongs to one VIP)"
+        "35: vips.web.addresses[1]: 192.0.2.9 is listed twice (an address belongs to one VIP)"
       ),
       (
         "addresses: [192.0.2.50/24]",
@@ -271,7 +271,7 @@ import Testing
       ),
       (
         "addresses: [192.0.2.9/24], requires: [balancer]",
-        "46: vips.web.requires: the balancer has nothing to do without listeners (remove it, or add listeners)"
+        "46: vips.web.requires: cannot require the balancer, because there are no listeners (remove it, or add listeners)"
       ),
       (
         "addresses: [192.0.2.9/24], requires: [balancr]",
@@ -279,7 +279,7 @@ import Testing
       ),
       (
         "addresses: [192.0.2.9/24], interface: a/b",
-        "47: vips.web.interface: \"a/b\" cannot be an interface (1 to 15 characters, for instance eth0)"
+        "47: vips.web.interface: \"a/b\" is not a valid interface name (1 to 15 characters, for instance eth0)"
       ),
       ("addresses: [192.0.2.9/24], announce: 0s", "46: vips.web.announce is 0s (it must be from 1s to 1h)"),
     ]) func vipMistakes(_ fields: String, _ expected: String)
@@ -342,7 +342,7 @@ import Testing
       ),
       (
         "{bind: [\"*:80\", \"0.0.0.0:80\"], pool: app}",
-        "listeners.web.bind[1]: 0.0.0.0:80 is there twice (an address and port belong to one listener)"
+        "listeners.web.bind[1]: 0.0.0.0:80 is listed twice (an address and port belong to one listener)"
       ),
     ]) func listenerMistakes(_ fields: String, _ expected: String)
   {
@@ -362,10 +362,10 @@ import Testing
       """
     #expect(
       errors(text) == [
-        "afloat.yaml:2:37: \"s1\" is there more than once (it is in line 2 too; keep one)",
-        "afloat.yaml:2:71: \"check\" is there more than once (it is in line 2 too; keep one)",
-        "afloat.yaml:3:1: \"pools\" is there more than once (it is in line 1 too; keep one)",
-        "afloat.yaml:5:3: \"b\" is there more than once (it is in line 4 too; keep one)",
+        "afloat.yaml:2:37: \"s1\" appears more than once (it is in line 2 too; keep one)",
+        "afloat.yaml:2:71: \"check\" appears more than once (it is in line 2 too; keep one)",
+        "afloat.yaml:3:1: \"pools\" appears more than once (it is in line 1 too; keep one)",
+        "afloat.yaml:5:3: \"b\" appears more than once (it is in line 4 too; keep one)",
         "afloat.yaml:5:35: unknown key \"balanse\" in pools.b (did you mean \"balance\"?)",
       ])
   }

@@ -11,7 +11,7 @@ import Testing
 
   @Test("a huge file is refused unread") func hugeFile() {
     let text =
-      "the file has 1100000 bytes, more than 1 MiB (a configuration is some kilobytes; is this the right file?)"
+      "the file has 1100000 bytes, more than 1 MiB (a configuration is usually a few kilobytes; is this the right file?)"
     #expect(errors([UInt8](repeating: 0x23, count: 1_100_000)) == ["afloat.yaml:1:1: " + text])
   }
 
@@ -19,7 +19,7 @@ import Testing
     let text = String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
     let lines = errors(text)
     #expect(lines.count == 1)
-    #expect(lines[0].hasSuffix("the file nests deeper than 32 levels (nothing here needs more than ten)"))
+    #expect(lines[0].hasSuffix("the file nests deeper than 32 levels (a valid configuration needs at most ten)"))
   }
 
   @Test("aliases of aliases are refused before they expand") func aliasBomb() {
@@ -38,7 +38,7 @@ import Testing
     let uses = "b: [" + (0..<100).map { _ in "*a" }.joined(separator: ",") + "]\n"
     let lines = errors(list + uses)
     #expect(lines.count == 1)
-    #expect(lines[0].contains("the file has more than 50000 values (do aliases repeat too much?)"))
+    #expect(lines[0].contains("the file has more than 50000 values (use fewer YAML aliases)"))
   }
 
   @Test("more than a hundred errors are counted") func manyErrors() {

@@ -66,7 +66,7 @@ private func file(_ cluster: String, members: String, vip: String = "192.0.2.100
       ),
       (
         "interface: [eth0, eth1]", "n1: {address: [192.0.2.11, 192.0.2.11]}",
-        "5:17: cluster.members.n1: 192.0.2.11 is there twice (every member needs its own address)"
+        "5:17: cluster.members.n1: 192.0.2.11 is listed twice (every member needs its own address)"
       ),
       (
         "interface: [a, b, c, d, e]", "n1: 192.0.2.11", "4:14: cluster.interface names 5 interfaces (from 1 to 4)"

@@ -45,11 +45,11 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: hash",
-        "pools.app.balance cannot be \"hash\" (did you mean {hash: source}? there are round_robin, least_connections, random_two, {hash: source | header NAME | cookie NAME | uri})"
+        "pools.app.balance cannot be \"hash\" (did you mean {hash: source}? choose from round_robin, least_connections, random_two, {hash: source | header NAME | cookie NAME | uri})"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: leastconn",
-        "pools.app.balance cannot be \"leastconn\" (did you mean least_connections? there are round_robin, least_connections, random_two, {hash: source | header NAME | cookie NAME | uri})"
+        "pools.app.balance cannot be \"leastconn\" (did you mean least_connections? choose from round_robin, least_connections, random_two, {hash: source | header NAME | cookie NAME | uri})"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: fastest",
@@ -61,7 +61,7 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, affinity: {cookie: {name: \"a b\"}}",
-        "pools.app.affinity.cookie.name: \"a b\" cannot name a cookie (1 to 64 letters, digits and - _ . are fine)"
+        "pools.app.affinity.cookie.name: \"a b\" is not a valid cookie name (1 to 64 letters, digits and - _ . are fine)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: http",
@@ -69,11 +69,11 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: {expect: {status: 200}}",
-        "\"expect\" has a meaning only in an http check (add http: /healthz)"
+        "\"expect\" is valid only in an http check (add http: /healthz)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: {tcp: , method: GET}",
-        "\"method\" has a meaning only in an http check (remove it; tcp has {send, expect})"
+        "\"method\" is valid only in an http check (remove it; tcp has {send, expect})"
       ),
       ("servers: {a: 192.0.2.1:80}, check: {http: /, tcp: }", "pools.app.check is both http and tcp (keep one)"),
       (

@@ -125,10 +125,10 @@ import Testing
     #expect(
       configuration.machineWarnings(
         program: { _ in nil }, folder: { $0 == "/srv/docs" ? "it is gone" : nil }, group: { _ in nil })
-        == ["static of route web/0, /srv/docs: it is gone"])
+        == ["static directory of route web/0, /srv/docs: it is gone"])
     #expect(
       configuration.folderWarnings { _ in "it is gone" } == [
-        "when_all_down of pool app, /srv/sorry: it is gone", "static of route web/0, /srv/docs: it is gone",
+        "when_all_down of pool app, /srv/sorry: it is gone", "static directory of route web/0, /srv/docs: it is gone",
       ])
   }
 
@@ -137,7 +137,7 @@ import Testing
     arguments: [
       (
         "{script: bin/works}",
-        "pools.app.check.script: \"bin/works\" is not an absolute path (it starts with /, for instance "
+        "pools.app.check.script: \"bin/works\" is not an absolute path (it must start with /, for instance "
           + "/usr/local/bin/app-works)"
       ),
       (
@@ -146,7 +146,7 @@ import Testing
       ),
       (
         "{script: /x, expect: {status: 200}}",
-        "\"expect\" has a meaning only in an http check (remove it)"
+        "\"expect\" is valid only in an http check (remove it)"
       ),
       ("{script: /x, tcp: }", "pools.app.check is both tcp and script (keep one)"),
       (
@@ -309,7 +309,7 @@ import Testing
       ("balance: {hash: cookie}", "4:25: pools.app.balance.hash: cookie needs a name (for instance {cookie: NAME})"),
       (
         "balance: {hash: {source, uri}}",
-        "4:25: pools.app.balance.hash needs one thing to hash, not 2 (source, uri, {header: NAME} or {cookie: NAME})"
+        "4:25: pools.app.balance.hash needs exactly one hash key, not 2 (source, uri, {header: NAME} or {cookie: NAME})"
       ),
       ("balance: {hash: url}", "4:25: pools.app.balance.hash cannot be \"url\" (did you mean \"uri\"?)"),
       (

@@ -48,7 +48,7 @@ import Testing
       ("[proces]", "vips.web.requires[0] cannot be \"proces\" (did you mean \"process\"?)"),
       (
         "[{script: uplink}]",
-        "vips.web.requires[0].script: \"uplink\" is not an absolute path (it starts with /, for instance "
+        "vips.web.requires[0].script: \"uplink\" is not an absolute path (it must start with /, for instance "
           + "/usr/local/bin/uplink-works)"
       ),
       (
@@ -74,7 +74,7 @@ import Testing
         "vips.web.requires[0] does not say what is required (for instance balancer, or {script: "
           + "/usr/local/bin/uplink-works, every: 2s})"
       ),
-      ("[balancer, balancer]", "vips.web.requires[1]: balancer is there twice (keep one)"),
+      ("[balancer, balancer]", "vips.web.requires[1]: balancer is listed twice (keep one)"),
       ("[{balancer: no}]", "vips.web.requires[0].balancer: a requirement cannot be turned off (remove it)"),
       ("[{balancer: yes, strikt: yes}]", "unknown key \"strikt\" in vips.web.requires[0] (did you mean \"strict\"?)"),
       ("[{file: /a, strict: maybe}]", "vips.web.requires[0].strict must be yes or no, not \"maybe\""),
@@ -106,7 +106,7 @@ import Testing
       ])
     #expect(
       errors(text.replacing("/usr/local/bin/changed", with: "changed")).first?.hasSuffix(
-        "vips.web.on_change: \"changed\" is not an absolute path (it starts with /, for instance "
+        "vips.web.on_change: \"changed\" is not an absolute path (it must start with /, for instance "
           + "/usr/local/bin/vip-changed)") == true)
   }
 }

@@ -129,7 +129,7 @@ import Testing
       ),
       (
         "{match: {path: /a%20b}, pool: app}",
-        "24: listeners.web.routes[0].match.path: \"/a%20b\" is encoded (paths are compared decoded: write the character itself)"
+        "24: listeners.web.routes[0].match.path: \"/a%20b\" is percent-encoded (paths are compared decoded: write the character itself)"
       ),
       (
         "{match: {path: \"/a?b\"}, pool: app}",
@@ -137,7 +137,7 @@ import Testing
       ),
       (
         "{match: {path_prefix: a}, pool: app}",
-        "31: listeners.web.routes[0].match.path_prefix: \"a\" is not a path (it starts with /, for instance /api)"
+        "31: listeners.web.routes[0].match.path_prefix: \"a\" is not a path (it must start with /, for instance /api)"
       ),
       (
         "{match: {path_regex: \"/(a\"}, pool: app}",
@@ -151,7 +151,7 @@ import Testing
         "{match: {source: 192.0.2.1}, pool: app}",
         "26: listeners.web.routes[0].match.source must be a network with its prefix length, not \"192.0.2.1\" (for instance 192.0.2.1/32)"
       ),
-      ("{match: {sni: a}, pool: app}", "18: \"sni\" has a meaning only in a tcp listener (match by host here)"),
+      ("{match: {sni: a}, pool: app}", "18: \"sni\" is valid only in a tcp listener (match by host here)"),
       (
         "{match: {not: {}}, pool: app}",
         "23: listeners.web.routes[0].match.not is empty, so the route would match nothing (remove it)"
@@ -174,11 +174,11 @@ import Testing
       ),
       (
         "{redirect: {to: \"/{hots}\"}}",
-        "25: listeners.web.routes[0].redirect.to: \"/{hots}\" has an unknown placeholder (there are {host}, {uri}, {path}, {query}, {scheme}, {port})"
+        "25: listeners.web.routes[0].redirect.to: \"/{hots}\" has an unknown placeholder (choose from {host}, {uri}, {path}, {query}, {scheme}, {port})"
       ),
       (
         "{redirect: {to: \"/x\", status: 304}}",
-        "39: listeners.web.routes[0].redirect.status: 304 does not redirect (301, 302, 303, 307 or 308)"
+        "39: listeners.web.routes[0].redirect.status: 304 is not a redirect status (301, 302, 303, 307 or 308)"
       ),
       (
         "{respond: {status: 204, body: x}}",
@@ -190,11 +190,11 @@ import Testing
       ),
       (
         "{pool: app, headers: {request: {set: {X-A: \"b\\r\\nc\"}}}}",
-        "52: listeners.web.routes[0].headers.request.set.X-A: this cannot be the value of a header (printable ASCII in one line, at most 1024 bytes)"
+        "52: listeners.web.routes[0].headers.request.set.X-A: this is not a valid header value (printable ASCII in one line, at most 1024 bytes)"
       ),
       (
         "{pool: app, headers: {request: {set: {Host: a}}}}",
-        "47: listeners.web.routes[0].headers.request.set.Host: Host decides where a request goes (it is passed on as the client sent it; remove it)"
+        "47: listeners.web.routes[0].headers.request.set.Host: a route cannot change the Host header (it is passed on as the client sent it; remove it)"
       ),
       (
         "{pool: app, headers: {request: {remove: X-Forwarded-For}}}",
@@ -202,7 +202,7 @@ import Testing
       ),
       (
         "{pool: app, headers: {response: {add: {\"X A\": b}}}}",
-        "48: listeners.web.routes[0].headers.response.add.X A: \"X A\" cannot be the name of a header (for instance X-Frame-Options)"
+        "48: listeners.web.routes[0].headers.response.add.X A: \"X A\" is not a valid header name (for instance X-Frame-Options)"
       ),
       (
         "{respond: {}, rewrite: {prefix: {from: /a, to: /}}}",
@@ -210,7 +210,7 @@ import Testing
       ),
       (
         "{pool: app, rate_limit: {per: ip, requests: 1}}",
-        "39: listeners.web.routes[0].rate_limit.per cannot be \"ip\" (source, or header and its name: header X-Api-Key)"
+        "39: listeners.web.routes[0].rate_limit.per cannot be \"ip\" (write source or header NAME, for instance header X-Api-Key)"
       ),
       (
         "{pool: app, rate_limit: {}}",

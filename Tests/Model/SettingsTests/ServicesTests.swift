@@ -52,8 +52,9 @@ private func file(_ services: String, vip: String = "", members: String = member
 
   @Test(arguments: [
     ("strict: yes, synchronous: 0", "needs a synchronous replica"), ("settings: {port: 1}", "Afloat depends on it"),
-    ("settings: {a: \"x\\ny\"}", "line break"), ("settings: {\"a b\": 1}", "cannot name a setting"),
-    ("hba: [host all all 192.0.2.1 md5]", "prefix length"), ("hba: [host all all 192.0.2.0/24 scram]", "no method"),
+    ("settings: {a: \"x\\ny\"}", "line break"), ("settings: {\"a b\": 1}", "is not a valid setting name"),
+    ("hba: [host all all 192.0.2.1 md5]", "prefix length"),
+    ("hba: [host all all 192.0.2.0/24 scram]", "no valid authentication method"),
     ("hba: [all all md5]", "must begin with"), ("members: {n9: {promote: no}}", "not a member with a database"),
   ]) func aWrongDatabaseOptionIsNamed(_ option: String, _ words: String) {
     let found = errors(file("db: {kind: postgresql, vip: db, postgresql: {\(option)}}"))
@@ -122,7 +123,7 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "db: {kind: unit, units: [a b]}",
-        "10:28: services.db.units[0]: \"a b\" cannot name a systemd unit "
+        "10:28: services.db.units[0]: \"a b\" is not a valid systemd unit name "
           + "(a name as systemctl shows it, for instance nfs-server.service)"
       ),
       (
@@ -135,11 +136,11 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "{a: {kind: postgresql, ports: [5432]}, b: {kind: unit, units: [b], ports: [80, 5432]}}",
-        "10:77: services.b.ports: port 5432 belongs to service \"a\" too (each belongs to one service, once)"
+        "10:77: services.b.ports: port 5432 belongs to service \"a\" too (list it once, in one service only)"
       ),
       (
         "{a: {kind: postgresql, vip: db}, b: {kind: postgresql, ports: [5433]}}",
-        "10:46: services.b.kind: the PostgreSQL cluster 15/main belongs to service \"a\" too (each belongs to one service, once)"
+        "10:46: services.b.kind: the PostgreSQL cluster 15/main belongs to service \"a\" too (list it once, in one service only)"
       ),
       (
         "db: {kind: postgresql, vip: db, postgresql: {cluster: main}}",

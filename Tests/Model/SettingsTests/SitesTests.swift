@@ -43,8 +43,8 @@ private func file(
           name: "'@': {last_resort: a.example.net}"),
         "cannot be a CNAME"
       ),
-      (file(name: "www: {last_resort: www.example.com}"), "leads back"),
-      (file(name: "www: {bare: example.com, last_resort: example.com}"), "cannot be the last resort"),
+      (file(name: "www: {last_resort: www.example.com}"), "points back"),
+      (file(name: "www: {bare: example.com, last_resort: example.com}"), "cannot also be last_resort"),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
       (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same forward"),

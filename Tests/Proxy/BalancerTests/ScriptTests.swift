@@ -177,7 +177,7 @@ import Testing
     #expect(registry.warnings(now: due + .seconds(9)).isEmpty)
     #expect(
       registry.warnings(now: due + .seconds(11))
-        == ["script checks are delayed: 32 run at once, and 13 wait for their turn"])
+        == ["script checks are delayed: 32 are running (the limit), and 13 are queued"])
     // Time-outs make room for those who wait, whose own time begins only then.
     let late = due + .seconds(61)
     #expect(registry.advance(now: late, poller: poller).count == ScriptRuns.largestCount)
@@ -212,7 +212,7 @@ import Testing
     #expect(registry.trialsWait && registry.waitingTrials.count == 1)
     #expect(
       registry.warnings(now: due + .seconds(12))
-        == ["script checks are delayed: 32 run at once, and 33 wait for their turn"])
+        == ["script checks are delayed: 32 are running (the limit), and 33 are queued"])
     let kept = registry.warnings(now: due + .seconds(61)).last
     #expect(kept?.hasPrefix("app/s0 is still used at its old address 192.0.2.1: ") == true)
     // All whose time is over are followed by others, but for one.

@@ -176,7 +176,7 @@ def test_a_one_way_link_is_named(site, page):
 
 def test_a_holder_that_reaches_no_server_is_named_on_every_node(site, page):
     holder = wait_until(lambda: site["n1"].query("vips")[0]["holder"], 10, "a holder")
-    words = f"{holder} holds a VIP and reaches no server"
+    words = f"{holder} holds a VIP but reaches no server"
     site.lan.cut([site.lan[holder]], site.lan.backends)
     try:
         for name in {"n1", "n2", "n3"} - {holder}:

@@ -40,9 +40,9 @@ def test_a_drain_of_the_last_working_server_is_refused_and_undrain_names_what_is
         assert part in refused.stderr, refused.stderr
     assert n1.server_states()["n1"] == "up"
     forced = n1.afloat("drain", "n1", "--force", "--yes", "--detach")
-    assert forced.returncode == 0 and "warning: pool app has no other server that works" in forced.stdout
+    assert forced.returncode == 0 and "warning: pool app has no other working server" in forced.stdout
     second = n1.afloat("drain", "n2")
-    assert second.returncode == 3 and "then only n3 could hold the VIPs" in second.stderr, second.stderr
+    assert second.returncode == 3 and "then only n3 would be left to hold the VIPs" in second.stderr, second.stderr
 
 
 def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):

@@ -49,7 +49,7 @@ def test_gains_and_losses_are_told_with_their_causes_and_the_output_is_logged(st
     # A killed elector cannot say what it lost: the agent does. And a stop waits for the hook.
     os.kill(second.elector, signal.SIGKILL)
     wait_until(lambda: len(changes(second)) >= 2, 10, "the loss")
-    assert changes(second)[1].startswith(f"web lost {second.name} {base}the elector ended: signal 9")
+    assert changes(second)[1].startswith(f"web lost {second.name} {base}the elector exited: signal 9")
     wait_until(lambda: len(changes(first)) == 3, 10, "the gain back")
     assert first.stop() == 0
     assert changes(first)[3].startswith(f"web lost {first.name}"), changes(first)

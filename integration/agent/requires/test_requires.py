@@ -194,9 +194,9 @@ def test_an_interface_and_a_process(stage):
     runs[0].kill()
     runs[0].wait(10)
     assert wait_until(lambda: vip(second).get("ineligible"), 10, "a cause") == \
-        f"process {name}: no process of that name runs"
+        f"process {name}: no such process is running"
     assert wait_until(lambda: vip(first).get("ineligible"), 10, "a cause there too") == \
-        f"process {name}: no process of that name runs"
+        f"process {name}: no such process is running"
     cluster.wait_for_holder()
     time.sleep(0.5)
     assert len(cluster.holders()) == 1

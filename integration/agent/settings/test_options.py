@@ -116,7 +116,7 @@ def test_a_failed_dialogue_takes_the_server_down(lone, on_down):
     wire.until(b"\n")
     replies[0] = "421 no\r\n"
     wait_until(lambda: site.agent.server_states() == {"b1": "down"}, 10, "failed checks")
-    assert "expect number 2" in site.agent.afloat("pools", "--json").stdout
+    assert "at expect step 2" in site.agent.afloat("pools", "--json").stdout
     if on_down == "reset":
         with pytest.raises(ConnectionResetError):
             wire.more()

@@ -154,7 +154,7 @@ def test_a_file_with_errors_is_refused_with_all_of_them(pool):
     pool.agent.write(pool.text().replace("http: /", "htp: /").replace("pool: app", "pool: ap"))
     done = pool.agent.afloat("reload")
     assert done.returncode == 2
-    assert done.stderr.count("afloat.yaml:") >= 2 and "stays as it was" in done.stderr
+    assert done.stderr.count("afloat.yaml:") >= 2 and "the running configuration is kept" in done.stderr
     warnings = pool.agent.query("status")["warnings"]
     assert any("refused" in warning and "the previous one stays in effect" in warning for warning in warnings), warnings
     assert set(pool.states().values()) == {"up"}

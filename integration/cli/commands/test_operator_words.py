@@ -121,7 +121,7 @@ def test_a_previous_holder_says_that_it_keeps_the_address(stage):
         connection.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n")
         time.sleep(0.2)
         assert holder.afloat("move", "web", other.name).returncode == 0
-        words = "this node has handed web over and keeps its address, fenced, until its clients here are gone"
+        words = "this node has handed over VIP web, but keeps the address (fenced) until its connections close"
         if holder.query("vips")[0]["fence"] == "kernel-gate":
             assert words in holder.afloat("vips").stdout
         assert words not in other.afloat("vips").stdout

@@ -84,7 +84,7 @@ def test_a_cluster_that_is_well_has_no_finding_about_its_network(stage):
     for area in ("configuration", "interfaces", "firewall", "permissions"):
         assert not report.of(area, "warning", "failure"), report.of(area)
     assert any("the agent of n1 says" in line for line in report.of("agent"))
-    assert "behind the kernel gate" in " ".join(report.of("kernel"))
+    assert "protected by the kernel gate" in " ".join(report.of("kernel"))
     assert len(report.told["stalls"]) == len(os.sched_getaffinity(0))
     assert all(one["wake_ups"] > 0 and one["worst_ms"] >= one["p99_ms"] >= 0 for one in report.told["stalls"])
     # The verdict and the exit status are those of the worst finding.
@@ -120,17 +120,17 @@ def test_a_firewall_that_drops_the_group_is_named_with_its_rule(pair):
     report = examine(agent)
     line = only(report.of("firewall"))
     assert line.startswith('failure: "ip daddr 239.255.70.76')
-    assert "in chain guard of table inet filter drops heartbeats of n2 to 239.255.70.76:7076" in line
+    assert "in chain guard of table inet filter drops heartbeats from n2 to 239.255.70.76:7076" in line
     assert report.status == 2
 
 
 @pytest.mark.parametrize("chain, rules, words", [
     ("type filter hook input priority 0; policy drop;", ["ct state established,related accept", "tcp dport 22 accept"],
-     "failure: the policy of chain guard of table inet filter drops heartbeats of n2"),
+     "failure: the policy of chain guard of table inet filter drops heartbeats from n2"),
     ("type filter hook output priority 0; policy accept;", ["udp dport 7076 drop"], "drops heartbeats to 239.255.70.76:7076"),
     ("type filter hook output priority 0; policy accept;", ["ip protocol igmp drop"], "warning: \"ip protocol igmp drop\""),
     ("type filter hook input priority 0; policy accept;", ["meta pkttype multicast drop"], "failure: \"meta pkttype multicast drop\""),
-    ("type filter hook input priority 0; policy accept;", ["tcp dport 7000-8000 reject"], "the agents' channel from n2"),
+    ("type filter hook input priority 0; policy accept;", ["tcp dport 7000-8000 reject"], "agent connections from n2"),
 ])
 def test_rules_of_other_kinds(pair, chain, rules, words):
     agent = pair.agents[0]
@@ -230,7 +230,7 @@ def test_a_port_that_another_program_has(stage):
     lan = stage.lan(nodes=1)
     text = 'listeners:\n  web: {bind: ["192.0.2.11:8088"], pool: app}\npools:\n  app: {servers: {s: "192.0.2.51:80"}}\n'
     agent = Agent(lan.nodes[0], text)
-    assert "192.0.2.11:8088 can be listened on" in only(examine(agent).of("listeners"))
+    assert "can listen on 192.0.2.11:8088" in only(examine(agent).of("listeners"))
     other = agent.host.socket()
     other.bind(("192.0.2.11", 8088))
     other.listen(1)
@@ -300,7 +300,8 @@ def test_two_doctors_find_a_way_that_only_goes_in_one_direction(pair):
     nft(two.host, ["udp dport 7076 drop"])
     doctors = [begin(agent, 5) for agent in (one, two)]
     mine, theirs = [finish(doctor) for doctor in doctors]
-    assert only(mine.about("members", "n2")).startswith("failure: n2: afloat doctor there does not receive this node's multicasts")
+    assert only(mine.about("members", "n2")).startswith(
+        "failure: n2: afloat doctor on that node does not receive this node's multicasts")
     assert only(theirs.about("members", "n1")).split(":")[0] in ("note", "failure")
     assert theirs.member("n1")["multicast_probes"] == 0
 
@@ -382,7 +383,7 @@ def test_members_that_speak_over_ipv6(stage):
 
     assert wait_until(said, 20, "a verdict on n2").startswith("ok: n2: heartbeats pass in both directions by multicast")
     nft(cluster.agents[0].host, ["ip6 daddr ff02::7076 drop"])
-    assert "drops heartbeats of n2 to [ff02::7076]:7076" in "".join(examine(cluster.agents[0]).of("firewall", "failure"))
+    assert "drops heartbeats from n2 to [ff02::7076]:7076" in "".join(examine(cluster.agents[0]).of("firewall", "failure"))
 
 
 def test_a_peer_that_hears_nothing_of_this_node(pair):

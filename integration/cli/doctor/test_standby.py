@@ -111,7 +111,7 @@ def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("ip", "route", "add", "unreachable", cluster.lan.backends[0].address)
-    words = f"{standby.name} cannot serve clients: it reaches no server of pool app"
+    words = f"{standby.name} cannot serve clients: it cannot reach any server of pool app"
     wait_until(lambda: words in reasons(holder), 40, words, every=0.3)
     assert words in holder.afloat("drain").stderr and holder.holder() == holder.name
     holder.stop()

@@ -123,7 +123,7 @@ def test_when_the_agent_dies_the_elector_hands_over_and_ends_cleanly(stage, elec
     assert VIP not in lan[holder].addresses()
     successor = wait_for_holder(others(electors, holder), timeout=3)
     gained = electors[successor].wait_for(lambda elector: elector.events("vipGained"))
-    assert gained[-1]["cause"] in (f"{holder} shuts down", f"{holder} left"), "handed over, not timed out"
+    assert gained[-1]["cause"] in (f"{holder} is shutting down", f"{holder} left"), "handed over, not timed out"
 
 
 def test_shutdown_waits_for_the_balancer_then_hands_over(stage, electors):
@@ -156,7 +156,7 @@ def test_a_planned_move_goes_where_it_should_and_a_foolish_one_is_refused(stage,
     holder = wait_for_holder(electors)
     pump_all(electors, 0.3)
     for vip, target, why in [
-        ("nothing", "n1", "no such VIP"), ("web", "n9", "no such member"), ("web", holder, "that node holds it already")]:
+        ("nothing", "n1", "no such VIP"), ("web", "n9", "no such member"), ("web", holder, "that node already holds the VIP")]:
         electors[holder].tell("move", vip=vip, to=target)
         refused = electors[holder].wait_for(lambda elector: elector.said("moveRefused"))
         assert refused[-1] == {"vip": vip, "why": why}
@@ -232,7 +232,7 @@ def test_an_address_that_expired_while_the_elector_could_not_run_is_put_back_and
     wait_until(lambda: VIP in lan["n1"].addresses(), timeout=5, what="the address")
     said = elector.wait_for(lambda elector: elector.events("warning"))
     assert re.fullmatch(
-        f"{VIP}/24 expired: this host kept Afloat from running for [0-9]+ s: added again", said[-1]["cause"])
+        f"{VIP}/24 expired: Afloat was stalled on this host for [0-9]+ s: added again", said[-1]["cause"])
     # At once after that, and before it is prolonged for the first time: this one did not expire.
     elector.reports.clear()
     lan["n1"].run("ip", "addr", "del", f"{VIP}/24", "dev", "eth0")
@@ -255,7 +255,7 @@ def test_a_fight_over_an_address_is_damped_and_told_in_few_words(stage, electors
     causes = [event["cause"] for event in electors["n1"].events("warning")]
     removed = [cause for cause in causes if "was removed by another program" in cause]
     assert removed[:5] == [f"{VIP}/24 was removed by another program: added again"] * 5
-    assert removed[5] == f"{VIP}/24 was removed by another program 6 times within 10 s: added again once a second"
+    assert removed[5] == f"{VIP}/24 was removed by another program 6 times within 10 s: now restoring it once a second"
     assert len(removed) <= 14, "at most six in a window"
     assert electors["n1"].holds("web")
 
@@ -294,7 +294,7 @@ def test_a_stranger_with_our_address_is_told_of_and_answered_within_bounds(stage
     capture.wait(5)
     said = [event for event in electors["n1"].events("warning") if "claimed" in event["cause"]]
     assert [(event["subject"], event["cause"]) for event in said] == [
-        ("web", f"{VIP} is claimed by 02:00:5e:00:53:99 too: announced again")]
+        ("web", f"{VIP} is claimed by 02:00:5e:00:53:99 too: VIP announced again")]
     with open(os.path.join(lan.nodes[1].directory, "arp.log"), encoding="utf-8") as log:
         ours = [line for line in log if lan.nodes[0].mac() in line.split(">")[0] and f"tell {VIP}" in line]
     assert len(ours) == 2, "one announcement (its request) for a hundred claims, and one after their end\n" + "".join(ours)
@@ -355,7 +355,7 @@ def test_a_stranger_with_our_ipv6_address_is_told_of_and_answered_within_bounds(
     capture.terminate()
     capture.wait(5)
     assert [(event["subject"], event["cause"]) for event in claims()] == [
-        ("web", f"{VIP6} is claimed by 02:00:5e:00:53:99 too: announced again")]
+        ("web", f"{VIP6} is claimed by 02:00:5e:00:53:99 too: VIP announced again")]
     with open(path, encoding="utf-8") as log:
         ours = [line for line in log if lan.nodes[0].mac() in line.split(">")[0] and "> ff02::1:" in line
                 and f"tgt is {VIP6}" in line]
@@ -410,7 +410,7 @@ def test_a_reload_changes_vips_in_place(stage, electors):
     wait_until(lambda: set(lan["n1"].addresses()) == {lan["n1"].address, "192.0.2.102"}, what="the old ones to go")
     keys = configuration(lan, "n1", vips={"db": ["192.0.2.102/24"]}, keys=[[1, 2, 3]])
     for only_check in (True, False):
-        assert elector.reload(keys, only_check=only_check) == "one or two keys of 32 bytes are needed"
+        assert elector.reload(keys, only_check=only_check) == "cluster.key must be one or two keys of 32 bytes"
     assert elector.holds("db")
     assert elector.page_words()["bootLow"] == page["bootLow"]
 
@@ -434,7 +434,7 @@ def test_a_vip_whose_interface_is_missing_takes_no_other_down(stage, electors):
 @pytest.mark.parametrize("change, why", [
     ({"interfaces": ["eth9"]}, "interface eth9 does not exist; this machine has lo, eth0"),
     ({"node": "n7"}, "this node, n7, is not among the members"),
-    ({"keys": [[1, 2, 3]]}, "one or two keys of 32 bytes are needed"),
+    ({"keys": [[1, 2, 3]]}, "cluster.key must be one or two keys of 32 bytes"),
 ])
 def test_an_impossible_configuration_is_a_clear_failure(stage, electors, change, why):
     lan = stage.lan(nodes=1)

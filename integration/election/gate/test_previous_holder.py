@@ -97,7 +97,7 @@ def test_a_drain_waits_for_a_connection_whose_source_is_translated_to_the_vip(st
     line = Line(first.host, cluster.lan.backends[0].address, PORT)
     assert line.asks("before")
     done = first.afloat("drain", "--deadline", "4s")
-    assert done.returncode == 4 and f"{VIP}, as the source of NAT" in done.stdout, done
+    assert done.returncode == 4 and f"{VIP} (source NAT)" in done.stdout, done
     assert line.asks("after")
     line.close()
     wait_until(lambda: is_drained(first), 15, "the end of the drain", every=0.2)

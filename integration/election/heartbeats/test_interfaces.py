@@ -122,9 +122,11 @@ def test_a_path_that_is_dead_is_told_of_while_the_other_works(stage, fault):
     wait_until(lambda: events(two, "path_lost"), 5, "the event")
     status = one.afloat("status")
     assert status.returncode == 1
-    assert re.match(r"DEGRADED: n2 is unreachable on eth1 \(\d+ m?s\): heartbeats have one interface left\n", status.stdout), status.stdout
+    assert re.match(r"DEGRADED: n2 is unreachable on eth1 \(\d+ m?s\): heartbeats continue on one interface\n",
+        status.stdout), status.stdout
     assert re.match(
-        r"DEGRADED: all members are unreachable on eth1 \(\d+ m?s\): heartbeats have one interface left\n", two.afloat("status").stdout)
+        r"DEGRADED: all members are unreachable on eth1 \(\d+ m?s\): heartbeats continue on one interface\n",
+        two.afloat("status").stdout)
     assert re.search(r"(?m)^n2 +yes +none for \d+ s$", one.afloat("members").stdout), one.afloat("members").stdout
     wait_until(lambda: all(member["state"] == "alive" for member in one.query("members")), 2, "living members")
     assert cluster.holders() == [holder] and events(one, "member_dead") == []

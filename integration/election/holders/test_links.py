@@ -55,7 +55,7 @@ def test_a_holder_that_is_heard_by_others_only_is_named_with_who_says_so(stage):
         return vip.get("holder") == third.name and vip.get("holder_told_by") == first.name and vip
 
     vip = wait_until(hearsay, 10, "the first's word of the holder")
-    words = f"{third.name} holds it, according to {first.name} (the holder is unreachable from this node)"
+    words = f"{third.name} holds the VIP, according to {first.name} (the holder is unreachable from this node)"
     assert vip["cause"] == words and vip["since"] is None
     assert words in second.afloat("vips").stdout
     status = second.afloat("status")
@@ -84,7 +84,7 @@ def test_a_node_that_nobody_hears_takes_nothing_when_it_starts(stage):
     # A firewall on the others, or a switch that works in one direction only.
     lan.cut([third.host], [holder.host, other.host])
     third.start()
-    words = "another member holds it, and no member receives this node's heartbeats"
+    words = "another member holds the VIP, and no member receives this node's heartbeats"
     wait_until(lambda: web(third).get("ineligible") == words, 15, words)
     end = time.monotonic() + 7
     while time.monotonic() < end:

@@ -45,7 +45,7 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
     with served(lan, {WEB: [n1.host]}), Traffic(lan.client, WEB, clients=4, rate=100) as traffic:
         n1.start()
         wait_until(lambda: n1.query("status"))
-        assert "n2 does not report" in adopt(n1, "--force", status=2)
+        assert "n2 is not reporting" in adopt(n1, "--force", status=2)
         n2.start()
         os.kill(wait_until(lambda: n1.elector), signal.SIGKILL)
         wait_until_ready(n2)
@@ -72,7 +72,7 @@ def test_the_whole_way_from_keepalived_and_haproxy(stage):
     n2.write(cluster.configuration(cluster={}))
     assert n1.afloat("reload", "--all").returncode == 0
     cluster.wait_for_service()
-    assert "does not watch" in adopt(n1, "--undo", status=2)
+    assert "is not configured to adopt" in adopt(n1, "--undo", status=2)
     assert stranger.poll() is None
 
 
@@ -122,7 +122,7 @@ def test_a_run_outlives_its_agent_and_a_failed_undoing_turns_back(stage):
         n2.host.start(f"{n2.programs}/afloat", "adopt", "keepalived", "--force", "--socket", n2.socket, log="adopt.log")
         wait_until(lambda: look(n1)["phase"] == "stopping_backups")
         n2.kill()
-        wait_until(lambda: "n2: its agent does not report" in n1.afloat("status").stdout)
+        wait_until(lambda: "n2: its agent is not reporting" in n1.afloat("status").stdout)
         assert daemons[0].poll() is None
         daemons[1].send_signal(signal.SIGCONT)
         n2.start()
@@ -149,5 +149,5 @@ def test_apply_ends_the_adoption_on_all_members(stage):
     done = n2.afloat("apply", "--watch", "4s")
     assert done.returncode == 0, done.stdout + done.stderr
     assert Path(n1.directory, "afloat.yaml").read_text() == text
-    assert "does not watch" in adopt(n1, "--undo", status=2)
+    assert "is not configured to adopt" in adopt(n1, "--undo", status=2)
     cluster.wait_for_service()

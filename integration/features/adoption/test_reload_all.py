@@ -56,4 +56,4 @@ def test_a_file_is_applied_everywhere_or_nowhere(stage):
     write(last)
     assert "n3: its agent does not respond" in reload(status=2, vips=2)
     write(last.replace(f"    n3: {n3.host.address}\n", ""))
-    assert "n3: not asked" in reload(status=0, vips=1)
+    assert "n3: skipped" in reload(status=0, vips=1)

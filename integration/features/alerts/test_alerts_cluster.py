@@ -41,7 +41,7 @@ def test_each_event_is_told_once_and_explained(stage, tmp_path):
         told(("member_gone", sender.name, "firing"), *moves)
         assert f"if it fails, {other.holder()} takes VIP web" in predictions
         assert other.query("services")[0]["leader"] in next(line for line in predictions if "service jobs goes to" in line)
-        assert f"{sender.name} may not take it: it is unreachable" in other.query("explain", "vip", "web")["why"]
+        assert f"{sender.name} is not eligible: it is unreachable" in other.query("explain", "vip", "web")["why"]
         unknown = other.afloat("explain", "vip", "wbe")
         assert unknown.returncode == 1 and "knows web" in unknown.stderr
 

@@ -52,7 +52,7 @@ def test_a_test_alert_goes_every_way_and_each_failure_has_its_cause(stage, tmp_p
             "run: " + pki.replace(tmp_path / "dos", b"#!/bin/sh\r\n", 0o755): "CRLF",
             f"mail: c@example.org, sendmail: {tmp_path}/absent": "install a mail server",
             "run: " + program(tmp_path / "fail", "echo no credit; exit 3"): "exit status 3: no credit",
-            "timeout: 1s, run: " + program(tmp_path / "hang", "sleep 100"): "no result within 1 s",
+            "timeout: 1s, run: " + program(tmp_path / "hang", "sleep 100"): "delivery timed out after 1 s",
         }
         agent = start(lan, cases)
         done = agent.afloat("alerts", "test", "--json")

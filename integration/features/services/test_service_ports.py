@@ -39,7 +39,7 @@ def test_a_port_that_the_leaders_firewall_closes_is_critical_on_every_node(stage
     assert not any(closed(one) for one in cluster.agents)
 
     first.host.run("nft", "add rule inet wall in tcp dport 5672 drop")
-    expected = [("critical", f"service job: no member reaches TCP port 5672 of the leader {first.name}")]
+    expected = [("critical", f"service job: no member can reach TCP port 5672 of the leader {first.name}")]
     wait_until(lambda: all(closed(one) == expected for one in cluster.agents), 25, "the condition on every node", every=0.2)
     first.host.run("nft", "delete table inet wall")
     wait_until(lambda: not any(closed(one) for one in cluster.agents), 15, "the end of the condition", every=0.2)

@@ -61,7 +61,7 @@ def test_no_request_fails_and_the_run_stops_at_a_server_that_stays_away(zone, n1
         assert "s2 stays drained" in said
         assert drained(n1) == ["s2"]
         assert "stopped at s2" in n1.afloat("status").stdout.splitlines()[0]
-        assert "has a run already" in rolling(n1, 3, "--node", "s1", "--", "true")
+        assert "already has a rolling run" in rolling(n1, 3, "--node", "s1", "--", "true")
         broken.stop()
         broken.start()
         assert "4 of 4 done" in rolling(n1, 0, "--resume")

@@ -82,7 +82,7 @@ def test_of_simultaneous_drains_on_two_members_one_gets_the_last_place(zone, ser
 
 def test_the_last_server_of_a_static_pool_is_not_drained(zone, servers):
     succeeded(zone["n1"].afloat("drain", "s1", "--detach"))
-    assert "pool static has no other server" in refused(zone["n1"].afloat("drain", "s2"))
+    assert "pool static has no other working server" in refused(zone["n1"].afloat("drain", "s2"))
 
 
 def test_a_server_gives_no_orders_about_others(zone, servers):

@@ -202,9 +202,9 @@ def test_a_queue_that_is_full_and_one_that_takes_too_long_say_so():
             second.send("GET / HTTP/1.1\r\nHost: t\r\n\r\n")
             time.sleep(0.1)
             status, fields, body = third.get()
-            assert status == 503 and b"1 requests wait already" in body and fields["retry-after"] == "1"
+            assert status == 503 and b"1 requests are already queued" in body and fields["retry-after"] == "1"
             status, _, body = second.reader.response()
-            assert status == 503 and b"none came free within 400 ms" in body
+            assert status == 503 and b"none became free within 400 ms" in body
             # The connection is as good as before.
             assert first.reader.response()[0] == 200
             assert second.get()[0] == 200
@@ -302,7 +302,7 @@ def test_who_may_not_wait_for_its_own_server_is_told_that_it_is_full():
             first.send(f"GET /hold HTTP/1.1\r\nHost: t\r\nCookie: AFLOAT={cookie}\r\n\r\n")
             time.sleep(0.2)
             status, _, body = second.get("/", f"Cookie: AFLOAT={cookie}\r\n")
-            assert status == 503 and b"the server of this client in pool app has reached max_connections" in body
+            assert status == 503 and b"this client's sticky server in pool app has reached max_connections" in body
             assert second.get("/")[0] == 200, "another has room"
             held.set()
             assert first.reader.response()[0] == 200

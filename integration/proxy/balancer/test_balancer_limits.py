@@ -196,7 +196,7 @@ def test_connections_beyond_the_limit_are_told_so():
             assert client.get()[0] == 200
         with Client(balancer.port) as extra:
             status, _, body = extra.get()
-            assert status == 503 and b"limit of connections" in body and extra.ended()
+            assert status == 503 and b"connection limit" in body and extra.ended()
         with Client(balancer.port) as extra:
             status, fields, _ = extra.get(method="HEAD")
             assert status == 503 and fields["date"].endswith(" GMT") and extra.reader.buffer == b"" and extra.ended()

@@ -152,7 +152,7 @@ def test_children_that_hold_the_output_open_hold_up_nothing(place):
 def test_a_signal_and_a_program_that_is_not_there(place):
     path = script(place, "kill -SEGV $$")
     with running(script_check(path)) as balancer:
-        said(balancer, f"script {path} was ended by signal 11 (segmentation fault)")
+        said(balancer, f"script {path} was killed by signal 11 (segmentation fault)")
         path.chmod(0o644)
         said(balancer, f"script {path} cannot be started: permission denied")
         path.unlink()
@@ -244,7 +244,7 @@ def test_a_check_that_the_node_cannot_make_is_put_off(place, by):
     with running(check) as balancer:
         balancer.wait_state("app", "s", "up")
         allow_descriptors(balancer, 3)
-        what = f"script {path} cannot be started" if by == "script" else "no connection can be opened"
+        what = f"script {path} cannot be started" if by == "script" else "cannot open a connection"
         words = f"health checks are postponed because this node lacks resources: {what}: too many open files"
         balancer.wait(lambda: words in balancer.status["warnings"], words)
         time.sleep(1)  # tries enough to fail by

@@ -379,7 +379,7 @@ def test_a_node_without_descriptors_says_so_and_blames_no_server():
                 break
         refused = [(fields, body) for status, fields, body in answers if status == 503]
         assert refused
-        assert all(b"this node can open no more connections" in body for _, body in refused), refused[0]
+        assert all(b"this node cannot open more connections" in body for _, body in refused), refused[0]
         assert all(fields["retry-after"] == "1" for fields, _ in refused)
         balancer.fresh_status()
         for name in ("a", "b"):

@@ -25,10 +25,10 @@ DESYNCS = desync_cases(DESYNC) if DESYNC else []
 
 # What llhttp takes and Afloat refuses, by what Afloat says.
 STRICTER = {
-    "CONNECT is not served here": "a reverse proxy opens no tunnels",
-    "the version is malformed": "ICE and RTSP are not HTTP",
+    "CONNECT is not supported": "a reverse proxy opens no tunnels",
+    "the HTTP version is malformed": "ICE and RTSP are not HTTP",
     "the first line is not METHOD TARGET VERSION": "HTTP/0.9 is not spoken",
-    "the target is not a path, an http or https address, or *": "fragments, user information, and * for others than OPTIONS",
+    "the request target is not a path, an http or https URL, or *": "fragments, user information, and * for others than OPTIONS",
     "a transfer coding other than chunked is used": "no server could be told what is in the body",
 }
 # What llhttp refuses and Afloat serves, by llhttp's reason.

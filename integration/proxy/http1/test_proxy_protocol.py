@@ -189,7 +189,7 @@ def test_connections_are_counted_for_the_client_in_the_header(site):
             assert [wire.response()[0].status for wire in wires] == [200, 200, 200]
         with connected(site, v1("198.51.100.30") + get()) as wire:
             head, body = wire.response()
-            assert head.status == 503 and b"your address has reached its limit" in body
+            assert head.status == 503 and b"your address has reached its connection limit" in body
             assert wire.rest() == b""
         # HEAD has no body, here too.
         with connected(site, v1("198.51.100.30") + b"HEAD / HTTP/1.1\r\nHost: h\r\n\r\n") as wire:

@@ -60,7 +60,7 @@ def test_a_refusal_says_when_to_come_again_and_keeps_the_connection(site):
     wire = site.dial()
     assert [ask(site, "/few", wire=wire)[0].status for _ in range(5)] == [200] * 5
     head, body = ask(site, "/few", wire=wire)
-    assert head.status == 429 and b"more requests than this route allows" in body
+    assert head.status == 429 and b"the rate limit of this route was exceeded" in body
     # One request each 720 seconds.
     assert 700 <= int(head.get("retry-after")) <= 720
     head, _ = ask(site, "/few", wire=wire, fields="Content-Length: 3\r\n", body=b"abc")

@@ -107,7 +107,7 @@ pools:
     assert here.agent.afloat("server", "app/s2", "weight", "0").returncode == 0
     wait_until(lambda: here.get() == 503, 5, "no server to give")
     code, status = wait_until(lambda: here.status() if here.status()[0] else None, 5, "a verdict")
-    assert (code, status["reasons"]) == (2, ["pool app takes no new clients: its servers that are up have weight 0"])
+    assert (code, status["reasons"]) == (2, ["pool app takes no new clients: all its healthy servers have weight 0"])
     assert up() == ["0", "0"]
 
 

@@ -602,7 +602,7 @@ def test_lines_that_nobody_takes_are_counted_and_requests_go_on(tmp_path):
             for _ in range(count):
                 assert client.get(path)[0] == 200
         assert balancer.figures()["access_log"]["dropped"] > 0
-        balancer.wait(lambda: any("lines of the access log are lost" in item for item in balancer.status["warnings"]),
+        balancer.wait(lambda: any("lines of the access log were dropped" in item for item in balancer.status["warnings"]),
                       "warning")
 
         # Somebody reads again: what is there comes out, whole lines all of it.

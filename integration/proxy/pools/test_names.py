@@ -292,7 +292,7 @@ def test_all_addresses_of_a_name(stage):
     assert lone.agent.afloat("server", f"all/{stage.one}", "drain").returncode == 0
     wait_until(lambda: members(lone)[stage.one] == "drain", 5, "the drain")
     refused = lone.agent.afloat("server", "all/s1", "drain")
-    assert refused.returncode != 0 and "named after the addresses of all.example" in refused.stdout + refused.stderr
+    assert refused.returncode != 0 and "names its servers after the IPs of all.example" in refused.stdout + refused.stderr
     assert lone.agent.afloat("server", f"all/{stage.one}", "ready").returncode == 0
     wait_until(lambda: members(lone)[stage.one] == "up", 5, "the server again")
 
@@ -310,8 +310,8 @@ def test_all_addresses_of_a_name(stage):
     head, body = ask(lone, 83, cookie=cookies[b"b2"])
     assert body == b"b2" and not head.get("set-cookie"), "its cookie is the same again"
     events = lone.agent.afloat("events").stdout
-    assert f"all/{stage.two}" in events and "it is an address of all.example" in events
-    assert "it is no longer an address of all.example" in events
+    assert f"all/{stage.two}" in events and "all.example resolves to this address" in events
+    assert "all.example no longer resolves to this address" in events
     # Many at once are one event.
     many = [f"192.0.2.{number}" for number in range(200, 220)]
     stage.resolver.names["all.example"] = [stage.one, stage.two, *many]

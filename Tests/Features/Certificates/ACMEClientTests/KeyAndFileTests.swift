@@ -43,7 +43,7 @@ import Testing
 
   @Test("a key that comes with the chain does not replace the agent's") func plantedKey() throws {
     let own = try SigningRequest(name: name).key
-    #expect(throws: OrderFailure("the certificate is for another key")) {
+    #expect(throws: OrderFailure("the certificate does not match the private key")) {
       try IssuedFile(name: name, directory: "", chain: chain + key, key: own)
     }
   }

@@ -84,7 +84,7 @@ import Testing
       views[n2]?.phase = .promoting
     }
     #expect(sources.services[0].state == "promoting")
-    #expect(reasons(sources) == ["service db has no leader for 12 s: n2 takes over"])
+    #expect(reasons(sources) == ["service db has no leader for 12 s: n2 is taking over"])
   }
 
   @Test func `the newer of two terms counts until the old leader has said that it ended`() throws {
@@ -99,7 +99,7 @@ import Testing
   @Test func `a replica that does not stream or cannot sign in degrades, with the cause`() throws {
     #expect(
       reasons(try sources { $0[n2]?.isStreaming = false }) == [
-        "service db: n2 is not ready (it does not stream from n1)"
+        "service db: n2 is not ready (it is not streaming from n1)"
       ])
     var database = DatabaseDetails()
     database.signInErrors = ["n1": "password authentication failed"]
@@ -142,7 +142,10 @@ import Testing
   @Test func `a witness that a replica does not reach degrades on the leader too`() throws {
     let n3 = try #require(NodeName("n3"))
     let sources = try sources { ($0[n3], $0[n2]!.unheard) = (ServiceView(name: "db", role: .witness), [n3]) }
-    #expect(reasons(sources) == ["service db: n2 gets no reports from the agent on n3, and would miss its vote"])
+    #expect(
+      reasons(sources) == [
+        "service db: n2 gets no reports from the agent on n3, and would not get its vote in a failover"
+      ])
   }
 
   @Test func `fewer copies, an unfit copy and a pause degrade`() throws {

@@ -77,7 +77,9 @@ private let term = Term("17.n2")!
     try set("a.service", "active")
     let stray = try #require(look().report)
     #expect(stray.role == .leader && stray.history == .withoutData() && stray.isFit)
-    #expect(stray.reason == "enabled.service starts at boot by itself: systemctl disable enabled.service")
+    #expect(
+      stray.reason
+        == "enabled.service is enabled at boot, but only Afloat may start it: run systemctl disable enabled.service")
   }
 
   @Test func `that cannot start say why`() throws {

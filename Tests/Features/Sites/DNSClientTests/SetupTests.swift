@@ -111,7 +111,7 @@ import Testing
     expectProblem("not fail over") {
       if $0.name == "www.example.com" { $1.answers = [DNSRecord($0.name, Self.berlin)] }
     }
-    expectProblem("leads to old.example.net") {
+    expectProblem("points to old.example.net") {
       guard $0.name == "www.example.com" else { return }
       $1.answers = [DNSRecord($0.name, .cname, "old.example.net"), DNSRecord("old.example.net", stranger)]
     }
@@ -134,7 +134,7 @@ import Testing
     #expect(SetupPlan(dns).records.map(\.type) == [.cname, .a, .a])
     #expect(findings().allSatisfy { $0.level == .ok })
     expectProblem("not authoritative") { if $0.type == .soa { $1 = DNSReply(.refused) } }
-    expectProblem("does not hold") { if $0.way == .udp { $1 = DNSReply(.noSuchName, isAuthoritative: true) } }
+    expectProblem("returned no record for") { if $0.way == .udp { $1 = DNSReply(.noSuchName, isAuthoritative: true) } }
   }
 
   @Test("resolv.conf gives its name servers, or this machine") func resolvers() {
