@@ -1,6 +1,7 @@
 """A member that was removed while it was away learns so from the others, and leaves the VIP alone."""
 
 import json
+from pathlib import Path
 
 from lab import wait_until
 from lab.zone import succeeded
@@ -26,7 +27,7 @@ def test_it_does_not_start_even_after_a_rotation_and_restarts_of_the_others(memb
     cluster.wait_until_calm()
     cluster["n3"].start()
     assert cluster["n3"].process.wait(20) == 2
-    assert "n3 was removed from the cluster" in cluster["n3"].process.log()
+    assert "n3 was removed from the cluster" in Path(cluster["n3"].log).read_text()
     assert not any(cluster.file("n3", name).exists() for name in ("afloat.yaml", "cluster.key", "apply.key", "api.token"))
     succeeded(cluster.join("n3", cluster.invite()))
     cluster["n3"].start()
