@@ -8,12 +8,12 @@ internal import Settings
 
 struct ApplyCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "apply", abstract: "Send a configuration to all members, try it there, and keep it or undo it.",
+    commandName: "apply", abstract: "Send a configuration to all members, test it in a trial, then keep or undo it.",
     discussion: """
-      Run it as root on any member. It sends the file, and the files that it names below /etc/afloat. Every member checks \
-      them first. Then the members try them, the holders of VIPs last. A new critical condition, a jump in the balancer's \
-      errors or a lost member undoes the change everywhere. A change of members, keys, quorum or services must come alone, and \
-      gets no trial. An unreachable member gets the version when it returns.
+      Run it as root on any member. It sends the file and the files that it references under /etc/afloat. Every member checks \
+      them first. Then the members run them on trial, VIP holders last. A new critical condition, a jump in the balancer's \
+      errors or a lost member undoes the change everywhere. Changes to members, keys, quorum or services get no trial, and \
+      must be applied separately from other changes. An unreachable member catches up when it returns.
       \(ChangeStatus.help)
       """)
 
@@ -26,7 +26,8 @@ struct ApplyCommand: ParsableCommand {
   func run() throws {
     var request = try options.request()
     if let file, file == "-" || ["/dev/std", "/dev/fd/"].contains(where: file.hasPrefix) {
-      throw ChangeStatus.invalid.failure("the agent reads the file itself, so it cannot be a pipe (save it first)")
+      throw ChangeStatus.invalid.failure(
+        "the configuration cannot be a pipe or standard input (save it to a file first)")
     }
     do throws(SystemError) { if let file { request.file = try Files.resolved(file) } } catch {
       throw ChangeStatus.invalid.failure("\(error)")
@@ -36,7 +37,7 @@ struct ApplyCommand: ParsableCommand {
 }
 
 struct ApplyOptions: ParsableArguments {
-  @Flag(help: "Only check on every member, and show what would change.")
+  @Flag(help: "Only check the configuration on every member, and show what would change.")
   var check = false
 
   @Option(
@@ -46,10 +47,11 @@ struct ApplyOptions: ParsableArguments {
   var watch: String?
 
   @Flag(
-    help: "Accept a file that removes all listeners or empties a pool in use, or settle a conflict between members.")
+    help:
+      "Apply even if the file removes all listeners or empties a pool in use, or if members have conflicting versions.")
   var force = false
 
-  @Flag(help: "With two voters: apply although the other one is unreachable.")
+  @Flag(help: "In a cluster with two voters, apply even if the other voter is unreachable.")
   var allowMissing = false
 
   var areGiven: Bool { check || force || allowMissing || watch != nil }

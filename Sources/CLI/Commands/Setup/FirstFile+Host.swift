@@ -12,7 +12,7 @@ extension FirstFile {
     let host = String(Host.name.prefix { $0 != "." })
     guard let node = NodeName(host), host != "localhost" else {
       throw ChangeStatus.refused.failure(
-        "the host name \"\(host)\" cannot name a member (set one with hostnamectl set-hostname)")
+        "the host name \"\(host)\" is not a valid member name (change it with hostnamectl set-hostname)")
     }
     let (interface, own) = try Self.network(of: vip, on: options.interface)
     guard let prefix = given ?? AddressPrefix(address: vip, length: own.length) else {
@@ -32,15 +32,16 @@ extension FirstFile {
     }
     .filter { !$0.1.address.isLoopback && !$0.1.address.isLinkLocal }
     if all.contains(where: { $0.1.address == vip }) {
-      throw ChangeStatus.invalid.failure("\(vip) is this machine's own address, and a VIP needs a free one")
+      throw ChangeStatus.invalid.failure("\(vip) is this machine's own address (choose an unused address for --vip)")
     }
     let named = all.filter { $0.0 == interface && $0.1.address.family == vip.family }
     let fitting = (interface == nil ? all : named).filter { $0.1.contains(vip) }
     if let best = fitting.max(by: { $0.1.length < $1.1.length }) ?? named.first { return best }
     let known = all.map { "\($0.1) on \($0.0)" }.joined(separator: ", ")
     let problem =
-      interface.map { "\($0) has no address of the VIP's family" } ?? "\(vip) is in none of this machine's networks"
-    throw ChangeStatus.invalid.failure("\(problem) (it has \(known.isEmpty ? "no address" : known))")
+      interface.map { "interface \($0) has no address of the VIP's IP version" }
+      ?? "the VIP \(vip) is not in any of this machine's networks"
+    throw ChangeStatus.invalid.failure("\(problem) (this machine has \(known.isEmpty ? "no address" : known))")
   }
 
   private static var detectsHypervisor: Bool {
@@ -65,7 +66,7 @@ extension FirstFile {
     .filter { $0.count >= 6 && UInt16($0[2]) != nil }
     guard rows.count == 1, let port = UInt16(rows[0][2]) else {
       throw ChangeStatus.refused.failure(
-        "--postgresql needs exactly one database cluster, and pg_lsclusters lists \(rows.count) (apt install postgresql makes one)"
+        "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(rows.count) (apt install postgresql creates one)"
       )
     }
     return .postgresql(cluster: "\(rows[0][0])/\(rows[0][1])", port: port)

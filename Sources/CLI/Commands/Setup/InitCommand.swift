@@ -22,7 +22,7 @@ struct InitCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The virtual IP that clients connect to: a free address of this machine's network.", valueName: "address"))
+      "The virtual IP that clients connect to: an unused address on this machine's network.", valueName: "address"))
   var vip: String
 
   @Option(help: ArgumentHelp("The port on which your HTTP application listens, on each member.", valueName: "port"))
@@ -34,7 +34,7 @@ struct InitCommand: ParsableCommand {
   @Flag(help: "Instead of --app: manage this machine's PostgreSQL, once the cluster has three members.")
   var postgresql = false
 
-  @Option(help: ArgumentHelp("The cluster's name (default: made from the VIP).", valueName: "name"))
+  @Option(help: ArgumentHelp("The cluster's name (default: derived from the VIP).", valueName: "name"))
   var name: String?
 
   @Option(
@@ -43,7 +43,8 @@ struct InitCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The configuration file. With another one than the default, you start the agent.", valueName: "file"))
+      "The configuration file to write. With a non-default path, you must start the agent yourself.", valueName: "file")
+  )
   var config: String = LocalNode.usualConfiguration
 
   @OptionGroup var connection: ConnectionOptions
@@ -58,7 +59,7 @@ struct InitCommand: ParsableCommand {
 
   func validate() throws {
     guard (app != nil) != postgresql else { throw ValidationError("give either --app PORT or --postgresql") }
-    guard app != 0, port != 0 else { throw ValidationError("a port is a number from 1 to 65535") }
+    guard app != 0, port != 0 else { throw ValidationError("--app and --port must be port numbers from 1 to 65535") }
     guard app != port else {
       throw ValidationError("the application and Afloat cannot both listen on port \(port) (choose another --port)")
     }
@@ -69,16 +70,16 @@ struct InitCommand: ParsableCommand {
     let (file, local) = (try FirstFile(self), try LocalNode(connection.client(), stateDirectory: nil))
     var report = Report(cluster: file.name, node: file.node.text, file: config, changed: try write(file, local))
     say(
-      "\(config) \(report.changed ? "is written" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)"
+      "\(config) \(report.changed ? "created" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)"
     )
     if report.changed, file.isVirtualMachine {
-      say("this is a virtual machine, which may stall, so the file has profile: vm")
+      say("this is a virtual machine, so the configuration uses profile: vm (slower failover that tolerates VM pauses)")
     }
     if local.agent == nil { try examine() }
     report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
     if report.started { try awaitHolder(file) } else { say("start the agent with: afloat agent --config \(config)") }
     say(
-      "add \(postgresql ? "two more members, which starts the database" : "members"): run afloat invite --member here, and its output on the new machine"
+      "next, add \(postgresql ? "two more members to start the database" : "members"): run afloat invite --member here, then run the printed command on the new machine"
     )
     if connection.json { Terminal.write(try JSONLine.text(report)) }
   }
@@ -91,11 +92,12 @@ struct InitCommand: ParsableCommand {
       throw ChangeStatus.invalid.failure(error.problems.map(\.message).joined(separator: "; "))
     }
     guard !Files.exists(local.keyPath) else {
-      throw ChangeStatus.refused.failure("this machine is a server of a zone (run afloat leave first)")
+      throw ChangeStatus.refused.failure(
+        "this machine has already joined a cluster as a server (run afloat leave first)")
     }
     if !Files.exists(config), let owner = AddressProbe.owner(of: file.vip.address, on: file.interface) {
       throw ChangeStatus.refused.failure(
-        "the machine \(owner) has \(file.vip.address) (choose a free address, or join its cluster by afloat invite --member)"
+        "\(file.vip.address) is already in use by \(owner) (choose a free address, or run afloat invite --member there to join its cluster)"
       )
     }
     do throws(SystemError) {
@@ -119,7 +121,7 @@ struct InitCommand: ParsableCommand {
       throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
     }
     throw ChangeStatus.refused.failure(
-      "\(config) exists with other settings, and init never overwrites it (edit it, or move it away)")
+      "\(config) already exists with different settings, and init never overwrites it (edit it, or move it away)")
   }
 
   private func examine() throws {
@@ -133,7 +135,7 @@ struct InitCommand: ParsableCommand {
     }
     guard findings.contains(where: { $0.level == .failure }) else { return }
     throw ChangeStatus.unfinished.failure(
-      "the agent is not started (fix the errors above and run init again, or delete \(config) to start over)")
+      "the agent was not started (fix the errors above and run init again, or delete \(config) to start over)")
   }
 
   private func awaitHolder(_ file: FirstFile) throws {
@@ -146,7 +148,7 @@ struct InitCommand: ParsableCommand {
       Terminal.pause(.milliseconds(100))
       status = try connection.client().get(Endpoints.status)
     }
-    say("the agent runs" + (status.vips.first?.holder.map { ", and \($0) holds \(file.vip.address)" } ?? ""))
+    say("the agent is running" + (status.vips.first?.holder.map { ", and \($0) holds \(file.vip.address)" } ?? ""))
     connection.warn(status.reasons)
   }
 }

@@ -12,7 +12,7 @@ struct KeyCommand: ParsableCommand {
       abstract: "Give all members and servers a new cluster key.",
       discussion: """
         Run it as root on any member. No VIP moves. The old key stays valid until every member and server has the new one. \
-        The old key protects the transfer, so replace a stolen key by hand instead.
+        If the old key was stolen, replace it by hand instead: the thief could read the new key in transit.
         \(ChangeStatus.help)
         """)
 

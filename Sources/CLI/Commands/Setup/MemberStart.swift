@@ -30,7 +30,7 @@ struct MemberStart {
       order.name.text != host, order.name.text != host.prefix(while: { $0 != "." })
     else { return }
     throw CommandFailure(
-      "a member goes by its host name, since all members share one file (run hostnamectl set-hostname \(order.name))",
+      "a member's name must match its host name (run hostnamectl set-hostname \(order.name))",
       exitStatus: 2)
   }
 
@@ -44,7 +44,9 @@ struct MemberStart {
     if runs {
       try watch(&report)
     } else {
-      report.missing = ["no agent runs here yet (start it with: afloat agent --config \(order.configurationFile))"]
+      report.missing = [
+        "the agent is not running yet (start it with: afloat agent --config \(order.configurationFile))"
+      ]
     }
     let others = report.members.filter { $0 != report.name }
     let line =

@@ -10,15 +10,15 @@ struct RemoveMemberCommand: ParsableCommand {
     commandName: "remove", abstract: "Take a member out of the cluster.",
     discussion: """
       Run it as root on another member. A reachable member is drained first; then it discards its keys and stops its agent. \
-      Removing an unreachable one of two voters has no majority, so you confirm that it never starts again.
+      If the cluster has only two voters and you remove the unreachable one, you must confirm that it will never start again.
       \(ChangeStatus.help)
       """)
 
-  @Argument(help: "The member.")
+  @Argument(help: "The name of the member to remove.")
   var member: String
 
   @Flag(
-    help: "Confirm that the unreachable one of two voters never starts again. Without it, you type the confirmation.")
+    help: "In a cluster with two voters, confirm without a prompt that the unreachable voter will never start again.")
   var yesItNeverStartsAgain = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -49,22 +49,23 @@ struct RemoveMemberCommand: ParsableCommand {
     let promise = "\(member) never starts again"
     Terminal.write(
       Words.printable(
-        "\(member) is unreachable, and one voter of two is no majority. If it starts again, VIPs can have two holders.")
-        + "\nType \"\(Words.printable(promise))\" to go on: ", toError: true)
+        "\(member) is unreachable, and this member alone is not a majority. If \(member) ever starts again, both may hold the same VIP."
+      )
+        + "\nType \"\(Words.printable(promise))\" to continue: ", toError: true)
     guard readLine() == promise else {
       throw ChangeStatus.refused.failure(
-        "not confirmed, so nothing was changed (scripts pass --yes-it-never-starts-again)")
+        "not confirmed, so nothing was changed (in a script, pass --yes-it-never-starts-again)")
     }
   }
 
   private func drain() throws {
-    let request = APIDrainRequest(node: member, reason: "it leaves the cluster", by: Operator.name)
+    let request = APIDrainRequest(node: member, reason: "being removed from the cluster", by: Operator.name)
     do {
       let answer = try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request).value()
       try DrainCommand.watch(answer, connection, printsResult: false)
     } catch let fault as ClientFault {
       throw ChangeStatus.refused.failure(
-        "\(fault); the override belongs to afloat drain \(member), which you can run first")
+        "\(fault); run afloat drain \(member) first, and pass any override flag to that command")
     } catch is ExitCode {
       throw ChangeStatus.unfinished.failure("\(member) is still a member, since its drain has not finished")
     }
@@ -75,14 +76,14 @@ struct RemoveMemberCommand: ParsableCommand {
     let local = try LocalNode(connection.client(), stateDirectory: nil)
     guard try local.controlUnit("stop") else {
       throw ChangeStatus.unfinished.failure(
-        "\(member) is removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
+        "\(member) was removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
     }
     let recovered = Result {
       try Recovery.run(try open(local.stateDirectory), lost: [member], isPromised: true) { _ in nil }
     }
     _ = try local.controlUnit("start")
     if case .failure(let error) = recovered {
-      throw ChangeStatus.unfinished.failure("\(member) is removed, but its vote still counts: \(error)")
+      throw ChangeStatus.unfinished.failure("\(member) was removed, but its vote still counts: \(error)")
     }
   }
 }

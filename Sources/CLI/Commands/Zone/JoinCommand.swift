@@ -9,11 +9,11 @@ internal import Settings
 
 struct JoinCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "join", abstract: "Make this machine a member of a cluster, or a server of its zone.",
+    commandName: "join", abstract: "Join this machine to a cluster, as a member or as a backend server.",
     discussion: """
-      Paste the line that `afloat invite` prints on a member, as root. It needs no configuration file, and starts the
-      agent where systemd runs it. A member gets the cluster's keys and files. For a server, it waits up to 10 s until the server
-      gets clients. Running it again changes nothing.
+      Run `afloat invite` on a member, then run the printed command here as root. It needs no configuration file, and starts the
+      agent on systemd hosts. A member gets the cluster's keys and files. On a server, join waits up to 10 s until the server
+      is ready for traffic. Running it again changes nothing.
       Exit status: 0 joined; 1 not joined, or the agent fails or cannot reach the cluster; 2 usage.
       """)
 
@@ -25,7 +25,7 @@ struct JoinCommand: ParsableCommand {
   /// A longer input is no invitation.
   private static let maximumInputByteCount = 4_096
 
-  @Argument(help: "Addresses or names of core members: ADDRESS[:PORT],...")
+  @Argument(help: "Addresses or host names of existing members: ADDRESS[:PORT],...")
   var core: String
 
   @Argument(help: "The invitation, or - to read it from standard input.")
@@ -36,11 +36,13 @@ struct JoinCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The agent's state directory (default: that of the agent that runs here, else /var/lib/afloat).",
+      "The agent's state directory (default: the running agent's, otherwise /var/lib/afloat).",
       valueName: "directory"))
   var stateDir: String?
 
-  @Option(help: ArgumentHelp("For a member: the file to write (default: /etc/afloat/afloat.yaml).", valueName: "file"))
+  @Option(
+    help: ArgumentHelp(
+      "For a member: the configuration file to write (default: /etc/afloat/afloat.yaml).", valueName: "file"))
   var config: String?
 
   @Option(
@@ -48,7 +50,7 @@ struct JoinCommand: ParsableCommand {
       "Keep trying for this long while the cluster is unreachable or busy, up to 24h.", valueName: "duration"))
   var wait: String?
 
-  @Flag(help: "For a server: it gets no clients until afloat undrain.")
+  @Flag(help: "Join as a drained server, which gets no traffic until you run afloat undrain.")
   var drained = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -77,7 +79,7 @@ struct JoinCommand: ParsableCommand {
     order.configurationFile = config ?? LocalNode.usualConfiguration
     order.hasPeers = local.agent?.connectedMembers.isEmpty == false
     if invitation.hasPrefix(JoinOrder.memberPrefix) {
-      if drained { throw ValidationError("--drained is for servers, and this invitation is for a member") }
+      if drained { throw ValidationError("--drained is for servers, but this invitation is for a member") }
       let start = try MemberStart(order, local, connection)
       return try start.finish(cluster: try attempt(order, port: Endpoint.heartbeats(of: .v4).port, join))
     }
@@ -86,7 +88,7 @@ struct JoinCommand: ParsableCommand {
     report.isDrained = drained
     guard try wakeAgent(local, report) else {
       let folder = local.isUsual ? "" : " --state-dir \(local.stateDirectory)"
-      report.missing = ["no agent runs here yet (start it with: afloat agent\(folder))"]
+      report.missing = ["the agent is not running yet (start it with: afloat agent\(folder))"]
       return try show(report)
     }
     watch(&report, since: started)
@@ -117,7 +119,7 @@ struct JoinCommand: ParsableCommand {
     let text = node ?? String(Host.name.prefix { $0 != "." })
     guard let name = NodeName(text) else {
       throw CommandFailure(
-        "\"\(Words.printable(text))\" cannot name a node (1 to 63 letters, digits, - _ . are allowed; use --node NAME)",
+        "\"\(Words.printable(text))\" is not a valid node name (1 to 63 letters, digits, - _ . are allowed; use --node NAME)",
         exitStatus: 2)
     }
     return name
@@ -129,7 +131,9 @@ struct JoinCommand: ParsableCommand {
     while let line = readLine(strippingNewline: false) {
       text += line
       guard text.utf8.count <= Self.maximumInputByteCount else {
-        throw CommandFailure("standard input is too long for an invitation (give the last word of afloat invite)")
+        throw CommandFailure(
+          "standard input is too long for an invitation (pass only the last word of the command that afloat invite prints)"
+        )
       }
       if Terminal.inputIsTerminal { break }
     }
@@ -145,7 +149,7 @@ struct JoinCommand: ParsableCommand {
     }
     guard let cluster else { return }
     throw CommandFailure(
-      "this machine is a core member of \(Words.printable(cluster)) by its configuration, and cannot be a server too "
+      "this machine is configured as a member of \(Words.printable(cluster)), so it cannot also join as a server "
         + "(run afloat join on the new server)")
   }
 

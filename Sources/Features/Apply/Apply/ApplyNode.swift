@@ -146,15 +146,15 @@ package struct ApplyNode: Sendable {
     let mayLack = voters.count < 3
     var refusal = ApplyOutcome(kind: .refused)
     if let other = run == nil ? participant.coordinator(now: now) : name {
-      refusal.summary = "another apply is under way, from \(other)"
+      refusal.summary = "another apply is under way, started on \(other)"
     } else if !version.follows(record.committed) {
-      refusal.summary = "another version was committed meanwhile"
+      refusal.summary = "another configuration change was committed in the meantime"
     } else if !conflicting.isEmpty, !terms.isForced {
-      refusal.summary = "this member and \(conflicting.map(\.text).shortList) have committed different versions"
+      refusal.summary = "this member and \(conflicting.map(\.text).shortList) have committed different configurations"
       refusal.override = "--force"
     } else if 2 * present.count <= voters.count, !(mayLack && terms.allowsMissing && !present.isEmpty) {
       let missing = voters.filter { !present.contains($0) }.map(\.text).shortList
-      refusal.summary = "apply needs \(mayLack ? "all" : "a majority of the") voters, and cannot reach \(missing)"
+      refusal.summary = "apply needs \(mayLack ? "all" : "a majority of the") voters, but cannot reach \(missing)"
       refusal.override = mayLack ? "--allow-missing" : nil
     } else {
       return begin(version, terms, voters: mayLack ? present : voters, isAsked: true, now)

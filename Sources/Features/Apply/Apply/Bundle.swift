@@ -62,7 +62,7 @@ package struct Bundle: Codable, Equatable, Sendable {
   }
 
   package static let tooLarge =
-    "the configuration names more than \(maximumFileCount) files or \(maximumByteCount >> 20) MiB in its directory "
+    "the configuration references more than \(maximumFileCount) files or \(maximumByteCount >> 20) MiB in its directory "
     + "(move large directories elsewhere, and copy them yourself)"
 }
 

@@ -86,7 +86,7 @@ struct Coordinator: Sendable {
       if own.id == version.id || own.ancestors.contains(version.id) {
         enter(.installing, now)
       } else {
-        abort("\(own.author) has committed version \(own.serial) meanwhile", now: now)
+        abort("\(own.author) committed version \(own.serial) in the meantime", now: now)
       }
       return (nil, nil)
     }
@@ -100,7 +100,8 @@ struct Coordinator: Sendable {
         return (version, nil)
       }
       guard now >= stageStart + Self.voteTime else { break }
-      let summary = "too few voters have confirmed the commit; the members settle it once a majority is connected"
+      let summary =
+        "too few voters have confirmed the change; the members will keep or undo it once a majority is connected"
       return (nil, ApplyOutcome(kind: .unknown, summary: summary, findings: findings))
     }
     return (nil, nil)
@@ -114,7 +115,9 @@ struct Coordinator: Sendable {
         if now >= stageStart + Self.silence { abort("no majority", now: now) }
         return
       }
-    } else if abortsOnProblems("not every member can take part", now) || done.count < members.count {
+    } else if abortsOnProblems("at least one member is not ready for a configuration change", now)
+      || done.count < members.count
+    {
       return
     }
     let votes = responses.values.compactMap(\.accepted).filter { $0.version.follows(base) }
@@ -126,9 +129,11 @@ struct Coordinator: Sendable {
   }
 
   private mutating func check(_ now: Instant) {
-    if abortsOnProblems("not every member accepts the configuration", now) { return }
+    if abortsOnProblems("at least one member rejected the configuration", now) { return }
     guard done.count == members.count else {
-      if now >= stageStart + Self.checkTime { abort("not every member has finished its check", doubts, now: now) }
+      if now >= stageStart + Self.checkTime {
+        abort("the configuration check timed out on at least one member", doubts, now: now)
+      }
       return
     }
     if terms.isCheck { return enter(.aborting(ApplyOutcome(kind: .checked, findings: findings)), now) }
@@ -148,7 +153,7 @@ struct Coordinator: Sendable {
       }
     }
     if now >= stageStart + length + Self.settlingTime + Self.silence {
-      abort("the trial has not settled", doubts, now: now)
+      abort("the trial timed out before all members were healthy", doubts, now: now)
     }
   }
 
@@ -159,7 +164,7 @@ struct Coordinator: Sendable {
     var outcome = outcome
     if hasTried {
       outcome.problems += open.map {
-        "\($0): \(doubt(of: $0) ?? "it has not confirmed the undo, and undoes the trial by itself")"
+        "\($0): \(doubt(of: $0) ?? "it has not confirmed the undo, but will restore the previous configuration by itself")"
       }
     }
     return outcome
@@ -180,7 +185,9 @@ struct Coordinator: Sendable {
     guard !isRecovery else {
       return ApplyOutcome(
         kind: .refused,
-        summary: "the interrupted apply of \(version.author) was finished first, as version \(version.serial)")
+        summary:
+          "an interrupted apply by \(version.author) had to be finished first, as version \(version.serial) (review it, then try again)"
+      )
     }
     return ApplyOutcome(kind: .applied, problems: problems, findings: findings)
   }
@@ -203,7 +210,8 @@ struct Coordinator: Sendable {
     let problems = members.flatMap { member -> [String] in
       if case .failed(let lines)? = responses[member]?.result { return lines.map { "\(member): \($0)" } }
       guard now >= heardAt[member, default: now] + Self.silence else { return [] }
-      let needs = " (it needs this release, cluster.apply: yes, the same apply key, and free disk space)"
+      let needs =
+        " (check that it has the same Afloat release, cluster.apply: yes, the same apply key, and free disk space)"
       return ["\(member): it does not respond\(stage == .promising ? needs : "")"]
     }
     // Each member's own errors are worth a short wait.

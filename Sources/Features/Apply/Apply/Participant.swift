@@ -73,21 +73,25 @@ struct Participant: Sendable {
       return ApplyResponse(ballot: request.ballot, phase: .abort, result: .done)
     }
     if request.phase != .abort {
-      guard request.version.follows(record.committed) else { return refusal("it has another committed version") }
-      if let other = coordinator(now: now), other != request.ballot.node {
-        return refusal("another apply is under way, from \(other)")
+      guard request.version.follows(record.committed) else {
+        return refusal("it has already committed a different configuration")
       }
-      guard request.ballot >= record.promised ?? request.ballot else { return refusal("another apply came first") }
+      if let other = coordinator(now: now), other != request.ballot.node {
+        return refusal("another apply is under way, started on \(other)")
+      }
+      guard request.ballot >= record.promised ?? request.ballot else {
+        return refusal("a concurrent apply took precedence (try again)")
+      }
       record.promised = request.ballot
     }
     expire(now)
     if engagement?.request.ballot != request.ballot {
       engagement = Engagement(request: request, until: now)
-      if request.phase != .promise { engagement?.failure = ["its agent has restarted meanwhile"] }
+      if request.phase != .promise { engagement?.failure = ["its agent restarted during the apply"] }
     }
     if let known = engagement?.request.phase, request.phase >= known { engagement?.request = request }
     engagement?.until = now + Self.lease
-    return respond() ?? refusal("it has left this apply")
+    return respond() ?? refusal("it is no longer taking part in this apply (try again)")
   }
 
   /// The present response in the run. An accept request takes effect here, once the bundle is on the disk.
@@ -120,7 +124,7 @@ struct Participant: Sendable {
 
   private mutating func expire(_ now: Instant) {
     guard let until = engagement?.until, now >= until, engagement?.failure == nil else { return }
-    engagement?.failure = ["it lost contact with the coordinating member"]
+    engagement?.failure = ["it lost contact with the member that runs afloat apply"]
   }
 
   // MARK: Jobs

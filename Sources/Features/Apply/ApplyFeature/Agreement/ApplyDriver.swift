@@ -90,7 +90,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
   func propose(_ version: Version, _ terms: ApplyTerms, _ bundle: Bundle, running: FileContents) async throws
     -> (outcome: ApplyOutcome, kept: [String])
   {
-    guard !isProposing else { return (ApplyOutcome(refusal: "another apply is under way, from \(plan.node)"), []) }
+    guard !isProposing else {
+      return (ApplyOutcome(refusal: "another apply is under way, started on \(plan.node)"), [])
+    }
     isProposing = true
     defer { isProposing = false }
     guard !terms.isCheck, version.watch > .zero else { return (await propose(version, terms), []) }
@@ -134,7 +136,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     if case (.bundlePiece(let content, let index), let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
         guard let piece = place.store.piece(index, of: content) else {
-          throw Refusal(.notFound, "there is no such bundle")
+          throw Refusal(.notFound, "this member does not have the files of the requested configuration version")
         }
         return try ChannelAnswer(encoding: piece)
       })
@@ -163,7 +165,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     let effects = next.handle(event, now: Clock.monotonic)
     if case .store(let record)? = effects.first, !worker.hasRetired {
       do { try place.store.recordFile.write(record, makesDirectory: true) } catch {
-        diskProblem = "this member cannot take part in apply: \(error)"
+        diskProblem = "this member cannot save its state for afloat apply: \(error)"
         return false
       }
       diskProblem = nil
@@ -186,7 +188,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
       if !handle(.done(result)) { unstored = result }
     }
     keys = nil
-    var outcome = ApplyOutcome(refusal: "the agent is stopping; afloat config list shows the outcome after its start")
+    var outcome = ApplyOutcome(
+      refusal: "the agent is stopping; once it is running again, afloat config list shows the outcome")
     outcome.kind = .unknown
     proposer.take()?.resume(returning: outcome)
   }
@@ -199,7 +202,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
       return nil
     }
     throw Refusal(
-      .unavailable, "afloat apply is trying a configuration on this member", advice: "try again when it has finished")
+      .unavailable, "afloat apply is testing a new configuration on this member",
+      advice: "try again when it has finished")
   }
 
   func contribute(to sources: inout APISources) {
@@ -210,12 +214,14 @@ actor ApplyDriver: AgentPart, ClusterReading {
     sources.warn(.stateNotStored, .agent, diskProblem)
     for peer in strangers.intersection(place.reachable).sorted() {
       sources.warn(
-        .applyUnavailable, .node(peer.text), "\(peer) has another apply key (copy apply.key from one member to all)")
+        .applyUnavailable, .node(peer.text), "\(peer) has a different apply key (copy apply.key from one member to all)"
+      )
     }
     if case let kept = place.directory.keptEdits, !kept.isEmpty {
       sources.warn(
         .editReplaced, own,
-        "apply has replaced hand-edited files, and keeps them in \(kept.shortList) (merge or delete them)")
+        "afloat apply replaced hand-edited files, and saved the edited copies in \(kept.shortList) (merge or delete them)"
+      )
     }
     sources.conditions += node.conditions
   }

@@ -95,9 +95,11 @@ actor ApplyWorker: ClusterReading {
       }
     }
     guard let bundle = place.store.bundle(version.content) else {
-      throw Postponed(reason: "no reachable member has its files")
+      throw Postponed(reason: "no reachable member has the files of this configuration version")
     }
-    guard bundle.format == 1 else { throw Refusal(.conflict, "its release is too old for these files (upgrade it)") }
+    guard bundle.format == 1 else {
+      throw Refusal(.conflict, "this member's Afloat release is too old for these files (upgrade it)")
+    }
     if let problem = bundle.problem { throw Refusal(.conflict, problem) }
     return bundle
   }
@@ -124,8 +126,8 @@ actor ApplyWorker: ClusterReading {
     guard version.members.contains(plan.node) else { return ApplyFindings() }
     if version.watch > .zero, !isBehind, !isUndoable(bundle, after: try await accepted(agent)) {
       throw Refusal(
-        .conflict, "its members, keys, quorum or services differ from the new file's, and a trial cannot undo that",
-        advice: "compare the files; --watch 0 replaces this one without a trial")
+        .conflict, "the new file changes members, keys, quorum or services on this member, which a trial cannot undo",
+        advice: "compare the files; --watch 0 applies the new file without a trial")
     }
     if !terms.isForced { try checkAddresses(in: bundle) }
     let local = LocalFiles(place)
@@ -148,7 +150,9 @@ actor ApplyWorker: ClusterReading {
         changes: (answer.changes + restored).fittingFrame, warnings: (answer.warnings + kept).fittingFrame)
     }
     guard terms.allowsRestart else {
-      throw Refusal(.conflict, refusal.cause, advice: "a trial cannot test that; --watch 0 writes the file without one")
+      throw Refusal(
+        .conflict, refusal.cause,
+        advice: "a trial cannot test a change that needs a restart; use --watch 0 to write the file without a trial")
     }
     return ApplyFindings(changes: restored.fittingFrame, warnings: ([refusal.cause] + kept).fittingFrame)
   }
@@ -162,7 +166,8 @@ actor ApplyWorker: ClusterReading {
       let missing = members?.first(where: { $0.name == plan.node })?.addresses.first(where: { !present.contains($0) })
     else { return }
     throw Refusal(
-      .conflict, "this machine does not have the address \(missing)", advice: "correct it, or override with --force")
+      .conflict, "this machine does not have the address \(missing)",
+      advice: "correct cluster.members, or override with --force")
   }
 
   private func keepingRenewed(_ bundle: Bundle) -> Bundle {
@@ -211,11 +216,11 @@ actor ApplyWorker: ClusterReading {
     // The configuration goes back even if a file cannot.
     let undone = Result { for one in [installer, edits] { try one.undo() } }
     let outcome = try await load(
-      try await accepted(agent), ReloadTerms(.keep, by: "apply, which undoes its trial"), agent)
+      try await accepted(agent), ReloadTerms(.keep, by: "afloat apply, to undo a trial"), agent)
     if case .needsRestart(let refusal) = outcome { throw refusal }
     try undone.get()
     if watch.take() != nil {
-      controls.record("apply_undone", subject: plan.node.text, cause: "the previous configuration runs again")
+      controls.record("apply_undone", subject: plan.node.text, cause: "the previous configuration was restored")
     }
     return .done
   }
@@ -238,7 +243,7 @@ actor ApplyWorker: ClusterReading {
     let entry = BundleStore.Entry(version: version, configuration: StableHash.hash(bundle.main.bytes))
     var restart: String?
     if case .needsRestart(let refusal) = outcome {
-      restart = "version \(version.serial) is written and not in effect: \(refusal)"
+      restart = "version \(version.serial) is saved but not yet in effect: \(refusal)"
     }
     flags.withLock { $0.restartReason = restart }
     // The version runs now, so an error of the disk only postpones the rest.
@@ -247,7 +252,7 @@ actor ApplyWorker: ClusterReading {
       try place.store.note(entry)
       let edits = kept.isEmpty ? "" : "; hand edits are kept as \(kept.shortList)"
       controls.record(
-        "applied", subject: plan.node.text, cause: "version \(version.serial) of \(version.author)\(edits)")
+        "applied", subject: plan.node.text, cause: "version \(version.serial) by \(version.author)\(edits)")
     } catch { throw Postponed(reason: "\(error)") }
     watch = nil
     return .installed
@@ -256,7 +261,7 @@ actor ApplyWorker: ClusterReading {
   // MARK: This member's removal
 
   func retire(_ version: Version) async throws {
-    controls.record("member_removed", subject: plan.node.text, cause: "by \(version.author); this agent stops")
+    controls.record("member_removed", subject: plan.node.text, cause: "by \(version.author); this agent is stopping")
     // The coordinator waits for this member's confirmation.
     if !place.reachable.isEmpty { try await Task.sleep(for: .milliseconds(500)) }
     _ = try discardMembership(version)

@@ -57,8 +57,8 @@ package struct LostClients: Sendable {
     guard let (counter, last) = busy.min(by: { $0.value.at < $1.value.at }), now - last.at >= Self.usualPause else {
       return .arriving
     }
-    let message = "the clients of listener \(counter.listener) no longer arrive"
+    let message = "listener \(counter.listener) has stopped receiving traffic"
     return now - last.at < Self.quietTime
-      ? .quiet(message) : .lost(message + " (if you intend that, apply with --watch 0)")
+      ? .quiet(message) : .lost(message + " (if this is expected, skip the trial with --watch 0)")
   }
 }

@@ -87,7 +87,7 @@ struct TrialWatch: Sendable {
     problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }
       .compactMap(\.fault)
     problems += new.filter { $0.code == .certificateNameLost }.map {
-      $0.message + " (if you intend that, apply with --watch 0)"
+      $0.message + " (if this is expected, skip the trial with --watch 0)"
     }
     let figures = try? await place.controls.figures()
     problems += [problem, errors.jump(to: ErrorRate.Count(figures))].compactMap(\.self)

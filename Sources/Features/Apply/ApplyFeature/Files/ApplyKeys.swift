@@ -20,7 +20,10 @@ struct ApplyKeys: Sendable {
       guard Files.exists(path) else { return nil }
       guard let (bytes, mode) = try? Files.readWithMode(path, limit: 4_096), let key = ClusterKey.parse(bytes),
         mode & mask == 0
-      else { throw Refusal(.conflict, "\(path) is not a key with mode 0600", advice: "copy it from another member") }
+      else {
+        throw Refusal(
+          .conflict, "\(path) must be a valid key file with mode 0600", advice: "copy it from another member")
+      }
       return key
     }
     signing = try read(Bundle.privateKeyName, forbidding: 0o077).map(SigningKey.init)

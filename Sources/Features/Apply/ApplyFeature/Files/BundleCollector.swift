@@ -19,7 +19,9 @@ struct BundleCollector {
     for path in named.paths.sorted() {
       guard let name = directory.name(of: path) else { continue }
       guard Bundle.isValid(name: name) else {
-        throw Refusal(.invalid, "the configuration names \(path), which apply cannot send (rename or move it)")
+        throw Refusal(
+          .invalid,
+          "cannot send \(path) to other members: its path is reserved, invalid or too deep (rename or move it)")
       }
       try add(name)
       if named.certificates.contains(path) { for key in keys(beside: name) { try add(key) } }
@@ -30,7 +32,7 @@ struct BundleCollector {
     guard name != directory.mainName, bundle.files[name] == nil else { return }
     guard let path = directory.path(of: name) else {
       bundle.links = (bundle.links ?? []) + [name]
-      return warnings.append("\(name) is a symbolic link, so each member needs its own")
+      return warnings.append("\(name) is a symbolic link, so it is not sent (create it on each member)")
     }
     entryCount += 1
     guard entryCount <= 2 * Bundle.maximumFileCount, byteCount <= Bundle.maximumByteCount else {
@@ -42,7 +44,9 @@ struct BundleCollector {
       byteCount += bundle.files[name]?.bytes.count ?? 0
       return try noteDirectories(above: name)
     }
-    guard Bundle.isValid(name: name + "/x") else { throw Refusal(.invalid, "\(path) is nested too deeply for apply") }
+    guard Bundle.isValid(name: name + "/x") else {
+      throw Refusal(.invalid, "\(path) is nested too deeply to send to other members")
+    }
     if !bundle.owned.contains(where: { name.hasPrefix($0 + "/") }) { bundle.owned.append(name) }
     // Editors and version control keep hidden entries of their own. A served directory needs .well-known.
     for entry in try Files.names(in: path).sorted() where !entry.hasPrefix(".") || entry == ".well-known" {

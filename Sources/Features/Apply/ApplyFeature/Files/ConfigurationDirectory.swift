@@ -67,7 +67,7 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
 
   private func inside(_ name: String) throws -> String {
     guard let path = path(of: name) else {
-      throw Refusal(.conflict, "\(root)/\(name) is or passes a symbolic link, which apply does not follow")
+      throw Refusal(.conflict, "\(root)/\(name) has a symbolic link in its path, which apply does not follow")
     }
     return path
   }

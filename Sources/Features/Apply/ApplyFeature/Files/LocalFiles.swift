@@ -41,9 +41,10 @@ struct LocalFiles {
         && (try? directory.read(name))?.bytes != file.bytes
     }
     return ApplyFindings(
-      changes: restored.keys.sorted().map { "file \($0) differs from the cluster's, and is restored" }.fittingFrame,
+      changes: restored.keys.sorted().map { "file \($0) differs from the cluster's copy, and will be restored" }
+        .fittingFrame,
       warnings: renewed.keys.sorted().map {
-        "\($0) differs from the cluster's, and stays (to replace it, delete it there and apply on another member)"
+        "\($0) differs from the cluster's copy, but is kept (to replace it, delete it on that member and run afloat apply on another)"
       }.fittingFrame)
   }
 }

@@ -42,7 +42,9 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let one = Open(invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by)
     open.withLock { $0 = ($0.filter { Clock.monotonic < $0.until } + [one]).suffix(Self.maximumCount) }
     let ends = APITime(unixNanoseconds: Clock.unixNanoseconds + Self.lifetime.nanoseconds)
-    controls.record("member_invited", subject: role.rawValue, cause: "until \(ends), by \(request.by ?? "an operator")")
+    controls.record(
+      "member_invited", subject: role.rawValue,
+      cause: "invitation valid until \(ends), created by \(request.by ?? "an operator")")
     guard let link = plan.link else { preconditionFailure("a member has a channel") }
     let isUsual = link.port == Endpoint.heartbeats(of: .v4).port
     return APIInviteAnswer(
@@ -98,18 +100,20 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
 
   private func admit(_ line: GuestLine, _ identity: [UInt8], _ agent: any RunningAgent) async throws {
     guard case .hello(let name, let networks) = try await next(line), let one = find(identity) else {
-      throw Refusal(.conflict, "the invitation has expired", advice: "afloat invite --member makes a new one")
+      throw Refusal(.conflict, "the invitation has expired", advice: "create a new one with afloat invite --member")
     }
     let paths = try paths(to: line.connection.address, networks)
     let member = MemberConfiguration(name: name, addresses: paths.map(\.address), role: one.role)
     if let first = one.usedBy, first != member {
       throw Refusal(
-        .conflict, "\(first.name) has used this invitation", advice: "afloat invite --member makes one for each machine"
+        .conflict, "\(first.name) has already used this invitation",
+        advice: "run afloat invite --member once for each machine"
       )
     }
     if one.hasAdmitted, !plan.cluster.members.contains(where: { $0.name == name }) {
       throw Refusal(
-        .conflict, "\(name) was removed after it used this invitation", advice: "afloat invite --member makes a new one"
+        .conflict, "\(name) was removed after it used this invitation",
+        advice: "create a new one with afloat invite --member"
       )
     }
     let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
@@ -173,8 +177,9 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
         throw Refusal(
           .conflict,
           index == 0
-            ? "the join comes from \(source), which is not an address of the machine (members cannot be behind NAT)"
-            : "the machine has no address in the network of \(address), which carries heartbeats too")
+            ? "the request came from \(source), which is not an address of the joining machine (members cannot be behind NAT)"
+            : "the joining machine has no address in the network of \(address) (members need an address in every heartbeat network)"
+        )
       }
       return (name, prefix.address)
     }

@@ -46,7 +46,8 @@ struct MemberJoin {
       case .offer(let binds, let files, let endpoints):
         if let missing = files.first(where: { $0.hasPrefix("/") && !Files.exists($0) }) {
           throw StartFailure(
-            "cannot join: the cluster's file names \(missing), which this machine lacks (copy it here first)")
+            "cannot join: the cluster's configuration needs \(missing), which is missing on this machine (copy it here first)"
+          )
         }
         for bind in binds where bind.address.isUnspecified {
           do { try ListeningSocket.checkIsFree(bind) } catch { throw StartFailure("cannot join: \(error.explained)") }
@@ -62,13 +63,14 @@ struct MemberJoin {
       case .hello, .listening, .probed, .ready, .standing: break
       }
     }
-    throw StartFailure("cannot join: the member sends too much")
+    throw StartFailure("cannot join: the files sent by the inviting member exceed the size limit")
   }
 
   /// Nil for a machine without a file. The same join again changes nothing.
   private func joinedCluster(_ invitation: MemberInvitation) throws -> String? {
     guard !Files.exists("\(order.stateDirectory)/\(ZoneTerms.keyFile)") else {
-      throw StartFailure("this machine is a server of a zone (run afloat leave and systemctl stop afloat first)")
+      throw StartFailure(
+        "this machine has already joined a cluster as a server (run afloat leave and systemctl stop afloat first)")
     }
     guard Files.exists(order.configurationFile) else { return nil }
     // A member that was removed while it was off still has its old file.
@@ -85,7 +87,7 @@ struct MemberJoin {
   }
 
   private func connect(to endpoint: Endpoint, _ invitation: MemberInvitation) throws -> GuestLine {
-    let unreachable = "is the member up, and does the firewall let TCP to port \(endpoint.port) through?"
+    let unreachable = "is the member up, and does the firewall allow TCP port \(endpoint.port)?"
     let line: GuestLine
     do {
       line = try GuestLine(
@@ -99,7 +101,7 @@ struct MemberJoin {
         throw JoinPostponed("cannot join: \(error) (\(unreachable))")
       } catch {
         throw StartFailure(
-          "cannot join: \(endpoint.address) does not know this invitation (it lasts ten minutes, and only on the member that made it)"
+          "cannot join: \(endpoint.address) does not know this invitation (invitations expire after ten minutes, and work only with the member that created them)"
         )
       }
       Terminal.pause(GuestLine.pollInterval)
@@ -118,7 +120,7 @@ struct MemberJoin {
     else { return }
     throw JoinPostponed(
       "cannot join: \(line.connection.address) cannot reach this machine at \(closed.joined(separator: " and ")) "
-        + "(open TCP and UDP port \(endpoints[0].port) in the firewall for all members, and run the join again)")
+        + "(open TCP and UDP port \(endpoints[0].port) in the firewall for all members, and run afloat join again)")
   }
 
   private func next(_ line: GuestLine) throws -> GuestFrame {
@@ -129,7 +131,7 @@ struct MemberJoin {
       }
       Terminal.pause(GuestLine.pollInterval)
     }
-    throw JoinPostponed("the member does not respond any more (run the join again)")
+    throw JoinPostponed("the inviting member stopped responding (run afloat join again)")
   }
 
   /// The configuration file counts only once the installer has finished, so an interrupted join can be repeated.
@@ -138,7 +140,7 @@ struct MemberJoin {
     try store.clear()
     try store.put(bytes)
     guard var bundle = store.bundle(version.content), bundle.problem == nil else {
-      throw JoinPostponed("the files have arrived damaged (run the join again)")
+      throw JoinPostponed("the configuration files received from the cluster are corrupt (run afloat join again)")
     }
     let name = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster?.name ?? ""
     try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))

@@ -121,7 +121,9 @@ package actor JointReload: AgentPart {
     guard member != node else { return await answer(step, id, from: node, reloader) }
     if let report = cluster?.reports[member]?.report, report.reloadsJointly != true {
       return .refusal(
-        Refusal(.conflict, "its version lacks reload --all (upgrade it, or run afloat reload on each member)"))
+        Refusal(
+          .conflict,
+          "its Afloat release does not support reload --all (upgrade it, or run afloat reload on each member)"))
     }
     let deadline = Clock.monotonic + (step == .finish ? .seconds(1) : Self.answerTime)
     while Clock.monotonic < deadline {
@@ -175,11 +177,12 @@ package actor JointReload: AgentPart {
         ?? Task {
           guard let applied = try? await known.commit?.value else { return }
           guard let before = applied.before else {
-            throw Refusal(.conflict, "the former configuration is not known (see afloat config rollback)")
+            throw Refusal(.conflict, "the previous configuration is not available (see afloat config rollback)")
           }
-          _ = try await Self.apply(before, by: "\(leader), which rolls back a reload", reloader)
+          _ = try await Self.apply(before, by: "\(leader), to roll back a reload", reloader)
           // The file on the disk stays as it is, so `status` warns of it.
-          await reloader.noteRefusal(Refusal(.conflict, "another member could not apply its file"))
+          await reloader.noteRefusal(
+            Refusal(.conflict, "reload --all was rolled back because it failed on another member"))
         }
       part?.revert = task
       try await task.value
@@ -218,7 +221,7 @@ package actor JointReload: AgentPart {
 
   private func known(_ id: UInt64) throws -> Part {
     guard let part, part.id == id else {
-      throw Refusal(.conflict, "its agent has restarted or joined another reload meanwhile")
+      throw Refusal(.conflict, "its agent restarted or began another reload during this one")
     }
     return part
   }

@@ -38,12 +38,13 @@ package struct JointReloadRound: Sendable {
   /// Of the step `prepare`: nil if the files may be applied.
   package func refusal(allowsDifferent: Bool) -> Refusal? {
     guard faults.isEmpty else {
-      return Refusal(.conflict, "not every member accepts its file, so nothing was applied", lines: faults)
+      return Refusal(
+        .conflict, "the configuration check failed on at least one member, so nothing was applied", lines: faults)
     }
     let files = Dictionary(grouping: accepted, by: \.value.configuration)
     guard files.count > 1, !allowsDifferent else { return nil }
     let lines = files.map { digest, members in
-      "\(members.map(\.key.text).sorted().joined(separator: ", ")): file \(digest)"
+      "\(members.map(\.key.text).sorted().joined(separator: ", ")): file checksum \(digest)"
     }
     return Refusal(
       .conflict, "the members' files differ, so nothing was applied; copy one file to all",
@@ -55,11 +56,12 @@ package struct JointReloadRound: Sendable {
   package func refusal(after revert: Self) -> Refusal {
     if revert.faults.isEmpty {
       return Refusal(
-        .conflict, "the reload failed half-way, and every member runs its former configuration", lines: faults)
+        .conflict, "the reload failed partway, so every member was rolled back to its previous configuration",
+        lines: faults)
     }
     return Refusal(
       .unavailable,
-      "the reload failed half-way, and some members may run the new file (afloat members shows each member's file)",
+      "the reload failed partway, and some members may be running the new file (afloat members shows each member's file)",
       lines: faults + revert.faults.map { "not rolled back on \($0)" })
   }
 }

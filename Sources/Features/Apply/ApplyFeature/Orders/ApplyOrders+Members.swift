@@ -20,13 +20,15 @@ extension ApplyOrders {
     let record = await driver.node.record
     guard !record.isBehind else {
       throw Refusal(
-        .unavailable, "\(plan.node) does not run the newest version yet", advice: "try again, or use another member")
+        .unavailable, "\(plan.node) is not running the latest configuration yet",
+        advice: "try again, or use another member")
     }
     let (running, path) = (try await running(agent), place.directory.file)
     guard await !driver.node.isInTrial else { throw Refusal(.unavailable, "another apply is under way") }
     guard let main = try place.directory.read(place.directory.mainName), main.bytes == running.bytes else {
       throw Refusal(
-        .conflict, "\(path) on \(plan.node) has changes that are not in effect", advice: "run afloat apply there first")
+        .conflict, "\(path) on \(plan.node) has changes that are not in effect",
+        advice: "run afloat apply on that member first")
     }
     let others = controls.view.elector?.members.filter { place.reachable.contains($0.name) } ?? []
     let node = await driver.node
@@ -34,7 +36,9 @@ extension ApplyOrders {
     if !node.isSettled || place.store.entries.last?.configuration != plan.cluster.digest,
       let other = others.first(where: { $0.configurationDigest ?? plan.cluster.digest != plan.cluster.digest })
     {
-      throw Refusal(.unavailable, "\(other.name) runs another file than \(plan.node)", advice: "run afloat apply first")
+      throw Refusal(
+        .unavailable, "\(other.name) is running a different configuration from \(plan.node)",
+        advice: "run afloat apply first")
     }
     var draft = Draft(main: main, path: path)
     (draft.by, draft.base) = (by, record.committed?.serial ?? 0)
@@ -46,7 +50,7 @@ extension ApplyOrders {
     guard Set(try parse(editor.bytes, shownAs: "the edited file").cluster?.members ?? []) == Set(members) else {
       throw Refusal(
         .conflict, "cluster.members is written in a way that Afloat cannot edit",
-        advice: "edit it, and run afloat apply")
+        advice: "edit the list by hand, and run afloat apply")
     }
   }
 
@@ -69,7 +73,7 @@ extension ApplyOrders {
     if let known = common.members.first(where: { $0.name.text.lowercased() == member.name.text.lowercased() }) {
       guard known == member, known.name != plan.node, !place.reachable.contains(known.name) else {
         throw Refusal(
-          .conflict, "the cluster has a \(known.role.rawValue) called \(known.name), at \(known.address)",
+          .conflict, "the cluster already has a \(known.role.rawValue) called \(known.name), at \(known.address)",
           advice: "choose another name with --node NAME, or run afloat members remove \(known.name) first")
       }
       if interfaces != common.memberInterfaces[member.name] ?? common.interfaces {
@@ -105,10 +109,10 @@ extension ApplyOrders {
           .notFound, "there is no member \(request.name) (members are \(known); afloat forget removes a server)")
       }
       return APIApplyAnswer(
-        .unchanged, "\(request.name) is removed already", serial: await driver.node.record.committed?.serial ?? 0)
+        .unchanged, "\(request.name) has already been removed", serial: await driver.node.record.committed?.serial ?? 0)
     }
     guard member.name != plan.node else {
-      throw Refusal(.conflict, "a member cannot remove itself", advice: "run this on another one")
+      throw Refusal(.conflict, "a member cannot remove itself", advice: "run this on another member")
     }
     let isReachable = place.reachable.contains(member.name)
     if !isReachable,
@@ -116,7 +120,7 @@ extension ApplyOrders {
     {
       throw Refusal(
         .conflict, "\(member.name) sends heartbeats, but its agent is unreachable",
-        advice: "stop it, or repair the network")
+        advice: "stop Afloat on that member, or fix the network")
     }
     if isReachable, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
@@ -157,7 +161,8 @@ extension ApplyOrders {
       guard let name = place.keyNames(of: try parse(draft.main.bytes)).first ?? nil,
         let old = try place.directory.read(name)
       else {
-        throw Refusal(.conflict, "the cluster's key lies outside \(place.directory.root), so apply cannot replace it")
+        throw Refusal(
+          .conflict, "the cluster's key file is outside \(place.directory.root), so you must rotate it by hand")
       }
       draft.files = [name: .newKey(), name + ".previous": old]
       let answer = try await submit(try draft.naming(keys: [name, name + ".previous"], self), agent)
@@ -195,7 +200,8 @@ extension ApplyOrders {
     let isSettled = await driver.node.isSettled || place.store.entries.isEmpty
     return members.map { "\($0): it has not confirmed the new key" }
       + (servers == 0 ? [] : ["\(servers) of the zone's servers lack the new key (see afloat members --state old_key)"])
-      + (isSettled || !members.isEmpty ? [] : ["the members do not run one version (run afloat apply)"])
+      + (isSettled || !members.isEmpty
+        ? [] : ["the members are not all running the same configuration (run afloat apply)"])
   }
 }
 
@@ -209,7 +215,8 @@ extension ApplyOrders.Draft {
       "key", in: ["cluster"], by: items.count == 1 ? " \(items[0])" : " [\(items.joined(separator: ", "))]")
     guard try orders.parse(editor.bytes, shownAs: "the edited file").cluster?.keyFiles.map(\.path) == keys else {
       throw Refusal(
-        .conflict, "cluster.key is written in a way that Afloat cannot edit", advice: "write key: file:cluster.key")
+        .conflict, "cluster.key is written in a way that Afloat cannot edit",
+        advice: "write it as key: file:cluster.key")
     }
     draft.main.bytes = editor.bytes
     return draft

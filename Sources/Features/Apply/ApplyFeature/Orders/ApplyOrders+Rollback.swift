@@ -44,7 +44,9 @@ extension ApplyOrders {
         return try await submit(candidate, agent)
       }
     }
-    throw Refusal(.conflict, "there is no earlier configuration that differs in more than members and keys")
+    throw Refusal(
+      .conflict, "there is no earlier configuration to roll back to (changes to members and keys are never rolled back)"
+    )
   }
 
   /// A renewal often rides along with another change, and the earlier certificate may have expired. So certificates go back only
@@ -55,7 +57,7 @@ extension ApplyOrders {
     let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
     guard !replaced.isEmpty, !isSameText || !differing.values.allSatisfy(\.isPEM) else { return }
     for name in replaced { draft.files[name] = installed?.files[name] }
-    draft.warnings.append("the rollback keeps today's certificates: \(replaced.sorted().shortList)")
+    draft.warnings.append("the rollback keeps the current certificates: \(replaced.sorted().shortList)")
   }
 
   private func withPresentMembers(_ text: [UInt8], of running: [UInt8]) throws -> [UInt8] {
@@ -82,7 +84,7 @@ extension ApplyOrders {
     let parsed = try? Configuration.parse(editor.bytes, file: place.directory.file)
     guard isAlike(parsed) == (true, true) else {
       throw Refusal(
-        .conflict, "the earlier configuration does not fit today's members and keys",
+        .conflict, "the earlier configuration is incompatible with the current members and keys",
         advice: "print it with afloat config show, edit it, and run afloat apply FILE")
     }
     return editor.bytes

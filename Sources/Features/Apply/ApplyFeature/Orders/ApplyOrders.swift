@@ -65,7 +65,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     let keys = try await driver.usableKeys()
     guard let signing = keys.signing else {
       throw Refusal(
-        .conflict, "\(plan.node) is a witness or has lost its apply.key, so it cannot apply",
+        .conflict,
+        "\(plan.node) is a witness or has lost its apply.key, so it cannot change the cluster's configuration",
         advice: "run this on another member")
     }
     return (keys, signing)
@@ -78,7 +79,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard let members = after.cluster, members.members.contains(where: { $0.name == plan.node }), after.node == nil
     else {
       throw Refusal(
-        .invalid, "a file for all members must list \(plan.node) in cluster.members, and must not have the key node:")
+        .invalid,
+        "the file must list \(plan.node) in cluster.members, and must not set node, because all members share it")
     }
     var (bundle, warnings) = try collect(
       draft, after, known: before.namedFiles(in: running.bytes, file: place.directory.file))
@@ -91,7 +93,7 @@ struct ApplyOrders: ClusterReading, Sendable {
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : []
     {
       let serial = node.record.committed?.serial ?? 0
-      var answer = APIApplyAnswer(.unchanged, "nothing changes: the members run version \(serial)", serial: serial)
+      var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
       answer.warnings = place.directory.undoneEdits.suffix(3).map {
         "\($0) holds an edit that was undone (apply it again, or delete it)"
       }
@@ -141,11 +143,11 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard let base = draft.base else {
       guard let dropped = place.reachable.subtracting(next.members.map(\.name)).min() else { return }
       throw Refusal(
-        .conflict, "the file lacks the member \(dropped)",
+        .conflict, "the running member \(dropped) is missing from cluster.members",
         advice: "add it, or run afloat members remove \(dropped) first")
     }
     guard base == record.committed?.serial ?? 0 else {
-      throw Refusal(.unavailable, "another version was committed meanwhile", advice: "try again")
+      throw Refusal(.unavailable, "another configuration change was committed in the meantime", advice: "try again")
     }
     guard let installed else { return }
     let deleted = installed.files.keys.filter { name in bundle.owned.contains { name.hasPrefix($0 + "/") } }
@@ -154,7 +156,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     guard let name = changed.min() else { return }
     throw Refusal(
-      .conflict, "\(name) on \(plan.node) has changed since the last apply", advice: "run afloat apply there first")
+      .conflict, "\(name) on \(plan.node) has changed since the last apply",
+      advice: "run afloat apply on that member first")
   }
 
   /// A member that is behind compares with the version that the others run.
@@ -165,7 +168,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     if record.isBehind {
       guard let newest = record.committed.flatMap({ place.store.bundle($0.content) }) else {
         throw Refusal(
-          .unavailable, "\(plan.node) is still fetching the newest version", advice: "try again, or use another member")
+          .unavailable, "\(plan.node) is still fetching the latest configuration",
+          advice: "try again, or use another member")
       }
       before = try parse(newest.main.bytes)
       keys = place.keys(of: before, in: newest)
@@ -201,7 +205,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard scope.voterChangeCount <= 1 else {
       throw Refusal(
         .conflict, "the file adds or removes \(scope.voterChangeCount) voters",
-        advice: "change one at a time, so that majorities overlap")
+        advice: "change voters one at a time to keep the quorum safe")
     }
     guard !scope.permanent.isEmpty, asked != .zero else {
       return asked ?? .milliseconds(APIApplyRequest.usualWatchMilliseconds)
@@ -209,8 +213,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard scope.other.isEmpty else {
       throw Refusal(
         .conflict,
-        "a change of \(scope.permanent.shortList) cannot be undone, so it must come without the other changes above",
-        advice: "apply them one after the other, or all without a trial by --watch 0", override: "--watch 0",
+        "a change to \(scope.permanent.shortList) cannot be undone automatically, so it cannot be combined with the other changes above",
+        advice: "apply them separately, or skip the trial with --watch 0", override: "--watch 0",
         lines: scope.other.fittingFrame)
     }
     return .zero
@@ -221,7 +225,7 @@ extension ApplyOrders.Draft {
   init(main: Bundle.File, path: String, _ request: APIApplyRequest) throws {
     self.init(main: main, path: path)
     guard (0...APIApplyRequest.longestWatchMilliseconds).contains(request.watchMilliseconds ?? 0) else {
-      throw Refusal(.invalid, "a trial lasts from 0 to 10 minutes")
+      throw Refusal(.invalid, "the trial duration must be between 0 and 10 minutes")
     }
     (watch, by) = (request.watchMilliseconds.map { .milliseconds($0) }, request.by)
     (terms.isCheck, terms.isForced) = (request.check == true, request.force == true)

@@ -15,7 +15,7 @@ struct ApplyReport {
     let names = version.members.filter { outcome.findings[$0] != nil }.map(\.text).sorted()
     let (result, message): (APIApplyAnswer.Outcome, String) =
       switch outcome.kind {
-      case .checked: (.checked, "the configuration is good on \(names.shortList)")
+      case .checked: (.checked, "the configuration is valid on \(names.shortList)")
       case .applied where outcome.problems.isEmpty:
         (.applied, "version \(version.serial) is applied on \(names.shortList)")
       case .applied: (.unfinished, "version \(version.serial) is committed, but not every member has confirmed it")
@@ -30,7 +30,7 @@ struct ApplyReport {
     answer.warnings = Self.merged(outcome.findings.mapValues(\.warnings))
     guard outcome.kind == .applied else { return }
     answer.warnings += version.members.filter { outcome.findings[$0] == nil }.map {
-      "\($0) is unreachable, and gets this version when it connects"
+      "\($0) is unreachable, and will get this version when it reconnects"
     }
   }
 
@@ -46,9 +46,10 @@ struct ApplyReport {
 
   mutating func addCosts(from before: Configuration, to after: Configuration, _ scope: ChangeScope) {
     func ports(_ one: Configuration) -> Set<UInt16> { Set(one.listeners.flatMap(\.bind).map(\.port)) }
-    answer.warnings += ports(before).subtracting(ports(after)).sorted().map { "port \($0) closes" }
+    answer.warnings += ports(before).subtracting(ports(after)).sorted().map { "this change closes port \($0)" }
     guard answer.outcome == .checked, !scope.permanent.isEmpty else { return }
-    answer.warnings.append("a change of \(scope.permanent.shortList) gets no trial, and is not undone automatically")
+    answer.warnings.append(
+      "a change to \(scope.permanent.shortList) gets no trial period, and is not undone automatically")
   }
 
   mutating func addFiles(from installed: Bundle?, to bundle: Bundle) {
@@ -59,12 +60,12 @@ struct ApplyReport {
       (installed?.files ?? [:]).keys.filter(bundle.removes).sorted().map { "file \($0) is removed" }.fittingFrame
     guard answer.outcome == .undone, case let stay = names.filter({ bundle.files[$0]?.isPEM == true }), !stay.isEmpty
     else { return }
-    answer.warnings.append("certificates stay on this member as you saved them: \(stay.shortList)")
+    answer.warnings.append("these certificate files were not reverted on this member: \(stay.shortList)")
   }
 
   mutating func addUndoneEdits(_ paths: [String]) {
     guard case let kept = paths.filter(Files.exists), !kept.isEmpty else { return }
     answer.warnings.append(
-      "this member's files have their previous content again; your edits are kept as \(kept.shortList)")
+      "this member's files were restored; your edits are kept as \(kept.shortList)")
   }
 }
