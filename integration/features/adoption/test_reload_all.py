@@ -35,8 +35,8 @@ def test_a_file_is_applied_everywhere_or_nowhere(stage):
     link = Path(n3.directory, "access.log")
     link.symlink_to("missing/access.log")
     n3.write(new + f"log: {{access: {{to: {link}}}}}\n")
-    assert "every member runs its former configuration" in reload("--allow-different", status=2, vips=1)
-    assert "another member could not apply" in n2.afloat("status").stdout
+    assert "every member was rolled back to its previous configuration" in reload("--allow-different", status=2, vips=1)
+    assert "because it failed on another member" in n2.afloat("status").stdout
 
     write(new)
     assert "n1, n2, n3: would be applied" in reload("--check", status=0, vips=1)

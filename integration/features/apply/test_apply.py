@@ -27,7 +27,7 @@ def test_a_good_file_and_a_new_key_fail_no_request(members):
         assert cluster.have(text)
         assert cluster.file("n3", "certs/site.key").stat().st_mode == cluster.file("n2", "certs/site.key").stat().st_mode
         assert cluster.lan.client.run("curl", "-sk", "https://192.0.2.100/").stdout in ("b1\n", "b2\n")
-        assert "nothing changes" in succeeded(cluster["n3"].afloat("apply"))
+        assert "no changes: the members" in succeeded(cluster["n3"].afloat("apply"))
         succeeded(cluster["n3"].afloat("key", "rotate"))
         lap = load.lap()
     assert lap["requests"] > 1000 and not lap["failed"], lap
@@ -90,7 +90,7 @@ def test_a_broken_certificate_stays_with_its_author_and_rides_along_with_nothing
     done = cluster["n1"].afloat("apply", "--watch", "4s")
     assert done.returncode == 4, done.stdout + done.stderr
     assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good[:200], good]
-    assert "certificates stay on this member" in done.stderr
+    assert "certificate files were not reverted on this member" in done.stderr
 
 
 def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
@@ -173,7 +173,7 @@ def test_an_agent_that_dies_in_a_trial_starts_with_the_old_version_whole(members
     with ThreadPoolExecutor() as threads:
         applying = threads.submit(cluster["n2"].afloat, "apply", "--watch", "60s")
         wait_until(lambda: all("as a trial" in cluster.file(name, "agent.log").read_text() for name in ("n2", "n3")), 20, "the trial")
-        assert "trying a configuration" in refused(cluster["n3"].afloat("reload"))
+        assert "testing a new configuration" in refused(cluster["n3"].afloat("reload"))
         cluster["n2"].kill()
         assert applying.result().returncode == 5
     cluster["n2"].start()
@@ -201,14 +201,14 @@ def test_a_renewed_certificate_outlives_other_changes_and_rollbacks(members):
     text = with_https(cluster.text)
     succeeded(cluster.apply(text, "--watch", "0"))
     own = renew(files[1])
-    assert "n2: certs/site.pem differs from the cluster's, and stays" in cluster.apply(tuned(text)).stderr
+    assert "n2: certs/site.pem differs from the cluster's copy, but is kept" in cluster.apply(tuned(text)).stderr
     assert "n2: certs/site.pem differs" in cluster["n1"].afloat("apply").stderr
     assert have() == [first, own]
     second = renew(files[0])
     succeeded(cluster.apply(text, "--watch", "0"))
     # A rollback sends nothing that was never applied.
     own = renew(files[1])
-    assert "keeps today's certificates" in cluster["n2"].afloat("config", "rollback", "--all", "--watch", "0").stderr
+    assert "keeps the current certificates" in cluster["n2"].afloat("config", "rollback", "--all", "--watch", "0").stderr
     assert cluster.have(tuned(text)) and have() == [second, own]
     # A version that has changed only a certificate can be rolled back.
     renew(files[0])
@@ -243,17 +243,17 @@ def test_the_same_file_again_restores_what_a_member_has_lost(members):
     text = cluster.text.replace("pool: app}", "pool: app, error_pages: {503: 503.html}}")
     succeeded(cluster.apply(text, "--watch", "0"))
     cluster.file("n2", "503.html").unlink()
-    assert "n2: file 503.html differs from the cluster's, and is restored" in succeeded(cluster.apply(text))
+    assert "n2: file 503.html differs from the cluster's copy, and will be restored" in succeeded(cluster.apply(text))
     assert cluster.file("n2", "503.html").read_text() == "sorry"
-    assert "nothing changes" in succeeded(cluster.apply(text))
+    assert "no changes: the members" in succeeded(cluster.apply(text))
 
 
 def test_a_file_that_turns_all_clients_away_is_undone(members):
     cluster = members(count=2)
     cases = [("pool: app}", "routes: [{match: {host: wwww.example.org}, pool: app}]}", "has refused"),
              ('"*:80"', '{address: "*:80", proxy_protocol: yes}', "has refused"),
-             ("*:80", "*:81", "no longer arrive"),
-             ("192.0.2.100/24", "192.0.2.110/24", "no longer arrive")]
+             ("*:80", "*:81", "has stopped receiving traffic"),
+             ("192.0.2.100/24", "192.0.2.110/24", "has stopped receiving traffic")]
     for old, new, words in cases:
         # A connection that is open already keeps its port and its protocol.
         clients = cluster.lan.client.start("curl", "-s", "-m", "1", "-H", "Connection: close", "--rate", "50/s",

@@ -18,7 +18,7 @@ def test_a_member_and_a_witness_join_and_leave(members):
     with cluster.traffic() as load:
         for _ in range(2):
             assert "joined lab as member n2" in succeeded(cluster.join("n2", invitation))
-        assert "n2 has used this invitation" in refused(cluster.join("n4", invitation))
+        assert "n2 has already used this invitation" in refused(cluster.join("n4", invitation))
         cluster["n2"].start()
         cluster.wait_until_calm()
         succeeded(cluster.join("n3", cluster.invite("--witness", on="n2")))
@@ -27,7 +27,7 @@ def test_a_member_and_a_witness_join_and_leave(members):
         text = cluster.file("n1").read_text()
         assert "n3: {address: 192.0.2.13, role: witness, interface: ens3}" in text and cluster.have(text)
         assert cluster.file("n2", "apply.key").exists() and not cluster.file("n3", "apply.key").exists()
-        assert "cannot apply" in refused(cluster["n3"].afloat("apply"))
+        assert "cannot change the cluster's configuration" in refused(cluster["n3"].afloat("apply"))
         assert "cannot remove itself" in refused(cluster["n2"].afloat("members", "remove", "n2"))
         for _ in range(2):
             succeeded(cluster["n1"].afloat("members", "remove", "n2"))

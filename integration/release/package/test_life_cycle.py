@@ -211,7 +211,7 @@ def test_each_node_in_turn_holds_goes_and_comes_back(machines, cut):
 def test_a_server_lives_by_one_pasted_line_and_no_file(machines):
     core, server = machines(2)
     configure([core])
-    assert "is a core member" in core.run("afloat", "join", core.host.address, "00", check=False).stderr
+    assert "is configured as a member" in core.run("afloat", "join", core.host.address, "00", check=False).stderr
     core.run("systemctl", "start", "afloat")
     line = core.run("afloat", "invite", "--label", "app").stdout
     assert f"as {server.name} (app); connected to {core.name}" in server.run("sh", "-c", line).stdout

@@ -17,7 +17,10 @@ import Testing
         answers: files.mapValues { .reloaded(.init(applied: false, changes: [], warnings: [], configuration: $0)) })
     }
     #expect(round([n1: "a", n2: "a"]).refusal(allowsDifferent: false) == nil)
-    #expect(round([n1: "a", n2: "b"]).refusal(allowsDifferent: false)?.body.lines == ["n1: file a", "n2: file b"])
+    #expect(
+      round([n1: "a", n2: "b"]).refusal(allowsDifferent: false)?.body.lines == [
+        "n1: file checksum a", "n2: file checksum b",
+      ])
     #expect(round([n1: "a"]).refusal(allowsDifferent: true) != nil)
     #expect(round([n1: "a"]).refusal(after: round([n1: "a"])).status == 503)
   }
