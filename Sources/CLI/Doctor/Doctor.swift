@@ -138,7 +138,7 @@ package struct Doctor: Sendable {
   private func name(_ configuration: Configuration, _ findings: inout [Finding]) -> NodeName? {
     do {
       let name = try configuration.nodeName(option: node ?? agent?.node, hostname: Host.name)
-      findings.append(Finding(.configuration, .ok, "\(configurationFile) is good for node \(name)"))
+      findings.append(Finding(.configuration, .ok, "\(configurationFile) is valid for node \(name)"))
       return name
     } catch {
       findings.append(Finding(.configuration, .failure, "\(configurationFile): \(error)"))
@@ -173,7 +173,7 @@ package struct Doctor: Sendable {
       if !others.isEmpty {
         findings.append(
           Finding(
-            .agent, .warning, "\(Spoken.list(others.map(\.name))) run a different configuration from this node",
+            .agent, .warning, "this node's configuration differs from that of \(Spoken.list(others.map(\.name)))",
             "use the same file on every node"))
       }
     }

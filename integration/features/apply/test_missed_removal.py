@@ -50,7 +50,9 @@ def test_a_member_that_was_added_again_by_hand_stays(members):
     remove(cluster, "n3")
     for name in ("n1", "n2"):
         cluster[name].write(cluster.text)
-        succeeded(cluster[name].afloat("reload"))
+    succeeded(cluster["n1"].afloat("reload"))
     cluster["n3"].start()
+    wait_until(lambda: "member_dead" not in cluster.codes("n1"), 20, "the start of n3, which n2 does not list yet")
+    succeeded(cluster["n2"].afloat("reload"))
     cluster.wait_until_calm()
     assert cluster["n3"].running() and cluster.have(cluster.text)

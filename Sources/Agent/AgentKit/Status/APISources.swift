@@ -37,6 +37,8 @@ package struct APISources: Sendable {
   /// The services whose leader has handed over as planned, a moment ago.
   package var handedOverServices: Set<String> = []
   package var certificates: [APICertificate] = []
+  /// Warnings, by certificate file.
+  package var lostCertificateNames: [String: String] = [:]
   package var certificateSummaries: [APICertificateSummary] = []
   package var zone: APIZoneSummary?
   package var membership: APIMembership?

@@ -26,8 +26,8 @@ enum GuestFrame: Codable, Sendable {
   /// A witness gets no key.
   case welcome(version: Version, applyKey: Bundle.File?)
   case refused(message: String, isFinal: Bool)
-  /// The only frame of a removal notice. The version is nil for a machine that is still a member.
-  case standing(removedBy: Version?)
+  /// The only frame of a removal notice. It has the member's installed version.
+  case standing(Version?, isRemoved: Bool)
 }
 
 final class GuestLine {

@@ -73,7 +73,10 @@ final class CertificateKeeper: AgentPart {
     (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
     sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }
     sources.warn(.certificateWarning, .certificates, view.warnings)
-    sources.warn(.certificateNameLost, .certificates, lostNames.withLock { $0.messages(now: Clock.monotonic) })
+    sources.lostCertificateNames = lostNames.withLock { $0.messages(now: Clock.monotonic) }
+    sources.warn(
+      .certificateNameLost, .certificates,
+      Array(sources.lostCertificateNames.values.sorted().prefix(Self.maximumEvents)))
   }
 
   func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.certificates(sources.certificates) }

@@ -27,9 +27,12 @@ package struct LostNames: Sendable {
     names = served
   }
 
-  package func messages(now: Instant) -> [String] {
-    lost.filter { now - $0.value.at < Self.lifetime }.sorted { $0.key < $1.key }.prefix(10).map { file, before in
-      "\(file) is now for \((names[file] ?? []).shortList), so no certificate covers \(before.names.shortList) any more"
+  /// By file.
+  package func messages(now: Instant) -> [String: String] {
+    lost.filter { now - $0.value.at < Self.lifetime }.reduce(into: [:]) { all, entry in
+      let (file, before) = entry
+      all[file] =
+        "\(file) is now for \((names[file] ?? []).shortList), so no certificate covers \(before.names.shortList) any more"
     }
   }
 }

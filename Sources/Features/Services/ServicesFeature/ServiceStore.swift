@@ -35,6 +35,6 @@ final class ServiceStore {
 struct ServiceStoreFault: Error, CustomStringConvertible {
   var path: String
   var description: String {
-    "\(path) is damaged, and may hold a vote of this node: remove the state directory, which makes this node a new voter"
+    "\(path) is damaged, and may hold a vote of this node: move the state directory away, which makes this node a new voter"
   }
 }

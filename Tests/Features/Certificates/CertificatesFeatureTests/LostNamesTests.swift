@@ -15,7 +15,7 @@ import Testing
 
   @Test func `for other names causes a warning for an hour`() {
     let names = after(["a.pem": ["example.net"]])
-    #expect(names.messages(now: start).first?.contains("no certificate covers shop.example.org") == true)
+    #expect(names.messages(now: start)["a.pem"]?.contains("no certificate covers shop.example.org") == true)
     #expect(names.messages(now: start + .seconds(3_600)).isEmpty)
   }
 

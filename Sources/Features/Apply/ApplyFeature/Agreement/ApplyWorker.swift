@@ -228,7 +228,7 @@ actor ApplyWorker: ClusterReading {
   private func install(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> ApplyJob.Result
   {
     guard version.members.contains(plan.node) else {
-      try await retire(version)
+      await retire(version, discardsFiles: true)
       return .installed
     }
     try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
@@ -260,11 +260,14 @@ actor ApplyWorker: ClusterReading {
 
   // MARK: This member's removal
 
-  func retire(_ version: Version) async throws {
+  /// The agent stops even if its files stay, since it would take the VIPs.
+  func retire(_ version: Version, discardsFiles: Bool) async {
     controls.record("member_removed", subject: plan.node.text, cause: "by \(version.author); this agent is stopping")
     // The coordinator waits for this member's confirmation.
-    if !place.reachable.isEmpty { try await Task.sleep(for: .milliseconds(500)) }
-    _ = try discardMembership(version)
+    if !place.reachable.isEmpty { try? await Task.sleep(for: .milliseconds(500)) }
+    do { if discardsFiles { _ = try discardMembership(version) } } catch {
+      controls.record("warning", subject: plan.node.text, cause: "cannot delete the cluster's keys: \(error)")
+    }
     Retirement.stopAgent()
   }
 

@@ -69,6 +69,8 @@ struct TrialWatch: Sendable {
     return Set(newVIPs.map(Condition.Subject.vip) + waiting.map(Condition.Subject.pool))
   }
 
+  private func isChanged(_ path: String) -> Bool { place.directory.name(of: path).map(changed.contains) ?? false }
+
   mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
     let sources = await agent.sources()
     let (all, now) = (agent.status(of: sources).conditions, Clock.monotonic)
@@ -84,10 +86,10 @@ struct TrialWatch: Sendable {
     firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
     var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map(\.message)
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
-    problems += sources.certificates.filter { place.directory.name(of: $0.file).map(changed.contains) ?? false }
+    problems += sources.certificates.filter { isChanged($0.file) }
       .compactMap(\.fault)
-    problems += new.filter { $0.code == .certificateNameLost }.map {
-      $0.message + " (if this is expected, skip the trial with --watch 0)"
+    problems += sources.lostCertificateNames.filter { !isCatchingUp && isChanged($0.key) }.map {
+      $0.value + " (if this is expected, skip the trial with --watch 0)"
     }
     let figures = try? await place.controls.figures()
     problems += [problem, errors.jump(to: ErrorRate.Count(figures))].compactMap(\.self)

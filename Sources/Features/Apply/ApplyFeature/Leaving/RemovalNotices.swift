@@ -15,6 +15,8 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
   private static let identity: String = "afloat-removal-1"
   /// The start of an agent whose peers are all down takes this much longer.
   private static let responseTime: TimeSpan = .milliseconds(500)
+  /// Covers one lost SYN.
+  private static let confirmationTime: TimeSpan = .seconds(2)
   private static let interval: Duration = .seconds(2)
 
   private let place: ApplyPlace
@@ -33,62 +35,75 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
   /// The frame fits into the socket's buffer. The running file decides, since an operator may have added the member by hand.
   func welcome(_ guest: ChannelGuest) {
     let isListed = plan.cluster.members.contains { $0.address == guest.connection.address }
+    guard isListed || expects(guest.connection.address) else { return }
     let line = GuestLine(guest.connection)
-    try? line.send(.standing(removedBy: isListed ? nil : place.store.entries.last?.version))
+    try? line.send(.standing(place.store.entries.last?.version, isRemoved: !isListed))
     _ = try? line.poll()
   }
 
   // MARK: Asking
 
+  /// A member without such a version may have been added again by hand, or restored from a backup. It then keeps its files.
+  private var wasListed: Bool { place.store.entries.last?.version.members.contains(plan.node) == true }
+
   /// Comes before the children start.
   func refuseStartIfRemoved() async throws {
-    guard let version = await removal(stopsAtFirstResponse: true) else { return }
-    let kept = try await driver.worker.discardMembership(version)
-    throw StartFailure(
-      "\(plan.node) was removed from the cluster while it was unreachable, so it has deleted its keys "
-        + "(its configuration is saved as \(kept); to add this machine again, run afloat invite --member on a member)",
-      exitStatus: 2)
+    guard let version = await removal() else { return }
+    let advice =
+      wasListed
+      ? "its keys are deleted, and its configuration is saved as \(try await driver.worker.discardMembership(version))"
+      : "if you have added it again, update the other members first; otherwise delete \(place.directory.file) and its keys"
+    throw StartFailure("\(plan.node) was removed from the cluster while it was unreachable (\(advice))", exitStatus: 2)
   }
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
       while (try? await Task.sleep(for: Self.interval)) != nil {
-        guard peers.connected.count < peers.link.peers.count, !driver.worker.hasRetired,
-          let version = await removal(stopsAtFirstResponse: false)
-        else { continue }
-        do { try await driver.worker.retire(version) } catch {
-          controls.record("warning", subject: plan.node.text, cause: "cannot leave the cluster: \(error)")
-        }
+        guard !driver.worker.hasRetired, let version = await removal() else { continue }
+        return await driver.worker.retire(version, discardsFiles: wasListed)
       }
     }
   }
 
-  /// A version that is newer than this member's own, and does not list it.
-  private func removal(stopsAtFirstResponse: Bool) async -> Version? {
-    guard let keys = try? await driver.usableKeys(), let link = plan.link, let tls = try? ChannelTLS() else {
-      return nil
+  /// The version that has removed this member. One peer may be out of date, so all get the chance to contradict it.
+  private func removal() async -> Version? {
+    let (all, connected) = (plan.link?.peers ?? [], peers.connected)
+    guard case let missing = all.filter({ !connected.contains($0.name) }), !missing.isEmpty,
+      await ask(missing, awaitsAll: false).contains(where: \.isRemoved)
+    else { return nil }
+    let responses = await ask(all, awaitsAll: true)
+    let listing = responses.filter { !$0.isRemoved }.map(\.version) + [place.store.entries.last?.version]
+    return responses.filter(\.isRemoved).compactMap(\.version).first {
+      !$0.members.contains(plan.node) && listing.allSatisfy($0.follows)
     }
-    let (installed, connected) = (place.store.entries.last?.version, peers.connected)
-    var lines = link.peers.filter { !connected.contains($0.name) }.compactMap { peer in
+  }
+
+  private func ask(_ members: [ClusterLink.Peer], awaitsAll: Bool) async -> [(version: Version?, isRemoved: Bool)] {
+    guard let keys = try? await driver.usableKeys(), let link = plan.link, let tls = try? ChannelTLS() else {
+      return []
+    }
+    var lines = members.compactMap { peer in
       try? GuestLine(
         from: link.address, to: Endpoint(address: peer.address, port: link.port), tls, identity: Self.identity,
         key: keys.noticeKey)
     }
-    var deadline = Clock.monotonic + Self.responseTime
-    while !lines.isEmpty, Clock.monotonic < deadline, (try? await GuestLine.pause()) != nil {
+    var responses: [(version: Version?, isRemoved: Bool)] = []
+    var deadline = Clock.monotonic + (awaitsAll ? Self.confirmationTime : Self.responseTime)
+    while !lines.isEmpty, Clock.monotonic < deadline {
+      guard (try? await GuestLine.pause()) != nil else { return [] }
       for line in lines {
         do {
-          guard try line.isEstablished(), case .standing(let version)? = try line.poll() else { continue }
-          if let version, keys.verifies(version), version.follows(installed), !version.members.contains(plan.node) {
-            return version
+          guard try line.isEstablished(), case .standing(let version, let isRemoved)? = try line.poll() else {
+            continue
           }
-          if stopsAtFirstResponse { deadline = min(deadline, Clock.monotonic + GuestLine.pollInterval * 3) }
+          if version.map(keys.verifies) ?? true { responses.append((version, isRemoved)) }
+          if !awaitsAll { deadline = min(deadline, Clock.monotonic + GuestLine.pollInterval * 5) }
         } catch {
           // The peer's agent is stopped, or is of a release that does not know this question.
         }
         lines.removeAll { $0 === line }
       }
     }
-    return nil
+    return responses
   }
 }
