@@ -405,7 +405,7 @@ def test_a_configuration_that_the_agent_does_not_run(pair):
     pair.start()
     pair.wait_for_holder()
     agent = pair.agents[0]
-    assert not [line for line in examine(agent).of("agent") if "configuration that differs" in line or "different configuration" in line]
+    assert not [line for line in examine(agent).of("agent") if "configuration that differs" in line or "configuration differs" in line]
     with open(agent.configuration, "a", encoding="utf-8") as file:
         file.write("# changed\n")
     assert any("the agent runs a configuration that differs" in line and "afloat reload" in line

@@ -74,7 +74,7 @@ extension ApplyOrders {
       guard known == member, known.name != plan.node, !place.reachable.contains(known.name) else {
         throw Refusal(
           .conflict, "the cluster already has a \(known.role.rawValue) called \(known.name), at \(known.address)",
-          advice: "choose another name with --node NAME, or run afloat members remove \(known.name) first")
+          advice: "give this machine another host name, or run afloat members remove \(known.name) first")
       }
       if interfaces != common.memberInterfaces[member.name] ?? common.interfaces {
         editor.replace(member.name.text, in: ["cluster", "members"], by: " " + value)
@@ -137,8 +137,8 @@ extension ApplyOrders {
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
-        "\(member.name) is unreachable, so it keeps the cluster's keys until it reaches a member again "
-          + "(if the machine is out of your control, replace the keys)")
+        "\(member.name) is unreachable, so it does not know of its removal, and may take the VIPs until it reaches a member "
+          + "(wipe that machine; if it is out of your control, replace the cluster's keys)")
     }
     return answer
   }
