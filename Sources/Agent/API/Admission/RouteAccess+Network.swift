@@ -9,9 +9,9 @@ extension RouteAccess {
     if self == .open || self == .metrics && api.metrics == .open || self == .view && api.view == .open { return nil }
     guard hasToken else {
       return Refusal(
-        .unauthorized, "this request needs the token (send the content of api.token as Authorization: Bearer TOKEN)")
+        .unauthorized, "this request needs the token in the api.token file (send `Authorization: Bearer TOKEN`)")
     }
-    if isReadOnly, self == .operate { return Refusal(.forbidden, "this token is read-only (changes need api.token)") }
+    if isReadOnly, self == .operate { return Refusal(.forbidden, "this token is read-only (writes need `api.token`)") }
     return self == .local || self == .root
       ? Refusal(.forbidden, "this endpoint is not available over the network (run the command on the node)") : nil
   }

@@ -15,14 +15,14 @@ extension APIRoutes {
     var limit = defaultEventCount
     if let text = parameters["limit"] {
       guard let number = Int(text), number >= 0 else {
-        throw Refusal(.invalid, "parameter limit is not a number: \(text)")
+        throw Refusal(.invalid, "parameter `limit` must be a whole number, 0 or more: \(text)")
       }
       limit = number
     }
     var since: APITime?
     if let text = parameters["since"] {
       guard let time = APITime(String(text)) else {
-        throw Refusal(.invalid, "parameter since is not a time such as 2026-11-21T01:02:03Z: \(text)")
+        throw Refusal(.invalid, "parameter `since` is not a time such as 2026-11-21T01:02:03Z: \(text)")
       }
       since = time
     }
@@ -37,7 +37,7 @@ extension APIRoutes {
     switch request.uri.queryParameters[name]?.lowercased() ?? "false" {
     case "", "true", "1": return true
     case "false", "0": return false
-    default: throw Refusal(.invalid, "\(name) must be true, false or empty")
+    default: throw Refusal(.invalid, "parameter `\(name)` must be true, false or empty")
     }
   }
 }

@@ -111,7 +111,7 @@ extension APIRoutes {
     let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
     let goesBack = request.back == true
     guard (request.pool == nil) == goesBack else {
-      throw Refusal(.invalid, "send either pool, or back: true to return to the configured pool")
+      throw Refusal(.invalid, "set exactly one of `pool` (to switch the route) and `back: true` (to undo a switch)")
     }
     let configured = routes[request.route]
     let isKept = await environment.overrides.switches().contains { $0.route == request.route }
@@ -150,7 +150,7 @@ extension APIRoutes {
 
   private static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
     guard let detour = configuration.dns?.detours.first(where: { $0.via == pool }) else { return }
-    throw Refusal(.conflict, "\(detour.via) forwards to site \(detour.site), and cannot be overridden (see afloat dns)")
+    throw Refusal(.conflict, "cannot override pool \(detour.via): it forwards to site \(detour.site) automatically")
   }
 
   static func checkServer(_ request: APIServerRequest, _ configuration: Configuration) throws {
@@ -165,14 +165,16 @@ extension APIRoutes {
       : PoolConfiguration.Discovery.isServerName(request.server)
     guard isKnown else {
       if let name = pool.discovery?.name {
-        throw Refusal(.notFound, "pool \(request.pool) names its servers after the IPs of \(name); see afloat pools")
+        throw Refusal(
+          .notFound, "no such server: pool \(request.pool) names its servers after the IPs of \(name); see afloat pools"
+        )
       }
       let names = pool.servers.map(\.name)
       let known = pool.labelled == nil ? names.joined(separator: ", ") : names.shortList
       throw Refusal(.notFound, "pool \(request.pool) has no server \(request.server) (it has \(known))")
     }
     guard request.state != nil || request.weight != nil else {
-      throw Refusal(.invalid, "the request must set state (drain, maint or ready) or weight")
+      throw Refusal(.invalid, "the request must set `state` (drain, maint or ready) or `weight`")
     }
     guard request.weight.map({ (-1...1_000).contains($0) }) ?? true else {
       throw Refusal(.invalid, "weight must be 0 to 1000, or -1 for the configured weight")

@@ -22,7 +22,7 @@ extension Preflight {
     if vip.fence == FenceLevel.kernelGate.rawValue {
       steps.append("open connections stay on the old holder until they close")
     } else {
-      warnings.append("without the kernel gate, requests in flight finish but other connections are closed")
+      warnings.append("open connections are closed, because the kernel gate is not active; requests in flight finish")
     }
   }
 
@@ -55,7 +55,7 @@ extension Preflight {
     }
     self.init(
       steps: [
-        "the drain of \(node) by \(drain.by) ends" + (drain.reason.isEmpty ? "" : " (\(drain.reason))"),
+        "the drain of \(node), started by \(drain.by), ends" + (drain.reason.isEmpty ? "" : " (\(drain.reason))"),
         "\(node) returns to service",
       ], warnings: sources.members.contains { $0.name == node && $0.state == .dead } ? ["\(node) is unreachable"] : [])
   }

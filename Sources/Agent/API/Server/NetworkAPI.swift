@@ -97,6 +97,6 @@ package actor NetworkAPI: AgentPart {
   }
 
   private static func words(_ error: SystemError) -> String {
-    "api.listen: \(error)" + (error.code == SystemError.addressInUse ? " (ss -ltnp shows what uses the port)" : "")
+    "api.listen: \(error)" + (error.code == SystemError.addressInUse ? " (`ss -ltnp` shows the port's owner)" : "")
   }
 }

@@ -153,7 +153,7 @@ final class NetworkGate: Sendable {
       state.nextComplaint = now + .seconds(3_600)
       return true
     }
-    let cause = "\(TokenCheck.maximumGuesses) wrong tokens have come from \(source)"
+    let cause = "\(TokenCheck.maximumGuesses) wrong API tokens were sent from \(source)"
     if complains { controls.record("api_guessing", subject: "\(source)", cause: cause) }
     var response = try APIRoutes.refuse(Refusal(.tooFrequent, "\(cause) (try again in \(seconds) s)"))
     response.headers[.retryAfter] = "\(seconds)"

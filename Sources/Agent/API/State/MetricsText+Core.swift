@@ -88,7 +88,7 @@ extension MetricsText {
     one(
       "start_time_seconds", .gauge, "When the agent was started.", [],
       "\(Double(sources.started.unixNanoseconds / 1_000_000) / 1_000)")
-    family("verdict", .gauge, "1 for the verdict of `afloat status`, 0 for the others.")
+    family("verdict", .gauge, "1 for the current verdict of `afloat status`, 0 for the other verdicts.")
     for verdict in [APIVerdict.ok, .degraded, .noQuorum, .critical] {
       sample("verdict", [("verdict", verdict.rawValue)], status.verdict == verdict ? "1" : "0")
     }
@@ -162,11 +162,11 @@ extension MetricsText {
     let labels = { (listener: ListenerFigures) in [("listener", listener.name)] }
     each("listener_connections", .gauge, "Open connections of clients.", all, labels) { $0.connections }
     each("listener_accepted_total", .counter, "Connections that were accepted.", all, labels) { $0.accepted }
-    each("listener_requests_total", .counter, "Requests; connections in TCP mode.", all, labels) { $0.requests }
+    each("listener_requests_total", .counter, "Requests, or connections in TCP mode.", all, labels) { $0.requests }
     each("listener_refused_total", .counter, "Requests and connections that were refused.", all, labels) { $0.refused }
     responses("listener_responses_total", "Responses by status class.", all, labels) { $0.traffic.responses }
     bytes("listener_bytes_total", "Bytes from and to clients.", all, labels) { $0.traffic }
-    each("listener_spliced_bytes_total", .counter, "Bytes passed on without being copied, both ways.", all, labels) {
+    each("listener_spliced_bytes_total", .counter, "Bytes forwarded with splice(2), in and out.", all, labels) {
       $0.splicedBytes
     }
     family("listener_endings_total", .counter, "Requests that did not end with a server's complete response, by cause.")
@@ -228,7 +228,7 @@ extension MetricsText {
       $0.server.state.takesNewClients(weight: $0.server.weight) ? 1 : 0
     }
     each(
-      "server_state", .gauge, "Always 1; the state is a label.", all,
+      "server_state", .gauge, "The server's state, in the `state` label; always 1.", all,
       { labels($0) + [("state", $0.server.state.rawValue)] }, { _ in 1 })
     each("server_weight", .gauge, "The server's effective weight.", all, labels) { $0.server.weight }
     each("server_connections", .gauge, "Requests in flight and open tunnels.", all, labels) { $0.server.connections }

@@ -20,6 +20,6 @@ package enum MoveAdvice {
       member.configurationDigest != nil && own != nil && member.configurationDigest != own
       ? ", and its configuration file differs" : ""
     return
-      "\(refusal): it fails a requirement of \(vip)\(files) (run afloat vips on \(target) to see which)"
+      "\(refusal): it fails a requirement of \(vip)\(files) (run afloat vips on \(target) to see which requirement)"
   }
 }

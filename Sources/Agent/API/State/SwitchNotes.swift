@@ -10,7 +10,7 @@ package enum SwitchNotes {
     switches.compactMap { change in
       change.obstacle(in: configuration).map { obstacle in
         "the switch of route \(change.route) to pool \(change.pool) is not in effect: \(words(obstacle, change)) "
-          + "(afloat switch \(change.route) --back removes it)"
+          + "(to remove the switch, run afloat switch \(change.route) --back)"
       }
     }
   }
@@ -18,7 +18,7 @@ package enum SwitchNotes {
   private static func words(_ obstacle: SwitchObstacle, _ change: RouteSwitch) -> String {
     switch obstacle {
     case .noRoute: "the route no longer exists, or no longer uses a pool"
-    case .otherRoute: "the route at that position now matches different requests"
+    case .otherRoute: "the route was edited or moved, and now matches different requests"
     case .noPool: "there is no such pool"
     case .misfit(let misfit): "\(misfit.fault) (\(misfit.remedy))"
     }
@@ -43,7 +43,7 @@ package enum SwitchNotes {
       case .noRoute where change.identity == nil: return nil
       case .noRoute, .otherRoute:
         return
-          "\(start), but in this file that route matches different requests: \(back), or keep its position "
+          "\(start), but the new configuration moves, changes or removes that route: \(back) "
           + "(only named routes can be reordered while switched)"
       case .misfit(let misfit): return "\(start): \(misfit.fault) (\(misfit.remedy)): \(back)"
       }
@@ -60,12 +60,12 @@ package enum SwitchNotes {
       if was && isNow {
         let (old, new) = (before.pool(ofRoute: change.route), after.pool(ofRoute: change.route))
         return old == new || new == change.pool
-          ? nil : "route \(change.route) stays with pool \(change.pool), because of an earlier afloat switch"
+          ? nil : "route \(change.route) stays with pool \(change.pool), because of an earlier `afloat switch`"
       }
       if was == isNow { return nil }
       return isNow
-        ? "route \(change.route) goes to pool \(change.pool), because of an earlier afloat switch "
-          + "(afloat switch \(change.route) --back undoes that)"
+        ? "route \(change.route) goes to pool \(change.pool), because of an earlier `afloat switch` "
+          + "(to undo it, run afloat switch \(change.route) --back)"
         : "the switch of route \(change.route) to pool \(change.pool) is no longer in effect"
     } + orders.compactMap { returning($0, before, after) }
   }
@@ -89,7 +89,7 @@ package enum SwitchNotes {
     }
     if words.isEmpty { return nil }
     return "server \(name) \(words.joined(separator: " and ")), because of an earlier override "
-      + "(\(remedies.joined(separator: ", ")) undoes that)"
+      + "(to undo it, run `\(remedies.joined(separator: "` and `"))`)"
   }
 }
 

@@ -29,14 +29,15 @@ extension Verdict {
       let names = sources.formerVoters.map(\.text)
       add(
         .degraded, .formerVoterCounts, .voters,
-        "the vote of \(names.joined(separator: ", ")) still counts after its removal, until all members run and have reloaded",
+        "removed, but still counted for quorum: \(names.joined(separator: ", ")) (start and reload all remaining members)",
         nodes: names)
     }
     if !voters.uncounted.isEmpty {
       let names = voters.uncounted.map(\.text)
       add(
         .degraded, .voteNotCounted, .voters,
-        "the vote of \(names.joined(separator: ", ")) does not count yet: it has a new state directory", nodes: names)
+        "the vote of \(names.joined(separator: ", ")) does not count yet: the other voters must accept its new state directory",
+        nodes: names)
     }
   }
 
@@ -129,7 +130,7 @@ extension Verdict {
       let holds = sources.vips.contains { $0.holder == member.text && $0.follows == nil }
       add(
         holds ? .critical : .degraded, .nodeCannotServe, .node(member.text),
-        holds ? "\(words), and it holds a VIP" : words)
+        holds ? "\(words); \(member) holds a VIP" : words)
     }
   }
 }

@@ -147,7 +147,7 @@ export function zoneView(page, { zone, membership }) {
     const row = ({ name, address, fault }) => ({
       key: name, tone: fault ? "bad" : "good", cells: [nameCell(name, address), fault ?? mark("good", "connected")],
     });
-    return card("zone", `Server of ${membership.cluster}`, note(shortList(membership.labels)),
+    return card("zone", `Server of cluster ${membership.cluster}`, note(shortList(membership.labels)),
       longTable(page, "core", ["Core member", "State"], membership.core.map(row)));
   }
   if (!zone) return null;

@@ -17,7 +17,7 @@ function describe(hearer, other) {
   const time = link.rtt_ms == null ? "up" : milliseconds(link.rtt_ms);
   const paths = hearer.self ? other.paths : [];
   const lost = paths.find((path) => path.heard === false);
-  if (lost) return ["warn", time, `not on ${lost.interface}`];
+  if (lost) return ["warn", time, `down on ${lost.interface}`];
   if (link.loss_in >= NOTABLE_LOSS) return ["warn", time, `${percent(link.loss_in)} lost`];
   return ["good", time, paths.some((path) => path.multicast === false) && "unicast"];
 }

@@ -84,8 +84,8 @@ export function poolsView(page, { pools, node }) {
     found.length ? shown.map((pool) => poolView(page, pool)) : h("p", "No server matches."),
     more,
     waysView(page, found.filter(isWay)),
-    missing.length > 0 && h("p", mark("warn", `Traffic through ${shortList(missing)} is not fully counted.`)),
-    h("p.note", `Server states as ${node} sees them. Traffic of all members in the last 10 s; times are to the first byte.`));
+    missing.length > 0 && h("p", mark("warn", `Traffic statistics from ${shortList(missing)} are missing or incomplete.`)),
+    h("p.note", `Server states are as seen from ${node}. Traffic covers all members over 10 s. Latency is time to first byte.`));
 }
 
 export function listenersView(page, { listeners, certificates }) {

@@ -33,7 +33,7 @@ function linkView({ names }, { name, state, rtt_ms: trip, last_heard_ms: silence
   const lastHeard = silence == null ? "never reached" : `last seen ${silence < 1000 ? milliseconds(silence) : span(silence)} ago`;
   return h("div.link",
     h("div", mark(LINK_TONES[state] ?? "idle", stateWord(state)),
-      forwarded.length > 0 && note(`forwards ${plural(forwarded.length, "name")}`)),
+      forwarded.length > 0 && note(`forwards clients of ${plural(forwarded.length, "name")}`)),
     note(state === "heard" ? trip != null && `round trip ${milliseconds(trip)}` : lastHeard));
 }
 
@@ -57,7 +57,7 @@ export function sitesView(page, { dns, node }) {
   if (!dns) return null;
   const others = dns.sites.filter((site) => site.state !== "here");
   const branch = (site) => h(`li.${LINK_TONES[site.state] ?? "idle"}`, { key: site.name }, placeView(dns, site), linkView(dns, site));
-  return card("sites", "Sites", note(`${dns.zone} · when split: ${dns.when_split}`),
+  return card("sites", "Sites", note(`${dns.zone} · when_split: ${dns.when_split}`),
     h("div.map",
       dns.sites.filter((site) => site.state === "here").map((site) => placeView(dns, site)),
       others.length > 0 && h("ul", { "aria-label": `Links from ${dns.site}` }, others.map(branch))),

@@ -35,27 +35,27 @@ package struct DrainAdmission: Sendable {
       return Refusal(
         ofDrain: node,
         "\(list) \(others.count == 1 ? "is" : "are") draining or drained already, and cluster.max_draining is \(maximumDraining)",
-        advice: "undrain \(others[0]) first, or override with \(Refusal.drainOverride): \(price(left))")
+        advice: "undrain \(others[0]) first, or override with \(Refusal.drainOverride), but \(price(left))")
     }
     if left.isEmpty {
       return Refusal(
         ofDrain: node, "no other node is alive and eligible for its VIPs",
-        advice: "override with \(Refusal.drainOverride): clients will not be served")
+        advice: "override with \(Refusal.drainOverride), but then clients will not be served")
     }
     let present = members.filter { $0.alive && voters.contains($0.name) && drains[$0.name] == nil }.map(\.name)
     if present.contains(node), 2 * (present.count - 1) <= voters.count {
       let missing = voters.filter { !present.contains($0) }.map(\.text).shortList
       return Refusal(
         ofDrain: node, "the voters would have no majority without it",
-        advice: "bring \(missing) back first, or override with \(Refusal.drainOverride): "
-          + "services and VIPs with quorum will stop while \(node) is off")
+        advice: "bring \(missing) back first, or override with \(Refusal.drainOverride), but then "
+          + "services and VIPs that need quorum will stop while \(node) is off")
     }
     for (service, nodes) in strictServices.sorted(by: { $0.key < $1.key })
     where nodes.contains(node) && nodes.count(where: { $0 != node && drains[$0] == nil }) < 2 {
       return Refusal(
-        ofDrain: node, "service \(service) is strict, and would have no synchronous replica without \(node)",
+        ofDrain: node, "service \(service) has `strict: yes`, and would have no synchronous replica without \(node)",
         advice:
-          "set strict: no temporarily, or override with \(Refusal.drainOverride): commits will block while \(node) is off"
+          "set `strict: no` for now, or override with \(Refusal.drainOverride), but then commits will block while \(node) is off"
       )
     }
     return PoolLoss.refusal(ofDrain: node, losses, remedy: "override with \(Refusal.drainOverride)")

@@ -62,7 +62,7 @@ extension DrainTracker {
   static func note(_ drain: DrainIntent, _ boot: DrainBoot, _ controls: any NodeControls) {
     do { try boot.note(drain) } catch {
       controls.record(
-        "warning", subject: "drain", cause: "cannot store the boot ID for drain --until-reboot: \(error)")
+        "warning", subject: "drain", cause: "cannot save the boot ID for `drain --until-reboot`: \(error)")
     }
   }
 }

@@ -45,7 +45,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   func admitDrain(of node: NodeName, from origin: NodeName) throws {
     if let phase = controls.view.adoption?.phase, phase != .adopted, !view.isServer(node) {
       throw Refusal(
-        .conflict, "cannot drain \(node): keepalived still manages its VIPs (run afloat adopt keepalived first)")
+        .conflict, "cannot drain \(node): keepalived still manages its VIPs (first run afloat adopt keepalived)")
     }
     let refusal =
       view.isServer(node) ? view.registry?.refusal(ofDrain: node, from: origin) : refusal(ofMember: node, from: origin)
@@ -128,7 +128,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if let server = NodeName(name), view.isServer(server) { return server }
     guard let member = plan.cluster.members.first(where: { $0.name.text == name }) else {
       let known = plan.cluster.members.map(\.name.text).joined(separator: ", ")
-      let servers = view.registry?.hasServers == true ? "; afloat members --all lists the servers" : ""
+      let servers = view.registry?.hasServers == true ? "; `afloat members --all` lists the servers" : ""
       throw Refusal(.notFound, "there is no node \(name) (members are \(known)\(servers))")
     }
     return member.name
@@ -164,7 +164,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
       let longest: Int64 = 366 * 24 * 3_600_000
-      guard (0...longest).contains(deadline) else { throw Refusal(.invalid, "the deadline is over a year away") }
+      guard (0...longest).contains(deadline) else { throw Refusal(.invalid, "the deadline must be 0 to 366 days") }
       // On the clock that `since` is of, which may be another node's.
       let passed = existing == nil ? 0 : cluster.drainClock.elapsed(of: node, now: Clock.monotonic).nanoseconds
       intent.deadlineUnixNanoseconds =
@@ -194,7 +194,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       let own = pool.servers.filter { $0.member == node }
       guard !own.isEmpty else { continue }
       steps.append(
-        "\(own.map { "\(pool.name)/\($0.name)" }.joined(separator: ", ")) takes no new clients, on every node")
+        "every node stops sending new clients to \(own.map { "\(pool.name)/\($0.name)" }.joined(separator: ", "))")
     }
     steps += view.losses(of: node, for: origin).compactMap(\.warning)
     if members.contains(where: { $0.name == node && !$0.alive }) {

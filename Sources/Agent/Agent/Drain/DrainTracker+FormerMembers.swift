@@ -33,7 +33,7 @@ extension DrainTracker {
       do {
         try await cluster.overrides.update { for node in ended { try $0.setDrain(nil, of: node, author: author) } }
       } catch {
-        controls.record("warning", subject: "drain", cause: "cannot end the drains of former members: \(error)")
+        controls.record("warning", subject: "drain", cause: "cannot clear removed members' drain state: \(error)")
       }
     }
   }

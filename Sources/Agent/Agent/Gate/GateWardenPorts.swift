@@ -79,7 +79,7 @@ struct GuardedPorts {
       isAttached = true
       fault = nil
     } catch { fault = "\(error)" }
-    return wasAttached ? ["the kernel gate was removed from the ports of services by another program"] : []
+    return wasAttached ? ["another program removed the kernel gate from the service ports"] : []
   }
 
   mutating func detach() throws(GateFault) {

@@ -95,7 +95,8 @@ package struct NetworkBook: Sendable {
       sights[other]?.listeners?.contains(where: \.isOpen) == false
     else { return }
     for (one, two) in [(holder, other), (other, holder)] {
-      faults.closedPorts[one] = "\(one) may be cut off from clients: it and \(two) cannot reach each other's listeners"
+      faults.closedPorts[one] =
+        "\(one) may be cut off from clients: \(one) and \(two) cannot reach each other's listeners"
     }
   }
 

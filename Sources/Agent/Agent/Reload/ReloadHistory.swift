@@ -38,7 +38,7 @@ package struct ConfigurationHistory: Sendable {
     let entries = try entries()
     guard let entry = entries.first(where: { $0.number == number }) else {
       let known =
-        entries.isEmpty ? "none are kept" : "\(entries[0].number) to \(entries[entries.count - 1].number) are kept"
+        entries.isEmpty ? "the history is empty" : "choose \(entries[0].number) to \(entries[entries.count - 1].number)"
       throw Refusal(.notFound, "there is no configuration \(number) (\(known))")
     }
     return entry

@@ -349,7 +349,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     do { try await announcing(pools) { try await supervisor.changeServers(next) } } catch {
       if !(error is CancellationError), exchange(&followingFault, with: "\(error)") != "\(error)" {
         events.record(
-          "warning", subject: "zone", cause: "cannot update the pools from the registry: \(error)", level: .warning)
+          "warning", subject: "zone", cause: "cannot update the pools' joined servers: \(error)", level: .warning)
       }
       return false
     }

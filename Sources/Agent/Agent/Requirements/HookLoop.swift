@@ -90,7 +90,7 @@ final class HookLoop {
       runner.logger.info("hook of VIP \(vip): \(line)", metadata: metadata)
     } else if count == HookRunner.maximumLines {
       runner.logger.warning(
-        "hook of VIP \(vip): prints more than \(count) lines, the rest is not logged", metadata: metadata)
+        "hook of VIP \(vip) printed more than \(count) lines; the rest is not logged", metadata: metadata)
     }
   }
 

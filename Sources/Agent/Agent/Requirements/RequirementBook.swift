@@ -88,7 +88,7 @@ package struct RequirementBook: Sendable {
 
   private func standing(of vip: VIPConfiguration) -> VIPStanding {
     if withheld.contains(vip.name) {
-      return VIPStanding(vip: vip.name, eligible: false, strict: true, cause: "afloat adopt keeps it on another node")
+      return VIPStanding(vip: vip.name, eligible: false, strict: true, cause: "`afloat adopt` pins the VIP elsewhere")
     }
     let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
     let causes =

@@ -105,6 +105,7 @@ package struct RiseAndFall: Equatable, Sendable {
       against = 0
       return ""
     }
-    return " (\(against) of \(needed) \(good ? "passes" : "failures") needed to change the state)"
+    return
+      " (counts as \(good ? "met" : "failed") after \(needed) \(good ? "passes" : "failures") in a row; \(against) so far)"
   }
 }

@@ -11,7 +11,7 @@ enum Leftovers {
   static func remove(runDirectory: String) throws -> [String] {
     try Files.makeDirectories(runDirectory, mode: 0o755)
     guard let lock = try Files.lock(runDirectory + "/afloat.lock") else {
-      throw StartFailure("an agent is running in \(runDirectory), so its addresses are still in use (stop it first)")
+      throw StartFailure("nothing was removed: an agent is running in \(runDirectory) (stop the agent first)")
     }
     defer { withExtendedLifetime(lock) {} }
     let netlink = try NetlinkConnection()
@@ -25,7 +25,7 @@ enum Leftovers {
     AddressDetour.removeAllRules(on: netlink)
     for link in links where KernelGate.detach(from: link) { lines.append("removed the kernel gate from \(link.name)") }
     if !agentWillReturn(runDirectory), try KernelGate.detachPorts() {
-      lines.append("removed the kernel gate from the ports of services")
+      lines.append("removed the kernel gate from the service ports")
     }
     return lines
   }

@@ -81,7 +81,7 @@ struct StartingFile {
 
   var warning: String? {
     guard !errors.isEmpty else { return nil }
-    return "this agent has started with the last accepted configuration, because its file has errors: "
+    return "this agent has started with the last accepted configuration, because the current file has errors: "
       + errors.prefix(3).joined(separator: "; ") + " (fix them and run afloat reload, or run afloat config rollback)"
   }
 }

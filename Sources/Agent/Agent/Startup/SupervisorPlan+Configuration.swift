@@ -57,7 +57,7 @@ extension SupervisorPlan {
       program: Files.faultOfProgram, folder: Files.faultOfServedFolder, group: Files.faultOfGroup, exists: Files.exists)
     configuration.warningSubjects = configuration.subjectsOfProgramWarnings(Files.faultOfProgram)
     if user == Privileges.standInUser, elector != nil || balancer != nil {
-      configuration.warnings.append("there is no user afloat: elector and balancer run as \(user)")
+      configuration.warnings.append("system user `afloat` does not exist, so the elector and balancer run as `\(user)`")
     }
     return configuration
   }

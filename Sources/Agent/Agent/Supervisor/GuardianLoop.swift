@@ -120,7 +120,7 @@ final class GuardianLoop {
     {
       ProcessDescriptor.signal(ward.process, 9)
       if waitForEnd(of: ward, now + Self.patience) { return bury(hung: true) }
-      report(.warning("the elector is hung and cannot be killed: its VIPs are removed without notifying the peers"))
+      report(.warning("the elector is hung and cannot be killed: removing this node's VIPs without a handover"))
       gate?.deadlines?.shutAll()
       var ignored = GuardianReport()
       removeAddresses(&ignored)

@@ -93,7 +93,7 @@ package final class Supervisor: ChildControls {
   func run(listeners: [any AgentPart], prepareStop: @escaping @Sendable () async -> Bool) async throws {
     let guardian = plan.elector == nil ? nil : try Guardian(plan: plan, gate: gate) { [weak self] in self?.post($0) }
     try gate?.watch(
-      news: { [self] in events.record("gate_restored", subject: plan.node.text, cause: "\($0): attached again") },
+      news: { [self] in events.record("gate_restored", subject: plan.node.text, cause: "\($0); reattached") },
       changed: { [self] view in post(.gateChanged(view)) })
     try Threads.start("supervisor") { [self] in
       do {

@@ -101,7 +101,7 @@ extension SupervisorLoop {
     case .check: refuse(reload, "the elector rejected the configuration: \(why)")
     case .elector:
       finish(
-        reload, Refusal(.unavailable, "the configuration is applied, but the elector uses the previous one: \(why)"))
+        reload, Refusal(.unavailable, "the configuration is applied, but the elector kept the previous one: \(why)"))
     case .balancer: break
     }
   }
@@ -121,7 +121,7 @@ extension SupervisorLoop {
     guard let pending = reload, now >= pending.deadline else { return }
     let patience = "within \(PendingReload.patience.milliseconds / 1_000) s"
     switch pending.step {
-    case .check: refuse(pending, "the elector has not checked the configuration \(patience)", kind: .unavailable)
+    case .check: refuse(pending, "the elector did not validate the configuration \(patience)", kind: .unavailable)
     case .balancer:
       // It may still take it over, and one that is started anew does: better one plan than two.
       adopt(pending, Refusal(.unavailable, "the balancer has not applied the configuration \(patience)"))

@@ -200,7 +200,7 @@ extension SupervisorLoop {
     switch report {
     case .ready:
       elector.isReady = true
-      events.record("process_ready", subject: "elector", cause: "electing")
+      events.record("process_ready", subject: "elector", cause: "taking part in elections")
       publishProcesses()
     case .status(let status):
       supervisor.board.update { $0.elector = status }
@@ -274,7 +274,7 @@ extension SupervisorLoop {
     if case .ending = phase { isLast = true }
     hooks.remember(plan.elector?.vips ?? [])
     hooks.loseAll(cause: isLast ? "the agent stopped" : "the elector exited: \(elector.downBecause)")
-    if !running && !isLast { logger.error("the elector exited before the balancer: \(elector.downBecause)") }
+    if !running && !isLast { logger.error("the elector exited early during shutdown: \(elector.downBecause)") }
     if running {
       events.record(
         "process_ended", subject: "elector", cause: report.describe(elector.downBecause), steps: report.steps,

@@ -311,6 +311,6 @@ extension VotersDocument {
   /// For the log: `n1, n2, n3 vote`.
   var words: String {
     let names = { (list: [Voter]) in list.map(\.name.text).joined(separator: ", ") }
-    return isSettled ? "\(names(new)) vote" : "voters change from \(names(old)) to \(names(new)); both sets vote"
+    return isSettled ? "the voters are \(names(new))" : "the voters are changing from \(names(old)) to \(names(new))"
   }
 }

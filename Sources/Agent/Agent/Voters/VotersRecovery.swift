@@ -27,12 +27,12 @@ package enum VotersRecovery {
     }
     if let warning = store.warning { throw StartFailure(warning) }
     guard let accepted = store.state.acceptor.accepted else {
-      throw StartFailure("the voters have never agreed on the voter set: start all of them once")
+      throw StartFailure("nothing to recover: the voters have never agreed on the voter set (start all of them once)")
     }
     let known = Set(accepted.document.old + accepted.document.new).sorted()
     guard let own = known.first(where: { $0.folder == store.state.folder }) else {
       let others = known.map(\.name.text).joined(separator: ", ")
-      throw StartFailure("the vote of this node does not count: run the recovery on one of \(others)")
+      throw StartFailure("this node is not an accepted voter: run the recovery on another node (voters: \(others))")
     }
     return OfflineVoters(
       node: own.name, voters: Set(known.map(\.name)).sorted(),

@@ -313,7 +313,7 @@ final class ChannelLoop {
     case .keepAlive: break
     case .other where connection.phase != .open: break
     default:
-      guard connection.phase == .open else { throw ChannelFault.unexpected("\(peer) did not introduce itself") }
+      guard connection.phase == .open else { throw ChannelFault.unexpected("\(peer) sent no hello message") }
       link.handler(.message(peer, message))
     }
   }

@@ -150,7 +150,7 @@ package final class ChannelSession {
     let result = SSL_do_handshake(ssl)
     guard result == 1 else { return outcome(result) }
     // Belt and braces: without the pre-shared key nothing was proved.
-    guard SSL_session_reused(ssl) == 1 else { return .failed("the pre-shared key was not used") }
+    guard SSL_session_reused(ssl) == 1 else { return .failed("the peer did not authenticate with the pre-shared key") }
     return .done(0)
   }
 

@@ -100,7 +100,7 @@ package final class ClusterLink: Sendable {
       do {
         try ChannelLoop(link: self, settings: settings).run()
       } catch {
-        shared.withLock { $0.listenFault = "the channel between agents is not running: \(error)" }
+        shared.withLock { $0.listenFault = "this agent cannot communicate with other agents: \(error)" }
       }
     }
   }

@@ -109,6 +109,6 @@ package struct Unconfirmed: Sendable {
 
   /// Nil where it is only a matter of reaching the node.
   package var words: String? {
-    fault.map { "warning: applied on \(node), but not saved there: \($0) (the agent keeps retrying)" }
+    fault.map { "warning: applied on \(node), but not saved to its disk: \($0) (the agent keeps retrying)" }
   }
 }

@@ -67,7 +67,7 @@ package final class IntentsStore: Sendable {
       if after == before { return before }
       if let refusal { throw IntentsFault.damaged(why: refusal) }
       guard after.text.utf8.count <= Intents.maximumTextByteCount else {
-        throw IntentsFault.damaged(why: "it would be longer than \(Intents.maximumTextByteCount) bytes")
+        throw IntentsFault.damaged(why: "the file would be longer than \(Intents.maximumTextByteCount) bytes")
       }
       let fault = write(after)
       current.withLock {

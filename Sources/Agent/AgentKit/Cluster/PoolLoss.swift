@@ -78,7 +78,7 @@ package struct PoolLoss: Equatable, Sendable {
     losses.first { $0.isOutage && !$0.missing.isEmpty }.map { outage in
       Refusal(
         ofDrain: node, "pool \(outage.pool) has no other working server: \(outage.missing.shortList)",
-        advice: "restore a server first, or \(remedy): the clients of pool \(outage.pool) will not be served")
+        advice: "restore a server first, or \(remedy), but then the clients of pool \(outage.pool) will not be served")
     }
   }
 

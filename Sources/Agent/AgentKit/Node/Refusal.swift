@@ -52,7 +52,7 @@ extension SystemError {
   /// With the remedy for a port that could not be opened.
   package var explained: String {
     switch code {
-    case Self.addressInUse: "\(self) (ss -ltunp shows what uses the port)"
+    case Self.addressInUse: "\(self) (`ss -ltunp` shows what uses the port)"
     case Self.accessDenied: "\(self) (ports below 1024 need root or CAP_NET_BIND_SERVICE)"
     default: description
     }
