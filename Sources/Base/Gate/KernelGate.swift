@@ -17,8 +17,8 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
     let cause = SystemError(operation, code: code).description
     let remedy =
       switch code {
-      case EPERM, EACCES: " (needs CAP_BPF and CAP_NET_ADMIN in the machine's own user namespace)"
-      case ENOSYS: " (this kernel, or the container's system call filter, has no eBPF)"
+      case EPERM, EACCES: " (needs CAP_BPF and CAP_NET_ADMIN in the host's initial user namespace)"
+      case ENOSYS: " (this kernel has no eBPF support, or the container's system call filter blocks it)"
       case EINVAL, EOPNOTSUPP, ENOENT: " (needs Linux 5.10 or later with CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS)"
       case ETIME: " (the kernel's clock could not be read precisely enough: this machine stalls too often)"
       case EXDEV:
@@ -35,8 +35,8 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
     let remedy =
       switch code {
       case EPERM, EACCES:
-        " (needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN in the machine's own user namespace, and no other eBPF program attached "
-          + "exclusively to the root cgroup)"
+        " (needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN in the host's initial user namespace, and no other eBPF program "
+          + "attached exclusively to the root cgroup)"
       case ENOTSUP, EINVAL, ENOENT, ENODEV:
         " (needs Linux 5.10 or later with CONFIG_CGROUP_BPF, and cgroup v2)"
       case E2BIG: " (too many programs are attached to the root cgroup, or there are too many members)"

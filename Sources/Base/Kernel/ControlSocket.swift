@@ -39,15 +39,15 @@ package struct ControlSocket: ~Copyable, Sendable {
   /// False if the socket is non-blocking and its buffer full: nothing was sent.
   package borrowing func send(_ bytes: [UInt8], descriptors: [Int32] = []) throws(SystemError) -> Bool {
     guard bytes.count <= Self.maximumByteCount else {
-      throw SystemError("send a message of \(bytes.count) bytes", code: EMSGSIZE)
+      throw SystemError("send a message of \(bytes.count) bytes to another Afloat process", code: EMSGSIZE)
     }
     // First byte: 0 inline, 1 in the memory file that is the first descriptor.
     if bytes.count <= Self.maximumInlineByteCount { return try sendPacket([0] + bytes, descriptors) }
     let file = FileDescriptor(
-      owning: try checkedCall("create a memory file") { afloat_memfd_create("afloat-message", 1) })
+      owning: try checkedCall("create a memfd for a message") { afloat_memfd_create("afloat-message", 1) })
     var written = 0
     while written < bytes.count {
-      written += try checkedCall("write a memory file") {
+      written += try checkedCall("write a message to a memfd") {
         bytes.withUnsafeBytes { write(file.raw, $0.baseAddress! + written, $0.count - written) }
       }
     }
@@ -91,21 +91,23 @@ package struct ControlSocket: ~Copyable, Sendable {
     var descriptors = FileDescriptorList(owning: Array(raws.prefix(Int(descriptorCount))))
     if packet[0] == 0 { return ControlPacket(bytes: Array(packet.dropFirst()), descriptors: descriptors) }
     guard let file = descriptors.takeFirst() else {
-      throw SystemError("receive a message without its memory file", code: EBADMSG)
+      throw SystemError("receive a large message from another Afloat process (its memfd is missing)", code: EBADMSG)
     }
     return ControlPacket(bytes: try Self.contents(of: file), descriptors: descriptors)
   }
 
   private static func contents(of file: borrowing FileDescriptor) throws(SystemError) -> [UInt8] {
     let raw = file.raw
-    let size = Int(try checkedCall("get the size of a memory file") { lseek(raw, 0, SEEK_END) })
-    guard size <= maximumByteCount else { throw SystemError("receive a message of \(size) bytes", code: EMSGSIZE) }
+    let size = Int(try checkedCall("get the size of a message's memfd") { lseek(raw, 0, SEEK_END) })
+    guard size <= maximumByteCount else {
+      throw SystemError("receive \(size) bytes from another Afloat process", code: EMSGSIZE)
+    }
     var failure: SystemError?
     let bytes = [UInt8](unsafeUninitializedCapacity: size) { buffer, count in
       while count < size {
         let offset = count
         do throws(SystemError) {
-          let got = try checkedCall("read a memory file") {
+          let got = try checkedCall("read a message from a memfd") {
             pread(raw, buffer.baseAddress! + offset, size - offset, off_t(offset))
           }
           if got == 0 { break }

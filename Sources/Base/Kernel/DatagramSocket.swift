@@ -15,7 +15,7 @@ package enum DatagramSocket {
     let (raw, size) = (socket.raw, socklen_t(MemoryLayout<Int32>.size))
     var (on, room): (Int32, Int32) = (1, 1 << 20)
     let (level, option) = isV4 ? (Int32(IPPROTO_IP), IP_FREEBIND) : (Int32(IPPROTO_IPV6), AFLOAT_IPV6_FREEBIND)
-    try checkedCall("set FREEBIND") { setsockopt(raw, level, option, &on, size) }
+    try checkedCall("set FREEBIND on the socket for \(endpoint)") { setsockopt(raw, level, option, &on, size) }
     setsockopt(raw, SOL_SOCKET, SO_RCVBUF, &room, size)
     try checkedCall("listen on UDP \(endpoint)") { afloat_bind(raw, &address.storage, address.length) }
     return socket

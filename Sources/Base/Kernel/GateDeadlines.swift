@@ -29,7 +29,7 @@ package final class GateDeadlines: @unchecked Sendable {
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
   package init(mapping file: consuming FileDescriptor) throws(SystemError) {
     let address = mmap(nil, Self.wordCount * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
-    guard let address, address != MAP_FAILED else { throw .last("map the deadlines of the kernel gate") }
+    guard let address, address != MAP_FAILED else { throw .last("mmap the kernel gate's eBPF map") }
     descriptor = file
     // Atomic<UInt64> has the layout of the integer.
     words = address.bindMemory(to: Atomic<UInt64>.self, capacity: Self.wordCount)

@@ -17,7 +17,7 @@ package enum NameLookup {
     var list = [afloat_name_address](repeating: afloat_name_address(), count: largestCount)
     let count = afloat_look_up(name, &list, Int32(largestCount))
     guard count >= 0 else {
-      return .failure(NameFault(words: afloat_look_up_words(count).map { String(cString: $0) } ?? "it failed"))
+      return .failure(NameFault(words: afloat_look_up_words(count).map { String(cString: $0) } ?? "the lookup failed"))
     }
     let answer = list.prefix(Int(count)).map { entry in
       withUnsafeBytes(of: entry.address) { bytes in
@@ -39,7 +39,7 @@ package enum NameLookup {
     var found = NameAnswer(addresses: [])
     for address in answer {
       if let kind = address.kindOfNoServer, !(address.isLoopback && (mayBeLoopback || listed.contains(address))) {
-        if found.refused == nil { found.refused = "\(address) is refused: it is \(kind)" }
+        if found.refused == nil { found.refused = "the lookup result \(address) is ignored: it is \(kind)" }
       } else if !found.addresses.contains(address) {
         found.addresses.append(address)
       }

@@ -17,7 +17,7 @@ package enum PeerSocket {
       setsockopt(raw, Int32(IPPROTO_TCP), option, &on, socklen_t(MemoryLayout<Int32>.size))
     }
     var (address, length) = Self.address(Endpoint(address: source, port: 0))
-    try checkedCall("connect from \(source)") { afloat_bind(raw, &address, length) }
+    try checkedCall("connect from the local address \(source)") { afloat_bind(raw, &address, length) }
     (address, length) = Self.address(endpoint)
     if afloat_connect(raw, &address, length) != 0, errno != EINPROGRESS, errno != EINTR {
       throw .last("connect to \(endpoint)")

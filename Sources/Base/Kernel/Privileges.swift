@@ -29,7 +29,7 @@ package enum Privileges {
         throw SystemError("find the user \(user)", code: ENOENT)
       }
     } else {
-      warning = "started without root: still running as user \(uid)"
+      warning = "not started as root, so cannot switch to user \(user): still running as user \(uid)"
     }
     var step: UnsafePointer<CChar>?
     if afloat_drop_privileges(uid, gid, capabilities.rawValue, &step) != 0 {

@@ -85,10 +85,10 @@ package struct Program: ~Copyable, Sendable {
       _ = fcntl(ends[1], F_SETFL, O_NONBLOCK)
       posix_spawn_file_actions_adddup2(&actions, ends[0], 0)
     } else if let wholeInput {
-      let file = try checkedCall("create a memory file") { afloat_memfd_create("afloat-input", 1) }
+      let file = try checkedCall("create a memfd for the input of \(path)") { afloat_memfd_create("afloat-input", 1) }
       memory = file
-      let count = try checkedCall("fill a memory file") { pwrite(file, wholeInput, wholeInput.count, 0) }
-      guard count == wholeInput.count else { throw SystemError("fill a memory file", code: ENOSPC) }
+      let count = try checkedCall("buffer the input of \(path)") { pwrite(file, wholeInput, wholeInput.count, 0) }
+      guard count == wholeInput.count else { throw SystemError("buffer the input of \(path)", code: ENOSPC) }
       posix_spawn_file_actions_adddup2(&actions, file, 0)
     } else {
       posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
@@ -208,7 +208,9 @@ extension Files {
       guard stat(folder, &information) == 0 else { return SystemError.last("look at \(folder)").cause }
       let shift =
         information.st_uid == entry.pointee.pw_uid ? 6 : information.st_gid == entry.pointee.pw_gid ? 3 : mode_t(0)
-      if information.st_mode >> shift & 1 == 0 { return "user \(user) may not enter \(folder)" }
+      if information.st_mode >> shift & 1 == 0 {
+        return "user \(user) lacks execute permission on the directory \(folder)"
+      }
     }
     return nil
   }

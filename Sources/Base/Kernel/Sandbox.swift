@@ -4,7 +4,8 @@ internal import Glibc
 
 package enum Sandbox {
   package static let remedy =
-    "the sandbox of afloat.service forbids it: run it through systemd-run --wait, or loosen the unit with systemctl edit afloat"
+    "blocked by the sandbox of afloat.service: run the program through `systemd-run --wait`, "
+    + "or relax the sandbox with `systemctl edit afloat`"
 
   /// This process runs in the package's unit.
   package static var isInForce: Bool {

@@ -12,11 +12,11 @@ package struct SharedMemory: ~Copyable, @unchecked Sendable {
   private let words: UnsafeMutablePointer<Atomic<UInt64>>
 
   package init(name: String, byteCount: Int) throws(SystemError) {
-    let file = FileDescriptor(owning: try checkedCall("create a memory file") { afloat_sealable_memory_file(name) })
+    let file = FileDescriptor(owning: try checkedCall("create shared memory") { afloat_sealable_memory_file(name) })
     let raw = file.raw
-    try checkedCall("size a memory file") { ftruncate(raw, off_t(byteCount)) }
+    try checkedCall("set the size of shared memory") { ftruncate(raw, off_t(byteCount)) }
     // The other process cannot cut it under our mapping, which would end this one with SIGBUS.
-    try checkedCall("seal the size of a memory file") { afloat_seal_size(raw) }
+    try checkedCall("seal the size of shared memory") { afloat_seal_size(raw) }
     try self.init(mapping: file, byteCount: byteCount)
   }
 
@@ -24,9 +24,9 @@ package struct SharedMemory: ~Copyable, @unchecked Sendable {
   package init(mapping file: consuming FileDescriptor, byteCount: Int) throws(SystemError) {
     precondition(byteCount % 8 == 0)
     let raw = file.raw
-    let size = try checkedCall("get the size of a memory file") { lseek(raw, 0, SEEK_END) }
+    let size = try checkedCall("get the size of shared memory") { lseek(raw, 0, SEEK_END) }
     guard size >= off_t(byteCount) else {
-      throw SystemError("map \(byteCount) bytes of a \(size)-byte memory file", code: EINVAL)
+      throw SystemError("map \(byteCount) bytes of a \(size)-byte shared memory segment", code: EINVAL)
     }
     let address = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_SHARED, raw, 0)
     guard let address, address != MAP_FAILED else { throw .last("map shared memory") }

@@ -25,13 +25,13 @@ extension StreamSocket {
         v6.append(binary)
       }
     }
-    try checkedCall("filter new connections") {
+    try checkedCall("attach the socket filter that blocks new connections") {
       afloat_drop_opening_segments(listener, v4, Int32(v4.count), v6, Int32(v6.count))
     }
   }
 
   /// Removes the filter, if there is one.
   package static func acceptNewConnections(_ listener: Int32) throws(SystemError) {
-    try checkedCall("remove the filter of new connections") { afloat_accept_opening_segments(listener) }
+    try checkedCall("remove the socket filter that blocks new connections") { afloat_accept_opening_segments(listener) }
   }
 }

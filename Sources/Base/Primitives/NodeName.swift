@@ -33,7 +33,7 @@ package struct NodeName: Hashable, Comparable, Codable, Sendable, CustomStringCo
     let text = try decoder.singleValueContainer().decode(String.self)
     guard let name = NodeName(text) else {
       throw DecodingError.dataCorrupted(
-        .init(codingPath: decoder.codingPath, debugDescription: "not a node name: \(text)"))
+        .init(codingPath: decoder.codingPath, debugDescription: "invalid node name: \(text)"))
     }
     self = name
   }

@@ -60,7 +60,7 @@ package struct TLSSession {
       } else if kind == SSL3_RT_ALERT && count == 2
         && bytes!.load(fromByteOffset: 1, as: UInt8.self) == TLS1_AD_NO_RENEGOTIATION
       {
-        TLSSession(of: ssl).state.pointee.abuse = "the peer tries to renegotiate"
+        TLSSession(of: ssl).state.pointee.abuse = "the peer attempted TLS renegotiation, which Afloat does not allow"
       }
     }
   }
@@ -170,7 +170,9 @@ package struct TLSSession {
     let second = time(nil)
     if second != state.pointee.controlSecond { (state.pointee.controlSecond, state.pointee.controlCount) = (second, 0) }
     state.pointee.controlCount += 1
-    if state.pointee.controlCount > Self.largestControlRate { state.pointee.abuse = "too many handshake messages" }
+    if state.pointee.controlCount > Self.largestControlRate {
+      state.pointee.abuse = "the peer sent too many handshake messages per second"
+    }
   }
 
   // MARK: The peer
@@ -200,12 +202,13 @@ package struct TLSSession {
       let remedy =
         switch Int32(result) {
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
-          " (it is not valid for \(name): set tls.name)"
+          " (it is not valid for \(name): set tls.name to a name that the certificate covers)"
         case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT...X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-          " (tls.ca must contain its CA, and the server must send its intermediate certificates)"
+          " (tls.ca must contain the issuing CA, and the server must send its intermediate certificates)"
         default: ""
         }
-      return "the certificate is refused: \(String(cString: X509_verify_cert_error_string(result)))\(remedy)"
+      return
+        "the server's certificate failed verification: \(String(cString: X509_verify_cert_error_string(result)))\(remedy)"
     }
     if ERR_GET_REASON(state.pointee.errorCode) == SSL_R_WRONG_VERSION_NUMBER {
       return "the server does not speak TLS on this port"

@@ -13,11 +13,11 @@ package struct AfloatCommand: ParsableCommand {
     discussion: """
       Inspect:
         afloat status                 overall health, and the holder of each VIP
-        afloat explain vip web        why it is on that node, and what would move it
+        afloat explain vip web        why a VIP is on its node, and what moves it
         afloat alerts                 receivers of alerts, and open problems
         afloat services               the leader of each service, and why
         afloat certificates           names, issuers and expiry dates
-        afloat dns                    which site each name points to, and why
+        afloat dns                    which site each DNS name points to, and why
         afloat top                    rates and latencies, live
         afloat events -f              follow the event log
       Maintain:
@@ -27,17 +27,17 @@ package struct AfloatCommand: ParsableCommand {
         afloat move web n2            hand the virtual IP or service web to n2
         afloat pause db               pause failover while you work on a service
         afloat resume db              resume its failover
-        afloat service db restart     restart its databases in a safe order
+        afloat service db restart     restart the replicas and leader in safe order
         afloat server app/s1 drain    no new clients for a server
-        afloat apply                  send the edited file to all members
+        afloat apply                  send the edited configuration to all members
         afloat config rollback --all  roll back the configuration on all members
-        afloat reload                 load this node's file, on this node alone
+        afloat reload                 reload the configuration on this node only
         afloat members remove n3      take a member out of the cluster
         afloat key rotate             give the cluster a new key
       Servers of a zone:
         afloat invite --label app     print the join command for new servers
-        afloat members --all          list them
-        afloat leave                  drain this server and take it out
+        afloat members --all          list the members and the joined servers
+        afloat leave                  drain this server and remove it from the zone
       Set up:
         afloat init --vip 192.0.2.100 --app 8080
         afloat invite --member        print the join command for a new member

@@ -108,18 +108,19 @@ struct AgentClient {
     } catch let error as SystemError {
       throw ClientFault.unreachable(unreachable(error))
     } catch let fault as AnswerFault {
-      throw ClientFault.unreachable("there is no agent behind \(socket): \(fault)")
+      throw ClientFault.unreachable("no agent responded on \(socket), although a process listens there: \(fault)")
     }
   }
 
   private func unreachable(_ error: SystemError) -> String {
     if error.code == SystemError.tryAgain {
-      return "the agent behind \(socket) does not answer within \(timeout.milliseconds / 1000) s"
+      return "the agent behind \(socket) did not respond within \(timeout.milliseconds / 1000) s"
     }
     let remedy =
       error.code == SystemError.permissionDenied || error.code == SystemError.accessDenied
-      ? "run as root, or as a member of the socket's group: afloat-admin, or api.group of the configuration"
-      : "start it with `systemctl start afloat` or `afloat agent --config FILE`; --socket or AFLOAT_SOCKET names another socket"
+      ? "run as root, or as a member of the socket's group: afloat-admin, unless `api.group` sets another"
+      : "start it with `systemctl start afloat` or `afloat agent --config FILE`; "
+        + "if it uses another socket, set --socket or AFLOAT_SOCKET"
     return "no agent answers on \(socket): \(error.cause) (\(remedy))"
   }
 }

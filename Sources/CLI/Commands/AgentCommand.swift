@@ -14,23 +14,27 @@ package struct AgentCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "This node's name among the members (default: the file's node setting, else the host name).", valueName: "name"))
+      "This node's name among the members (default: `node:` in the configuration, else the host name).",
+      valueName: "name"))
   package var node: String?
 
   @Option(help: ArgumentHelp("The state directory, for drains, overrides and events.", valueName: "directory"))
   package var stateDir: String = "/var/lib/afloat"
 
-  @Option(help: ArgumentHelp("The directory of the socket afloat.sock.", valueName: "directory"))
+  @Option(help: ArgumentHelp("The runtime directory, which holds afloat.sock.", valueName: "directory"))
   package var runDir: String = "/run/afloat"
 
   @Flag(help: "Only check the configuration for this node.")
   package var check = false
 
   @Flag(
-    help: "Only remove what a killed agent left on this host's interfaces: addresses of VIPs, and the kernel gate.")
+    help: "Remove the VIP addresses and the kernel gate (eBPF filter) that a killed agent left behind, then exit.")
   package var removeLeftovers = false
 
-  @Flag(help: "If the file has errors, start with the last accepted one and report them. The package's unit does this.")
+  @Flag(
+    help:
+      "If the file has errors, report them and start with the last accepted configuration. afloat.service uses this flag."
+  )
   package var fallBack = false
 
   package init() {}

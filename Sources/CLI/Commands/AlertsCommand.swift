@@ -22,7 +22,7 @@ struct AlertsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Send a test alert from this node's agent.",
       discussion: "Any node may have to send alerts, so run this on every node. Exit status 1 if a receiver fails.")
-    @Argument(help: "The receiver, as afloat alerts lists it (default: all receivers).") var receiver: String?
+    @Argument(help: "A receiver name from `afloat alerts` (default: all receivers).") var receiver: String?
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
@@ -41,7 +41,7 @@ struct AlertsCommand: ParsableCommand {
 extension Views {
   fileprivate func alerts(_ alerts: APIAlerts) -> String {
     guard !alerts.receivers.isEmpty else {
-      return "no receivers (add alerts: [{mail: ADDRESS}] to the configuration)\n"
+      return "no receivers (add `alerts: [{mail: ADDRESS}]` to the configuration)\n"
     }
     var receivers = Table([
       ("RECEIVER", .left), ("STATE", .left), ("SENDER", .left), ("WAITING", .right), ("LAST FAILURE", .left),

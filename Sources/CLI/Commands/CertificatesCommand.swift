@@ -17,7 +17,7 @@ struct CertificatesCommand: ParsableCommand {
   @Flag(help: "List every certificate, not only the first \(Views.usualCertificateCount).")
   var all = false
 
-  @Flag(help: "Print the CA certificate used by api.tls: auto, for curl --cacert or Prometheus.")
+  @Flag(help: "Print the CA certificate of the API (with `api.tls: auto`), for use with `curl --cacert` or Prometheus.")
   var ca = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -32,7 +32,8 @@ struct CertificatesCommand: ParsableCommand {
       $0.listener == name || $0.pool == name || $0.names.contains(where: forms.contains)
     }
     guard !found.isEmpty else {
-      throw CommandFailure(Words.printable("no certificate covers \(name) (afloat certificates --all lists them)"))
+      throw CommandFailure(
+        Words.printable("no certificate covers \(name) (run `afloat certificates --all` to list all certificates)"))
     }
     Terminal.write(connection.json ? try JSONLine.text(found) : connection.views.certificates(found, all: all))
   }

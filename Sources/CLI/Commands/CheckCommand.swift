@@ -41,7 +41,7 @@ struct CheckCommand: ParsableCommand {
     if file == LocalNode.usualConfiguration, !Files.exists(file),
       Files.exists("\(LocalNode.usualStateDirectory)/\(ZoneTerms.keyFile)")
     {
-      let words = "\(file) does not exist; a server that has joined a zone needs none"
+      let words = "\(file) does not exist, which is fine: a server that has joined a zone needs none"
       return Terminal.write(json ? Self.encode(Report(file: file, ok: true, warnings: [words])) : words + "\n")
     }
     do throws(SettingsError) {

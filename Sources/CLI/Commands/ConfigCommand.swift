@@ -71,7 +71,8 @@ struct ConfigCommand: ParsableCommand {
       if options.connection.json {
         return Terminal.write(try JSONLine.text(Difference(from: earlier, to: newest, lines: lines)))
       }
-      Terminal.write(lines.isEmpty ? "\(earlier) and \(newest) are the same\n" : lines.joined(separator: "\n") + "\n")
+      Terminal.write(
+        lines.isEmpty ? "configurations \(earlier) and \(newest) are the same\n" : lines.joined(separator: "\n") + "\n")
     }
   }
 
@@ -86,14 +87,15 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Write an accepted configuration back to the file, and reload.",
       discussion: """
-        The restored configuration becomes the newest, so a second rollback undoes it. If the agent is down or has refused
-        its file, the default is the last accepted one. With --all it works like afloat apply, and has its exit statuses.
+        The restored configuration becomes the newest, so a second rollback undoes it. If the agent is down or has rejected
+        the file on disk, the last accepted configuration is restored by default. With --all, the rollback works like
+        `afloat apply` and has the same exit statuses.
         """)
     @Argument(help: "The configuration's number (default: the one before the current one).") var number: Int?
-    @Option(help: ArgumentHelp("The file to write, if no agent runs.", valueName: "file"))
+    @Option(help: ArgumentHelp("The configuration file to overwrite if the agent is not running.", valueName: "file"))
     var config: String = LocalNode.usualConfiguration
     @Flag(
-      help: "Apply the earlier content on all members, as a new version. Members, keys and tokens stay as they are.")
+      help: "Roll back on all members, as a new version. The member list, keys and tokens are not rolled back.")
     var all = false
     @OptionGroup(title: "Options with --all") var applying: ApplyOptions
     @OptionGroup var options: ConfigSourceOptions

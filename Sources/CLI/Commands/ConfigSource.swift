@@ -7,7 +7,8 @@ internal import Kernel
 
 struct ConfigSourceOptions: ParsableArguments {
   @Option(
-    help: ArgumentHelp("The state directory, if no agent runs (default: /var/lib/afloat).", valueName: "directory"))
+    help: ArgumentHelp(
+      "The state directory to use if the agent is not running (default: /var/lib/afloat).", valueName: "directory"))
   var stateDir: String?
 
   @OptionGroup var connection: ConnectionOptions

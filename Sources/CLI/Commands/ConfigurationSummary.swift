@@ -14,11 +14,12 @@ package enum ConfigurationSummary {
       lines.append("cluster \(cluster.name): \(members.joined(separator: ", ")) on \(interfaces)")
       let way =
         switch cluster.transport {
-        case .multicast: "group \(cluster.group)"
+        case .multicast: "multicast group \(cluster.group)"
         case .unicast: "unicast to port \(cluster.group.port)"
         }
       lines.append(
-        "  heartbeat \(Quantities.text(cluster.heartbeat)), dead after \(Quantities.text(dead)) without one, \(way)")
+        "  heartbeat every \(Quantities.text(cluster.heartbeat)), "
+          + "a member counts as dead after \(Quantities.text(dead)) without one, \(way)")
       if configuration.expectsServers {
         let shares = cluster.drainShares.sorted { $0.key < $1.key }.map { "\($0.value) of \($0.key)" }
         let drains = shares.isEmpty ? "" : "; max_draining: \(shares.joined(separator: ", "))"
@@ -33,7 +34,7 @@ package enum ConfigurationSummary {
         lines.append("VIP \(vip.name): \(addresses) on \(vip.interface), follows service \(service.name)")
         continue
       }
-      let preferred = vip.prefer.map { $0.map(\.text).joined(separator: ", ") } ?? "spread"
+      let preferred = vip.prefer.map { $0.map(\.text).joined(separator: ", ") } ?? "a member chosen by hash (spread)"
       lines.append(
         "VIP \(vip.name): \(addresses) on \(vip.interface), prefers \(preferred), failback \(words(vip.failback))"
           + (vip.lease.map { ", needs a majority (lease \(Quantities.text($0)))" } ?? ""))
@@ -53,7 +54,7 @@ package enum ConfigurationSummary {
     for pool in configuration.pools where !detours.contains(pool.name) {
       lines.append(
         "pool \(pool.name): \(servers(of: pool)), \(words(pool.balance)), \(words(pool.affinity)), \(words(pool.check))"
-          + (used.contains(pool.name) ? "" : "; unused until afloat switch points a route to it")
+          + (used.contains(pool.name) ? "" : "; unused until `afloat switch` points a route to it")
       )
     }
     lines += configuration.dns.map(Self.lines) ?? []
@@ -65,7 +66,8 @@ package enum ConfigurationSummary {
       let api = configuration.api
       let addresses = api.listen.map(\.description).joined(separator: ", ")
       lines.append(
-        "api: \(api.tls == nil ? "http" : "https") on \(addresses), view \(api.view), metrics \(api.metrics)")
+        "api: \(api.tls == nil ? "http" : "https") on \(addresses), read access: \(api.view), metrics access: \(api.metrics)"
+      )
     }
     lines += warnings.map { "warning: \($0)" }
     return lines.map { Words.printable($0) + "\n" }.joined()
@@ -79,10 +81,11 @@ package enum ConfigurationSummary {
     let ways =
       (dns.endpoints.isEmpty ? [] : ["answers on " + dns.endpoints.map(\.description).joined(separator: ", ")])
       + (dns.update.map { ["updates the DNS zone \($0.zone) at \($0.server)"] } ?? [])
-    let work = dns.isWitness ? "only votes" : ways.isEmpty ? "no name server here" : ways.joined(separator: ", ")
+    let work =
+      dns.isWitness ? "this witness only votes" : ways.isEmpty ? "no name server here" : ways.joined(separator: ", ")
     return [
       "sites: \((sites + witness).joined(separator: ", "))",
-      "  link on UDP port \(dns.linkPort), unreachable after \(Quantities.text(dns.deadAfter)), "
+      "  heartbeats between sites on UDP port \(dns.linkPort), a site is unreachable after \(Quantities.text(dns.deadAfter)), "
         + "when_split \(dns.whenSplit.rawValue)"
         + (dns.vip.map { ", the holder of VIP \($0) represents this site" } ?? ""),
       "dns \(dns.zone): \(work)",
@@ -95,7 +98,7 @@ package enum ConfigurationSummary {
       "failback \(words(name.failback))",
     ]
     if dns.detours.contains(where: { name.pools.contains($0.pool) }) {
-      parts.append("forwards clients while unhealthy")
+      parts.append("an unhealthy site forwards clients to a healthy one")
     }
     if let target = name.lastResort { parts.append("last resort \(target.words.joined(separator: " and "))") }
     if !name.bare.isEmpty { parts.append("redirects from \(name.bare.joined(separator: " and "))") }
@@ -111,7 +114,8 @@ package enum ConfigurationSummary {
     guard !secured.isEmpty else { return servers }
     return servers + (secured.count == all.count ? " over TLS" : ", \(secured.count) over TLS")
       + (secured.allSatisfy(\.verifies)
-        ? "" : secured.contains(where: \.verifies) ? " (some unverified)" : " (unverified)")
+        ? ""
+        : secured.contains(where: \.verifies) ? " (some certificates not verified)" : " (certificates not verified)")
   }
 
   private static func words(_ tls: ListenerTLS, of listener: ListenerConfiguration) -> String {
@@ -122,7 +126,7 @@ package enum ConfigurationSummary {
       }
     var parts = ["TLS on port \(tls.ports.map(String.init).joined(separator: " and "))", "certificates \(source)"]
     if tls.redirects, listener.bind.contains(where: { !tls.ports.contains($0.port) }) {
-      parts.append("other ports redirect")
+      parts.append("other ports redirect to HTTPS")
     }
     if let clients = tls.clients { parts.append("client certificates \(clients.isRequired ? "required" : "optional")") }
     return parts.joined(separator: ", ")
@@ -167,8 +171,8 @@ package enum ConfigurationSummary {
     switch balance {
     case .roundRobin: "round robin"
     case .leastConnections: "least connections"
-    case .randomTwo: "random of two"
-    case .hash(.source): "hash of the source"
+    case .randomTwo: "less loaded of two random servers"
+    case .hash(.source): "hash of the source address"
     case .hash(.header(let name)): "hash of the header \(name)"
     case .hash(.cookie(let name)): "hash of the cookie \(name)"
     case .hash(.uri): "hash of the URI"
@@ -185,7 +189,7 @@ package enum ConfigurationSummary {
 
   private static func words(_ check: HealthCheckConfiguration) -> String {
     switch check.kind {
-    case .none: "not checked"
+    case .none: "no health check"
     case .tcp: "checked by tcp every \(Quantities.text(check.every))"
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
     case .grpc: "checked by gRPC every \(Quantities.text(check.every))"

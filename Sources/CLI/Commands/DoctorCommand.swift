@@ -28,13 +28,14 @@ struct DoctorCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "This node's name among the members (default: the running agent's, else the file's node setting, else the host name).",
+      "This node's name among the members (default: the running agent's, else `node:` in the file, else the host name).",
       valueName: "name"))
   var node: String?
 
   @Option(
     name: .customLong("for"),
-    help: ArgumentHelp("How long to measure and listen, from 1s to 10m.", valueName: "duration"))
+    help: ArgumentHelp(
+      "How long to measure scheduling latency and listen for heartbeats, from 1s to 10m.", valueName: "duration"))
   var duration: String = "3s"
 
   @Option(
@@ -47,7 +48,7 @@ struct DoctorCommand: ParsableCommand {
 
   private func span() throws -> TimeSpan {
     guard let span = Quantities.duration(duration), (Doctor.shortest...Doctor.longest).contains(span) else {
-      throw ValidationError("--for \(duration) is not a duration from 1s to 10m, for instance 5s")
+      throw ValidationError("--for \(duration) is invalid: use a duration from 1s to 10m, such as 5s")
     }
     return span
   }

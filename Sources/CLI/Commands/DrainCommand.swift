@@ -14,8 +14,8 @@ struct DrainCommand: ParsableCommand {
     discussion: """
       Waits until the node is empty and even slow clients have received their responses. Ctrl-C stops watching, not the
       drain. The drain survives restarts of the agent and ends with `afloat undrain`.
-      A drain that would take the last working server of a pool, or the last node for a virtual IP, is refused.
-      Exit status: 0 drained, 2 usage, 3 refused, 4 deadline passed, 5 could not be recorded.
+      A drain is refused if it would leave a pool without a working server, or a virtual IP without an eligible node.
+      Exit status: 0 drained, 2 usage error, 3 refused, 4 deadline passed, 5 the agent is unreachable or cannot save the drain.
       Example: afloat drain n1 --reason "new kernel" --deadline 5m
       """)
 
@@ -56,7 +56,7 @@ struct DrainCommand: ParsableCommand {
   @Option(help: ArgumentHelp("With --queue: give up after this long, up to 24h.", valueName: "duration"))
   var queueTimeout = "1h"
 
-  @Flag(help: "Override a refusal; needs --yes.")
+  @Flag(help: "Drain even if a safety rule forbids it; needs --yes.")
   var force = false
 
   @Flag(help: "Confirm --force.")
@@ -94,7 +94,7 @@ struct DrainCommand: ParsableCommand {
 
   private func queueTime() throws -> TimeSpan {
     guard let span = Quantities.duration(queueTimeout), span <= .seconds(86_400) else {
-      throw ValidationError("--queue-timeout \(queueTimeout) is not a duration of up to 24h, such as 30m")
+      throw ValidationError("--queue-timeout \(queueTimeout) is invalid: use a duration of up to 24h, such as 30m")
     }
     return queue ? span : .zero
   }
@@ -147,7 +147,7 @@ struct DrainCommand: ParsableCommand {
   /// Returns once the node is empty. `printsResult`: --json prints the drain at its end.
   static func watch(_ answer: APIDrainAnswer, _ connection: ConnectionOptions, printsResult: Bool = true) throws {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the drain continues (afloat status shows it, afloat undrain ends it)\n")
+      say: "\nstopped watching; the drain continues (`afloat status` shows it, `afloat undrain` ends it)\n")
     let started = Clock.monotonic
     var progress = DrainProgress(node: answer.node, isTerminal: Terminal.outputIsTerminal, views: connection.views)
     if !connection.json {

@@ -34,7 +34,7 @@ package struct DrainProgress {
     case .drained: return (erase() + "\(name) is drained (\(time))\(ended(drain))\n", 0)
     case .deadlinePassed:
       let left = drain.blocking.map { "  " + views.blocker($0) + "\n" }.joined()
-      return (erase() + "\(name) was not empty at the deadline (\(time))\(ended(drain)); still there:\n\(left)", 4)
+      return (erase() + "\(name) was not empty at the deadline (\(time))\(ended(drain)); remaining:\n\(left)", 4)
     case .draining: break
     }
     let blocking = drain.blocking.map { views.blocker($0) }

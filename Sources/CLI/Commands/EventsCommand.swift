@@ -11,7 +11,7 @@ struct EventsCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "events", abstract: "Show the event log: what happened, why, and how long each step took.",
     discussion: """
-      A terminal gets the newest \(newestOnTerminal) events, a pipe and --json get up to 200, unless --since
+      Prints the newest \(newestOnTerminal) events on a terminal, and up to 200 when piped or with --json, unless --since
       or --limit is given. Times are in UTC.
       Example: afloat events --since 15:20
       """)

@@ -10,9 +10,9 @@ internal import Settings
 
 struct ImportCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "import", abstract: "Translate haproxy.cfg and keepalived.conf into an Afloat file.",
+    commandName: "import", abstract: "Translate haproxy.cfg and keepalived.conf into an Afloat configuration.",
     discussion: """
-      Prints the file, and on standard error each directive that is not carried over, with its nearest equivalent. \
+      Prints the configuration. A report on standard error lists each untranslated directive with its nearest equivalent. \
       An access rule that Afloat cannot express becomes stricter, never looser, unless the report lists it as OPEN.
 
       Exits 0 if it is safe to switch, 3 if notes marked OPEN, CLOSED or INCOMPLETE need your decision first, \
@@ -29,7 +29,8 @@ struct ImportCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "A node's host name and own address; repeat it in the order of the keepalived files.", valueName: "name=address"))
+      "A node's host name and its own address (not a VIP). Give one per node, in the order of the keepalived files.",
+      valueName: "name=address"))
   var member: [String] = []
 
   @Option(
@@ -90,7 +91,7 @@ struct ImportCommand: ParsableCommand {
     return try paths.map { path in
       do throws(SystemError) { return Translation.File(path: path, text: try Self.text(of: path)) } catch {
         throw CommandFailure(
-          "cannot read \(path): \(error.cause) (name a readable file of at most 4 MiB)", exitStatus: 2)
+          "cannot read \(path): \(error.cause) (the input must be a readable file of at most 4 MiB)", exitStatus: 2)
       }
     }
   }
@@ -110,7 +111,7 @@ struct ImportCommand: ParsableCommand {
         !surroundings.members.contains(where: { $0.name == parts[0] || $0.address == address })
       else {
         throw CommandFailure(
-          "--member \(text) is not a NAME=ADDRESS with a unique name and address (for instance lb1=192.0.2.11)",
+          "--member \(text) is invalid: use NAME=ADDRESS, such as lb1=192.0.2.11, and give each name and address only once",
           exitStatus: 2)
       }
       surroundings.members.append(.init(name: parts[0], address: address))
@@ -156,7 +157,8 @@ struct ImportCommand: ParsableCommand {
     let groups = Note.Kind.allCases.map { kind in translation.notes.filter { $0.kind == kind } }.filter { !$0.isEmpty }
     var lines = Note.report(groups.reversed().flatMap { $0 }) + [""]
     lines += translation.scripts.map {
-      output == nil ? "The file needs \($0.path), which only --output writes." : "Wrote \($0.path)."
+      output == nil
+        ? "The configuration needs the script \($0.path). Run again with --output to write it." : "Wrote \($0.path)."
     }
     let counts = groups.map { "\($0.count) \($0[0].kind.rawValue)" }.joined(separator: ", ")
     return lines + ["Imported \(translation.summary). Notes: \(groups.isEmpty ? "none" : counts)."]

@@ -9,15 +9,15 @@ internal import Primitives
 struct MembersCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "members",
-    abstract: "Show the members: state, loss and round trip in each direction, configuration, version.",
+    abstract: "Show the members: state, heartbeat loss in each direction, round-trip time, configuration and version.",
     discussion: """
-      The servers of a zone are summarised; --all or a filter lists them, and --json then prints one page of them.
+      Servers that joined the zone appear as a summary. Use --all or a filter to list them, and --limit and --after to page.
       Example: afloat members --label app --state unreachable
       """, subcommands: [RemoveMemberCommand.self])
 
   private static let states = APIZoneServer.State.allCases.map(\.shown) + ["old_key"]
 
-  @Flag(help: "List the servers too.")
+  @Flag(help: "Also list the servers that joined the zone.")
   var all = false
 
   @Option(name: .customLong("label"), help: ArgumentHelp("Only servers with this label.", valueName: "label"))
@@ -39,7 +39,7 @@ struct MembersCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if labels.count > 1 { throw ValidationError("give --label once") }
+    if labels.count > 1 { throw ValidationError("--label can be given only once") }
     if let state, !Self.states.contains(state), APIZoneServer.State(rawValue: state) == nil {
       throw ValidationError("--state \(state) is not one of \(Self.states.joined(separator: ", "))")
     }
@@ -47,7 +47,9 @@ struct MembersCommand: ParsableCommand {
     // Valid names need no escapes in a query.
     for case (let option, let text?) in [("label", label), ("name", name), ("after", after)]
     where !text.isEmpty && !NodeName.isValid(text) {
-      throw ValidationError("--\(option) takes up to 63 letters, digits and - _ . without patterns, not \"\(text)\"")
+      throw ValidationError(
+        "--\(option) \"\(text)\" is invalid: use up to 63 letters, digits, '-', '_' or '.', "
+          + "starting with a letter or digit (no wildcards)")
     }
   }
 

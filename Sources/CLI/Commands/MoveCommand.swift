@@ -11,7 +11,7 @@ struct MoveCommand: ParsableCommand {
     commandName: "move", abstract: "Hand a virtual IP or a service over to another node.",
     discussion: """
       If a service and a virtual IP share the name, the service moves with its VIP.
-      With failover: manual, use this command to replace a leader that has failed.
+      With `failover: manual`, use this command to replace a leader that has failed.
       Example: afloat move web n2
       """)
 
@@ -34,7 +34,7 @@ struct MoveCommand: ParsableCommand {
     let from = answer.from.map { " from \($0)" } ?? ""
     let gap =
       answer.gapMilliseconds.map {
-        ", \(Words.milliseconds($0)) without \(answer.service == nil ? "the address" : "a leader")"
+        ", \(Words.milliseconds($0)) without \(answer.service == nil ? "a holder" : "a leader")"
       } ?? ""
     Terminal.write(Words.printable("\(answer.service ?? answer.vip) moved\(from) to \(answer.to)\(gap)") + "\n")
     for warning in answer.warnings ?? [] { Terminal.write(Words.printable("warning: \(warning)") + "\n") }

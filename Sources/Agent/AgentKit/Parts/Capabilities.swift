@@ -20,7 +20,7 @@ package struct NoDrains: DrainControl {
 
   package func drain(_ request: APIDrainRequest, from origin: NodeName) throws -> APIDrainAnswer {
     throw Refusal(
-      .conflict, "this is a standalone balancer: only cluster nodes can be drained (for a server, use afloat server)")
+      .conflict, "a standalone balancer cannot be drained (to drain a server, run afloat server POOL/SERVER drain)")
   }
 
   package func undrain(_ request: APIUndrainRequest, from origin: NodeName) throws -> APIUndrainAnswer {

@@ -41,7 +41,7 @@ package struct MemberFault: Equatable, Sendable {
           kind: .otherKey, subject: name, members: [name], words: "\(name) signs with a different key than this node",
           remedy: believed > 0
             ? "copy this node's key file to \(name), then run afloat reload there"
-            : "copy the correct key file to the other node, then run afloat reload there")
+            : "copy the correct key file to the node that has the wrong one, then run afloat reload there")
       }
     }
     faults += refused.filter { $0.refused?.reason == .doesNotHearUs }.map { member in

@@ -7,12 +7,12 @@ internal import Kernel
 
 struct DNSCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "dns", abstract: "Show which site each name points to and why, or set up the DNS records.",
+    commandName: "dns", abstract: "Show which site each DNS name points to and why, or set up the DNS records.",
     subcommands: [Show.self, DNSSetupCommand.self], defaultSubcommand: Show.self)
 
   struct Show: ParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Show where each name points and why, and each site's health.",
+      abstract: "Show where each DNS name points and why, and each site's health.",
       discussion: "Exit status: 0 if the first line says OK, else 1.")
     @OptionGroup var connection: ConnectionOptions
 

@@ -12,7 +12,7 @@ struct DNSSetupCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "setup", abstract: "Print the records to paste at your DNS host, and check them.",
     discussion: """
-      Asks the parent's name servers for the delegation, each site for the DNS zone, and a resolver for every name. It
+      Checks that the parent domain delegates the DNS zone, that each site serves it, and that every name resolves. The command
       changes nothing, needs no running agent, and takes at most 20 s. The checks need the package libldns3.
 
       Exit status: 0 no problems, 1 problems found, 2 invalid configuration or usage.
@@ -59,7 +59,7 @@ struct DNSSetupCommand: ParsableCommand {
       throw refusal("\(config): \(Words.count(error.problems.count + error.omitted, "error"))", lines: error.lines)
     }
     guard let dns = configuration.dns else {
-      throw refusal("\(config) has no dns section (add sites: and dns:, as docs/guides/sites.md shows)", lines: nil)
+      throw refusal("\(config) has no dns section (add `sites:` and `dns:`; see docs/guides/sites.md)", lines: nil)
     }
     return (dns, configuration.listeners)
   }

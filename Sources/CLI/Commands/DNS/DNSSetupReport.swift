@@ -41,15 +41,17 @@ struct DNSSetupReport: Encodable {
   var instructions: String {
     var lines: [String] = []
     if let update = plan.dns.update {
-      lines.append("; The active site writes the names to \(update.server), so \(update.zone) needs no delegation.")
+      lines.append(
+        "; The active site sends dynamic DNS updates to \(update.server), so \(update.zone) needs no delegation.")
     } else if plan.mode == .healthChecks {
       lines.append(
-        "; With dns.port: none, your DNS host serves the names. Create failover records with these health checks:")
+        "; With `dns.port: none`, your DNS host serves the names. Create failover records with these health checks:")
       lines += healthChecks.map { ";   \($0.name) at \($0.site): \($0.url)" }
       if healthChecks.isEmpty { lines.append(";   none, since this file has no DNS name or no HTTP listener") }
     }
     if plan.dns.isWitness {
-      lines.append("; A witness has no names configured. Run this on a site to get their records too.")
+      lines.append(
+        "; This node is a witness and has no DNS names. Run `afloat dns setup` at a site to get the remaining records.")
     }
     if let warning = plan.dns.delegationWarning { lines.append("; Warning: \(warning).") }
     let records = plan.records

@@ -11,7 +11,7 @@ extension Views {
       case .served:
         let health = name.candidates.first { $0.site == name.site }?.health ?? .fit
         return health == .fit ? nil : "\(name.fullName) points to a site that is \(health.shown)"
-      case .lastResort: return "\(name.fullName) points to its last resort"
+      case .lastResort: return "\(name.fullName) points to its last resort, since no site is healthy"
       case .allDown: return "\(name.fullName) has no healthy site"
       case .waiting, .unknown: return "\(name.fullName) points to no site"
       }
@@ -22,7 +22,7 @@ extension Views {
       + Set(dns.names.flatMap(\.candidates).filter { $0.health == .unfit }.map(\.site)).sorted().map {
         "\($0) is unhealthy"
       }
-      + (dns.updates?.fault == nil ? [] : ["updates fail"])
+      + (dns.updates?.fault == nil ? [] : ["DNS updates are failing"])
   }
 
   /// The first line is the verdict.
@@ -32,7 +32,8 @@ extension Views {
       troubles.isEmpty
       ? style.paint("OK", .good)
       : style.paint("DEGRADED", .warning) + ": " + Words.printable(troubles.joined(separator: "; "))
-    let speaker = dns.speaker.map { "represented by \($0)" } ?? "no node represents this site"
+    let speaker =
+      dns.speaker.map { "represented by \($0)" } ?? "no node of this site is communicating with the other sites"
     text +=
       "\n" + Words.printable("DNS zone \(dns.zone), when_split \(dns.whenSplit), seen from \(dns.site) (\(speaker))")
     text += "\n"
@@ -52,7 +53,7 @@ extension Views {
       let subject = names.count <= Self.namedNameCount ? names.joined(separator: ", ") : "\(names.count) names"
       return "\(Words.printable(subject)): \(style.paint(cell.text, cell.tone))"
     }
-    let failure = dns.updates?.fault == nil ? [] : [style.paint("updates fail", .bad)]
+    let failure = dns.updates?.fault == nil ? [] : [style.paint("DNS updates are failing", .bad)]
     return "sites: " + ([sites.joined(separator: ", ")] + names + failure).joined(separator: "; ")
       + " (see afloat dns)\n"
   }
@@ -123,7 +124,7 @@ extension Views {
   }
 
   private func updates(_ updates: APIDNS.Updates) -> String {
-    Words.printable("updates to \(updates.server): \(updates.sent) sent, \(updates.failed) failed") + "\n"
+    Words.printable("DNS updates to \(updates.server): \(updates.sent) sent, \(updates.failed) failed") + "\n"
       + (updates.fault.map { style.paint("failing:", .bad) + " \(Words.printable($0))\n" } ?? "")
   }
 

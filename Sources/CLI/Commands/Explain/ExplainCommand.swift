@@ -37,7 +37,7 @@ struct ExplainCommand: ParsableCommand {
 
   private func rules(_ client: AgentClient, _ status: APIStatus) throws -> APIRules {
     let tooOld = CommandFailure(
-      "the running agent (\(status.version)) is too old for afloat explain (restart it with this version)")
+      "the running agent (\(status.version)) is too old for `afloat explain` (restart the agent to upgrade it)")
     if status.conditions.isEmpty, !(status.reasons + status.warnings).isEmpty { throw tooOld }
     do { return try client.get(Endpoints.rules) } catch ClientFault.refused(status: 404, _) { throw tooOld }
   }

@@ -22,7 +22,7 @@ extension Explainer {
             : "if it fails, another site takes over its DNS names (see afloat dns)"
         ]
       } else if status.membership == nil {
-        result.changes = ["if it fails, no node takes over; configure cluster: and vips: for failover"]
+        result.changes = ["if it fails, no node takes over; configure `cluster:` and `vips:` for failover"]
       }
     } else {
       throw unknown("node", name, among: status.members.isEmpty ? [status.node] : status.members.map(\.name))
@@ -41,9 +41,9 @@ extension Explainer {
           + drain.blocking.map { "the drain waits for \($0.kind.rawValue) \($0.name) on \($0.node): \($0.detail)" },
         at: 0)
       result.changes.insert(
-        "afloat undrain \(name)\(drain.untilReboot ? " or its reboot" : "") puts it back into service", at: 0)
+        "`afloat undrain \(name)`\(drain.untilReboot ? " or a reboot" : "") puts it back into service", at: 0)
     } else if member(name).map(isHeard) ?? inZone?.heard ?? false {
-      result.changes.append("afloat drain \(name) empties it; --check shows the steps first")
+      result.changes.append("`afloat drain \(name)` moves all work off it; --check shows the steps first")
     }
     return result
   }
@@ -62,7 +62,7 @@ extension Explainer {
     }
     guard isHeard(member) else {
       result.changes = [
-        "it rejoins once its heartbeats are accepted (run systemctl status afloat and afloat doctor on \(name))"
+        "it rejoins once its heartbeats are accepted (run `systemctl status afloat` and `afloat doctor` on \(name))"
       ]
       return result
     }
@@ -81,7 +81,7 @@ extension Explainer {
     if needsVotes, hasMajority(without: nil), !hasMajority(without: name) {
       fates.insert("the voters lose their majority", at: 0)
     }
-    result.changes = (fates.isEmpty ? ["no VIP and no service moves"] : fates).map { "if it fails, \($0)" }
+    result.changes = (fates.isEmpty ? ["no VIP or service has to move"] : fates).map { "if it fails, \($0)" }
     return result
   }
 
@@ -96,7 +96,7 @@ extension Explainer {
         ?? ""
       lines.append("it was last seen \(Words.milliseconds(silence)) ago\(limit)")
     } else if member.state == .dead, member.configuration != nil {
-      lines.append("it was reachable until its agent or its elector stopped")
+      lines.append("it was reachable until its agent or its heartbeat process (elector) stopped")
     } else {
       lines.append("it has been unreachable since this agent started")
     }
@@ -122,8 +122,9 @@ extension Explainer {
     if server.address == nil { result.why.append("another server has taken over its address") }
     result.changes = [
       server.heard
-        ? "afloat label changes its labels, which determine its pools"
-        : "it returns once its agent reconnects (run afloat status on that server); afloat forget \(server.name) removes it"
+        ? "`afloat label` changes its labels, which determine its pools"
+        : "it returns once its agent reconnects (run `afloat status` on that server); "
+          + "`afloat forget \(server.name)` removes it from the zone"
     ]
     return result
   }

@@ -14,29 +14,32 @@ extension Explainer {
       ? begin("vip", name, state: "disputed", "\(title) has several holders: \(list(vip.holders))")
       : begin(
         "vip", name, state: vip.holder == nil ? "vacant" : "held", "\(title) is held by \(vip.holder ?? "no member")")
-    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (run afloat explain on \($0) for the cause)" } ?? ""
+    let hint = vip.holder.flatMap { $0 == status.node ? nil : " (run `afloat explain` on \($0) for the cause)" } ?? ""
     result.why =
       ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
       + result.conditions.map(\.text)
       + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
     if vip.holder == nil, vip.keepalived != nil {
       (result.state, result.summary, result.why) = ("watched", "\(title) is still managed by keepalived", [vip.cause])
-      result.changes = ["afloat adopt keepalived takes it over; --check shows the result first"]
+      result.changes = ["`afloat adopt keepalived` takes it over; --check shows the result first"]
       return result
     }
     if let followed = vip.follows {
       let leader = try service(followed)
-      result.why.append("it follows a service: \(leader.summary) (afloat explain service \(followed))")
+      result.why.append(
+        "it follows the leader of a service: \(leader.summary) (see afloat explain service \(followed))")
       result.changes = leader.changes
       return result
     }
     if vip.holders.count > 1 {
-      result.changes.append("the lower-ranked holder releases it once the holders can reach each other (afloat doctor)")
+      result.changes.append(
+        "the lower-ranked holder releases it once the holders can reach each other (run `afloat doctor` to check the network)"
+      )
     }
     if let holder = vip.holder {
       result.changes.append("if \(holder) fails, \(fate(of: vip))")
       if let next = successors(of: vip).first {
-        result.changes.append("afloat move \(name) \(next) or afloat drain \(holder) hands it over")
+        result.changes.append("`afloat move \(name) \(next)` or `afloat drain \(holder)` hands it over")
       }
     }
     addPreference(rules.vips[name], holder: vip.holder, able: successors(of: vip), to: &result)
@@ -44,11 +47,11 @@ extension Explainer {
     where member.role == "voter" && !(isHeard(member) && vip.eligible.contains(member.name)) {
       result.why.append("\(member.name) is not eligible: \(obstacle(of: member, vip))")
       if drain(of: member.name) != nil {
-        result.changes.append("afloat undrain \(member.name) lets that node take it again")
+        result.changes.append("`afloat undrain \(member.name)` lets \(member.name) hold the VIP again")
       }
     }
     result.why += vip.requires.map {
-      "it requires \($0.requirement)\($0.strict ? " (strict)" : ""), which is \($0.met ? "met" : "not met") here"
+      "the VIP requires \($0.requirement)\($0.strict ? " (strict)" : ""); this node \($0.met ? "meets" : "fails") that requirement"
         + ($0.cause.isEmpty ? "" : ": \($0.cause)")
     }
     if vip.quorum == "majority" { result.why += majority }
@@ -79,7 +82,7 @@ extension Explainer {
     if let drain = drain(of: member.name) { return words(drain) }
     if member.isSelf, let cause = vip.ineligible { return cause }
     return member.state == .starting
-      ? "it is starting" : "it reports itself ineligible (run afloat explain on that node for the cause)"
+      ? "it is starting" : "it reports itself ineligible (run `afloat explain` on that node for the cause)"
   }
 
   // MARK: Services
@@ -102,13 +105,13 @@ extension Explainer {
     if let leader = service.leader {
       result.changes.append("if \(leader) fails, \(fate(of: service))")
       if !service.paused {
-        if let next = able.first { result.changes.append("afloat move \(name) \(next) hands it over") }
-        result.changes.append("afloat pause \(name) stops all promotions")
+        if let next = able.first { result.changes.append("`afloat move \(name) \(next)` makes \(next) the leader") }
+        result.changes.append("`afloat pause \(name)` pauses failover")
       }
     } else {
       result.changes.append(hasMajority(without: nil) ? remedy(for: service) : majorityRemedy)
     }
-    if service.paused { result.changes.append("afloat resume \(name) ends the pause") }
+    if service.paused { result.changes.append("`afloat resume \(name)` resumes failover") }
     addPreference(rules.services[name], holder: service.leader, able: able, to: &result)
     return result
   }
@@ -116,9 +119,10 @@ extension Explainer {
   private func remedy(for service: APIService) -> String {
     if service.state == "promoting" { return "a promotion is under way" }
     if rules.services[service.name]?.automatic == false {
-      return "failover is manual: afloat move \(service.name) NODE chooses the leader"
+      return "failover is manual: run `afloat move \(service.name) NODE` to choose the leader"
     }
-    return "a node becomes leader once its problem above is fixed; for lost replicas, see afloat resume --help"
+    return "a node can become leader once the problem listed for it above is fixed; "
+      + "if the up-to-date replicas are lost for good, see afloat resume --help"
   }
 
   func part(_ member: APIServiceMember) -> String {
@@ -143,7 +147,7 @@ extension Explainer {
     if service.paused { return "\(vacant), since it is paused" }
     if !hasMajority(without: service.leader) { return "\(vacant), since no majority is left" }
     if rules.services[service.name]?.automatic == false {
-      return "\(vacant) until you run afloat move, since failover is manual"
+      return "\(vacant) until you run `afloat move`, since failover is manual"
     }
     guard !able.isEmpty else { return "\(vacant), since no other node is ready" }
     if service.acknowledgements == nil { return "service \(service.name) goes to \(able.joined(separator: " or "))" }

@@ -20,7 +20,7 @@ extension Explainer {
     if pool.name.contains("@") {
       result.why = ["it forwards to site \(server.name), and is down while that site is unreachable"]
       result.changes = [
-        "it gets clients while site \(server.name) is active and the local site may not serve them (see afloat dns)"
+        "it gets clients while site \(server.name) is active and the local site cannot serve them itself (see afloat dns)"
       ]
       return result
     }
@@ -30,13 +30,15 @@ extension Explainer {
     if let rule { result.changes += healthChanges(of: server, rule) }
     addOrders(of: server, to: &result)
     result.why.append(
-      "it has \(Words.count(server.connections, "connection")) here; requests: \(server.requests), failures: \(server.failures)"
+      "it has \(Words.count(server.connections, "connection")) from this node; "
+        + "requests: \(server.requests), failures: \(server.failures)"
     )
     let others = pool.servers.filter { $0.name != server.name && $0.takesNewClients }
     let primaries = others.filter { $0.state == .up }
     if server.state == .up, server.weight > 0 {
       result.why.append(
-        "its weight is \(server.weight) of \(primaries.reduce(server.weight) { $0 + $1.weight }) among the servers that are up"
+        "its weight is \(server.weight); "
+          + "the servers that are up have a total weight of \(primaries.reduce(server.weight) { $0 + $1.weight })"
       )
     }
     if server.state == .backup { result.why.append("a backup gets clients only while no other server is up") }
@@ -63,11 +65,13 @@ extension Explainer {
       let fall =
         "it goes down after \(Words.count(rule.fall, "failed check")) in a row (checked every \(span(rule.everyMilliseconds)))"
       return (rule.checked ? [fall] : [])
-        + (rule.ejectAfter.map { ["it may be ejected after \(Words.count($0, "failed request"))"] } ?? [])
+        + (rule.ejectAfter.map {
+          ["it may be temporarily ejected from the pool after \(Words.count($0, "failed request"))"]
+        } ?? [])
     case .down where server.exclusion == .ejected:
-      return ["it returns when its ejection ends, if its checks pass"]
+      return ["it was ejected after failed requests; it returns when its ejection ends, if its checks pass"]
     case .down where server.exclusion == .agentUnreachable:
-      return ["it returns when its agent is reachable again (afloat explain node \(server.member ?? server.name))"]
+      return ["it returns when its agent is reachable again (see afloat explain node \(server.member ?? server.name))"]
     case .down where rule.checked:
       return [
         "it comes up after \(Words.count(rule.rise, "passed check")) in a row (checked every \(span(rule.downMilliseconds)))"
@@ -81,17 +85,18 @@ extension Explainer {
     let (command, nodeDrain) = ("afloat server \(result.name)", drain(of: server.member))
     if let nodeDrain {
       result.why.insert(words(nodeDrain) + ", and the server runs on that node", at: 0)
-      result.changes.append("afloat undrain \(nodeDrain.node) ends that drain")
+      result.changes.append("`afloat undrain \(nodeDrain.node)` ends the drain of its node")
     } else if server.state == .drain || server.state == .maint {
-      result.why.insert("an operator ran \(command) \(server.state.rawValue)", at: 0)
-      result.changes.append("\(command) ready puts it back into service")
+      result.why.insert("an operator ran `\(command) \(server.state.rawValue)`", at: 0)
+      result.changes.append("`\(command) ready` puts it back into service")
     } else {
       result.changes.append(
-        server.state == .down ? "\(command) maint keeps it out of service" : "\(command) drain takes it out gracefully")
+        server.state == .down
+          ? "`\(command) maint` keeps it out of service" : "`\(command) drain` takes it out of service gracefully")
     }
     if server.weight == 0 {
       result.why.append("its weight is 0, so it gets no new clients")
-      result.changes.append("\(command) weight 100 gives it a share of new clients")
+      result.changes.append("`\(command) weight 100` gives it a share of new clients")
     }
   }
 }

@@ -64,7 +64,7 @@ package struct Explainer {
   }
 
   func unknown(_ noun: String, _ name: String, among names: [String]) -> APIError {
-    APIError(error: Words.printable("there is no \(noun) \(name) (this node knows \(list(names)))"))
+    APIError(error: Words.printable("there is no \(noun) \(name) (known \(noun)s: \(list(names)))"))
   }
 
   func list(_ names: [String]) -> String {
@@ -96,7 +96,8 @@ package struct Explainer {
 
   var majority: [String] {
     [
-      "it needs \(voters.count / 2 + 1) of \(voters.count) voters; reachable from here: \(list(voters.filter(isHeard).map(\.name)))"
+      "a majority is required: \(voters.count / 2 + 1) of \(voters.count) voters; "
+        + "reachable from here: \(list(voters.filter(isHeard).map(\.name)))"
     ]
       + status.conditions.filter { $0.subject == .voters }.map(\.text)
   }
@@ -118,7 +119,8 @@ package struct Explainer {
     }
     if let better {
       result.why.append(
-        "\(better) ranks higher; failback \(wait > 0 ? "waits for \(span(wait)), and " : "")is suspended after an afloat move"
+        "\(better) ranks higher, but failback \(wait > 0 ? "waits until it has been ready for \(span(wait)), and " : "")"
+          + "does not undo a manual `afloat move`"
       )
     } else {
       result.changes.append(
