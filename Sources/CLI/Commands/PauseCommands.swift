@@ -10,7 +10,7 @@ struct PauseCommand: ParsableCommand {
     commandName: "pause", abstract: "Pause failover and all other management of a service.",
     discussion: """
       The leader keeps its role, and clients are served. If the leader fails,
-      no node takes over until afloat resume. A pause survives restarts and reboots.
+      no node takes over until you run `afloat resume`. A pause survives restarts and reboots.
       Example: afloat pause db
       """)
 
@@ -22,7 +22,8 @@ struct PauseCommand: ParsableCommand {
   func run() throws {
     try connection.order(Endpoints.pause, APIPauseRequest(service: service, by: Operator.name)) { answer in
       answer.changed
-        ? "\(answer.service) is paused: nothing is started, stopped or promoted until afloat resume \(answer.service)"
+        ? "\(answer.service) is paused: nothing is started, stopped or promoted "
+          + "until you run afloat resume \(answer.service)"
         : "\(answer.service) was already paused"
     }
   }
@@ -34,10 +35,10 @@ struct ResumeCommand: ParsableCommand {
     discussion: """
       On its first start, a service elects a leader only if at most one node holds
       data. If several do, --from names the node whose data is kept. The data of
-      the others is not touched, and they cannot join until you remove it.
+      the others is not touched, and they cannot join until you delete their data.
       If all nodes with every acknowledged write are lost for good, --accept-loss
-      promotes another node; the others become its replicas. It also completes a
-      restore: the restored data is kept, and the replicas are rewound.
+      promotes another node; the others become its replicas. After restoring a backup, use it too:
+      the restored data is kept, and the replicas are rewound.
       Example: afloat resume db --from n1
       """)
 
@@ -60,7 +61,8 @@ struct ResumeCommand: ParsableCommand {
     let request = APIPauseRequest(service: service, from: from, acceptLoss: acceptLoss ? true : nil, by: Operator.name)
     try connection.order(Endpoints.resume, request) { [from] answer in
       if let from {
-        return "\(answer.service) starts with the data of \(from); afloat services \(answer.service) shows the progress"
+        return
+          "\(answer.service) starts with the data of \(from); `afloat services \(answer.service)` shows the progress"
           + (answer.lost.map { "; \($0)" } ?? "")
       }
       return answer.changed ? "\(answer.service) is resumed" : "\(answer.service) was not paused"
@@ -85,7 +87,8 @@ extension ConnectionOptions {
     if !answer.pending.isEmpty {
       Terminal.write(
         Words.printable(
-          "not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply the change once reachable")
+          "not confirmed yet by \(answer.pending.joined(separator: ", ")); each node applies the change once it is reachable"
+        )
           + "\n")
     }
   }

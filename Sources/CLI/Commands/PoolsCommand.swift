@@ -13,8 +13,8 @@ struct PoolsCommand: ParsableCommand {
       REQ/S is smoothed over some seconds. 5XX, P50 and P99 (times from a request to
       the first byte of its response) are counted since the balancer started; for the
       current values see afloat top. CONNECTIONS and REQUESTS are up to half a second old.
-      With --json, responses are counted by status class, 1 to 5, and times are
-      in milliseconds; null where the balancer has no statistics.
+      With --json, responses are counted by status class, 1xx to 5xx, and times are in milliseconds;
+      a value is null if the balancer has no statistics.
       """)
 
   @OptionGroup var connection: ConnectionOptions

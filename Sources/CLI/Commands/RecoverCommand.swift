@@ -52,9 +52,9 @@ package enum Recovery {
     let promise = "\(list(gone)) never \(gone.count == 1 ? "starts" : "start") again"
     if !isPromised {
       let question = """
-        The votes of \(list(gone)) are lost, and \(rest) \(survivors.count == 1 ? "decides" : "decide") from now on.
-        Acknowledged writes stored only on the lost disks are gone. If a node ever boots from them, virtual IPs and services can
-        have two holders: wipe or destroy the disks.
+        This removes \(list(gone)) from the voters: only \(rest) will vote from now on.
+        Acknowledged writes stored only on the lost disks are gone. If a node ever boots from such a disk,
+        virtual IPs and services can have two holders: wipe or destroy the disks.
         Type "\(promise)" to continue:\u{20}
         """
       guard ask(question) == promise else { throw CommandFailure("not confirmed: nothing was changed") }
@@ -74,12 +74,14 @@ package enum Recovery {
       throw CommandFailure("\(Words.printable(unknown)) is not a voter (voters are \(list(voters)))", exitStatus: 2)
     }
     if lost.contains(offline.node.text) {
-      throw CommandFailure("\(offline.node) is this node, so its disk is not lost", exitStatus: 2)
+      throw CommandFailure(
+        "\(offline.node) is this node, so its disk is not lost (name only the lost members)", exitStatus: 2)
     }
     let survivors = offline.voters.filter { !lost.contains($0.text) }
     if offline.areQuorum(survivors) {
       throw CommandFailure(
-        "\(list(survivors.map(\.text))) are a majority without \(list(lost)): start them, and edit cluster.members instead"
+        "\(list(survivors.map(\.text))) are a majority without \(list(lost)), so no recovery is needed: "
+          + "start the surviving members, and remove \(list(lost)) from cluster.members"
       )
     }
     return survivors

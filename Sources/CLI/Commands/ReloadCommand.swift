@@ -11,8 +11,8 @@ struct ReloadCommand: ParsableCommand {
     commandName: "reload", abstract: "Read the configuration again, without dropping a connection or a virtual IP.",
     discussion: """
       A file with errors is refused, all errors are listed, and nothing changes. Changes that need a restart (the
-      node's name, the cluster's name, interface or group, the number of threads) are refused as well. Connections of
-      removed servers and listeners finish. SIGHUP to the agent does the same.
+      node's name, the cluster's name, interface or multicast group, the number of threads) are refused as well.
+      Open connections of removed servers and listeners may finish. Sending SIGHUP to the agent also reloads the file.
       With --all every member checks its own copy of the file, and all apply it or none does. Copy the file to them first.
       Exit status: 0 applied, 2 refused.
       """)

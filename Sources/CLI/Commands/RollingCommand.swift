@@ -11,24 +11,27 @@ internal import Settings
 struct RollingCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "rolling",
-    abstract: "Drain one node after another, run a command or reboot it, and wait until it is back.",
+    abstract: "For each node in turn: drain it, run a command or reboot, and wait until it is back.",
     discussion: """
-      The command runs on this machine, as root, with AFLOAT_NODE and AFLOAT_ADDRESS set. The run stops at the first node that \
-      fails, and leaves it drained. It survives a restart of this machine; Ctrl-C only stops watching. Without options, the \
-      command watches the current run.
-      Exit status: 0 done, 1 no agent, 2 usage, 3 refused, 4 stopped, 5 could not be recorded, 6 cancelled, 7 done with skips.
+      Your command runs on this machine, once per node, as root, with AFLOAT_NODE and AFLOAT_ADDRESS set. The run stops at \
+      the first node that fails, and leaves that node drained. \
+      The run survives a restart of this machine; Ctrl-C only stops watching. Without options, \
+      `afloat rolling` watches the current run.
+      Exit status: 0 done, 1 no agent, 2 usage, 3 refused, 4 stopped by a failure, 5 the run could not be saved to disk, \
+      6 cancelled, 7 done but some nodes were skipped.
       Example: afloat rolling --label app -- sh -c 'ssh $AFLOAT_ADDRESS systemctl restart app'
       """)
 
   @Option(
     name: .customLong("label"),
-    help: ArgumentHelp("All servers with this label; the label core selects the core members.", valueName: "label"))
+    help: ArgumentHelp(
+      "Act on all servers with this label; `--label core` selects the cluster's members.", valueName: "label"))
   var labels: [String] = []
   var label: String? { labels.first }
 
   @Option(
     parsing: .upToNextOption,
-    help: ArgumentHelp("These nodes, in this order; the local node goes last.", valueName: "name"))
+    help: ArgumentHelp("Act on these nodes, in this order; the local node goes last.", valueName: "name"))
   var node: [String] = []
 
   @Option(help: ArgumentHelp("How many nodes at a time, up to cluster.max_draining (default: 1).", valueName: "count"))
@@ -43,7 +46,7 @@ struct RollingCommand: ParsableCommand {
   @Flag(help: "Only show the plan.")
   var check = false
 
-  @Flag(help: "Do not watch the run's progress.")
+  @Flag(help: "Return at once; the run continues in the background.")
   var detach = false
 
   @Flag(help: "Show the last run, without watching.")
@@ -52,10 +55,11 @@ struct RollingCommand: ParsableCommand {
   @Flag(help: "Continue a stopped run, at the node that failed.")
   var resume = false
 
-  @Flag(help: "With --resume: leave the failed node as it is.")
+  @Flag(help: "With --resume: skip the failed node, and leave it as it is.")
   var skip = false
 
-  @Flag(help: "Start no more nodes. A second --cancel also abandons the nodes in progress.")
+  @Flag(
+    help: "End the run after the nodes in progress. A second --cancel kills their commands and leaves them drained.")
   var cancel = false
 
   @OptionGroup var connection: ConnectionOptions
@@ -89,7 +93,9 @@ struct RollingCommand: ParsableCommand {
     for warning in warnings where !connection.json { Terminal.write("warning: \(Words.printable(warning))\n") }
     if !(check || detach || status) {
       if cancel, run.state == .stopping, !connection.json {
-        Terminal.write("the nodes in progress will finish; a second afloat rolling --cancel abandons them\n")
+        Terminal.write(
+          "the nodes in progress will finish; "
+            + "run `afloat rolling --cancel` again to kill their commands and leave them drained\n")
       }
       var watch = RollingWatch(connection: connection, id: run.id, cursor: resume || cancel ? run.cursor : 0)
       run = try watch.untilItsEnd()

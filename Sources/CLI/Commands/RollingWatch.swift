@@ -19,7 +19,9 @@ struct RollingWatch {
 
   mutating func untilItsEnd() throws -> APIRolling {
     Terminal.onInterrupt(
-      say: "\nstopped watching; the run continues (afloat rolling watches it, afloat rolling --cancel ends it)\n")
+      say:
+        "\nstopped watching; the run continues (watch it with `afloat rolling`, or end it with `afloat rolling --cancel`)\n"
+    )
     while true {
       let run = try fetch(after: cursor)
       show(run)
@@ -46,7 +48,7 @@ struct RollingWatch {
         guard Clock.monotonic < deadline else {
           throw CommandFailure("stopped watching: \(words); the run continues when the agent starts")
         }
-        if !hasSaid { say("the agent does not respond; the run continues when it is back") }
+        if !hasSaid { say("the agent does not respond; the run continues when the agent is back") }
         hasSaid = true
         Terminal.pause(.milliseconds(200))
       }

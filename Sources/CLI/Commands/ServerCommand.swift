@@ -10,10 +10,10 @@ struct ServerCommand: ParsableCommand {
     commandName: "server",
     abstract: "Drain a server, put it into maintenance, make it ready, or set its weight, on every node.",
     discussion: """
-      drain  no new clients; connections finish, clients with its cookie move after the pool's sticky_grace
+      drain  no new clients; open connections finish, and clients with a sticky cookie move after the pool's `sticky_grace`
       maint  no traffic at all, immediately
       ready  back into service
-      weight N  its share of new clients, 0 to 1000; weight default restores the configured weight
+      weight N  its share of new clients, 0 to 1000; `weight default` restores the configured weight
 
       The override survives reloads and restarts. Example: afloat server app/s1 drain
       """)
@@ -24,7 +24,9 @@ struct ServerCommand: ParsableCommand {
   @Argument(help: ArgumentHelp("drain, maint, ready or weight.", valueName: "state"))
   var state: String
 
-  @Argument(help: ArgumentHelp("With weight: 0 to 1000, or default.", valueName: "weight"))
+  @Argument(
+    help: ArgumentHelp(
+      "The value for `weight`: 0 to 1000, or `default` for the configured weight.", valueName: "weight"))
   var weight: String?
 
   @OptionGroup var connection: ConnectionOptions
@@ -45,7 +47,7 @@ struct ServerCommand: ParsableCommand {
       throw ValidationError("\"\(state)\" is not drain, maint, ready or weight N")
     }
     if let weight {
-      throw ValidationError("\(state) takes no number (afloat server \(server) weight \(weight) sets a weight)")
+      throw ValidationError("\(state) takes no number (to set a weight, run afloat server \(server) weight \(weight))")
     }
     return APIServerRequest(pool: pool, server: name, state: order, by: Operator.name)
   }
@@ -70,7 +72,8 @@ struct ServerCommand: ParsableCommand {
     if !answer.pending.isEmpty {
       Terminal.write(
         Words.printable(
-          "not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply the change once reachable")
+          "not confirmed yet by \(answer.pending.joined(separator: ", ")); each node applies the change once it is reachable"
+        )
           + "\n")
     }
   }

@@ -12,11 +12,11 @@ struct ServiceCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "service", abstract: "Restart the databases of a service, or rebuild a replica.",
     discussion: """
-      restart cycles the replicas one after another, moves the service, and then
-      restarts the old leader. If max_connections or the like was lowered, the
+      `restart` restarts the replicas one by one, promotes one of them, and then
+      restarts the old leader. If a limit such as max_connections was lowered, the
       leader goes first. If you name a node, only its database restarts, in place.
-      reinit replaces the data of a replica by a new copy of the leader's.
-      Both wait until the databases stream again. If you interrupt the command,
+      `reinit` replaces a replica's data with a fresh copy from the leader.
+      Both wait until replication is streaming again. If you interrupt the command,
       the current step still finishes.
       Examples: afloat service db restart
                 afloat service db reinit n3
@@ -85,14 +85,16 @@ struct ServiceCommand: ParsableCommand {
     let first = try settledState()
     let databases = first.members.filter { $0.role != "witness" }
     guard let leader = databases.first(where: { $0.name == first.leader }) else {
-      throw failure("no node leads \(service) (afloat services \(service) says why)")
+      throw failure("no node leads \(service) (run `afloat services \(service)` to see why)")
     }
     if let member = databases.first(where: { !isReady($0) }) {
-      throw failure("\(member.name) is not ready (\(member.reason)); name a node to restart only that one")
+      throw failure(
+        "\(member.name) is not ready (\(member.reason)); "
+          + "to restart a single node anyway, run afloat service \(service) restart NODE")
     }
     for member in databases {
       if let error = member.database?.startError {
-        throw failure("PostgreSQL on \(member.name) would not start again: \(error)")
+        throw failure("restart refused, because PostgreSQL on \(member.name) would not start again: \(error)")
       }
     }
     let replicas = databases.filter { $0.name != leader.name }
@@ -115,7 +117,7 @@ struct ServiceCommand: ParsableCommand {
       do {
         _ = try client.ask(Endpoints.move, APIMoveRequest(vip: service, to: member.name))
         say("\(service) moved from \(leader) to \(member.name)")
-        return try wait(for: leader, "follow \(member.name)", within: Self.readyTimeout) { isReady($1) }
+        return try wait(for: leader, "become a replica of \(member.name)", within: Self.readyTimeout) { isReady($1) }
       } catch {
         refusal = "\(error)"
         guard try state().leader == leader else { throw error }
@@ -139,13 +141,13 @@ struct ServiceCommand: ParsableCommand {
       }
       if member.commandRuns == true { deadline = Clock.monotonic + Self.resultTimeout }
       if Clock.monotonic >= deadline {
-        throw failure("\(node) has not completed the \(action.rawValue) (\(member.reason))")
+        throw failure("\(node) has not completed the \(action.rawValue) in time (\(member.reason))")
       }
       guard let count = member.commandsDone, count > before.commandsDone ?? 0 else { return false }
       if let error = member.commandError { throw failure("the \(action.rawValue) of \(node) failed: \(error)") }
       return true
     }
-    try wait(for: node, "stream again", within: Self.readyTimeout) {
+    try wait(for: node, "resume replication", within: Self.readyTimeout) {
       isReady($1) && (before.counts != true || $1.counts == true)
     }
     say("\(node) is ready")

@@ -7,7 +7,7 @@ internal import Settings
 
 package enum SinceOption {
   static let shapes =
-    "a duration (10m), a time of day (15:20) or a date with a time (2026-12-18 15:20), in UTC as events are shown"
+    "a duration (10m), a time of day (15:20) or a date with a time (2026-12-18 15:20); times are in UTC"
   private static let day: Int64 = 86_400 * 1_000_000_000
 
   /// Nil for anything else. A time of day is that of the last 24 hours.

@@ -7,8 +7,8 @@ internal import Kernel
 
 struct StatusCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "status", abstract: "Show the overall health, and the holder of each VIP and why.",
-    discussion: "Exit status: 0 OK, 1 degraded, 2 critical, without quorum, or no agent.")
+    commandName: "status", abstract: "Show the overall health, and which node holds each VIP and why.",
+    discussion: "Exit status: 0 OK; 1 degraded; 2 critical, no quorum, or the agent is unreachable.")
 
   @OptionGroup var connection: ConnectionOptions
 

@@ -10,8 +10,9 @@ struct SwitchCommand: ParsableCommand {
     commandName: "switch", abstract: "Send a route's traffic to another pool at once, on every node.",
     discussion: """
       Give the route's name, or LISTENER/INDEX if it has none; LISTENER/default is the listener's own pool. Requests in
-      flight finish where they are. The override survives reloads and restarts. A switch to the configured pool ends it.
-      So does --back, which also clears the override of a route that no longer exists.
+      flight finish where they are. The override survives reloads and restarts.
+      To undo it, use --back or switch to the configured pool.
+      --back also clears the override of a route that no longer exists.
       Example: afloat switch web/default green
       """)
 
@@ -39,7 +40,7 @@ struct SwitchCommand: ParsableCommand {
     let answer: APISwitchAnswer = try response.value()
     let words =
       answer.pool.isEmpty
-      ? "there is no route \(answer.route) that goes to a pool; any override of it is cleared"
+      ? "there is no route \(answer.route) that goes to a pool; any earlier switch of that route is cleared"
       : "\(answer.route) goes to \(answer.pool)\(answer.configured ? ", as configured" : "")"
     Terminal.write(Words.printable(words) + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
@@ -47,7 +48,8 @@ struct SwitchCommand: ParsableCommand {
     if !answer.pending.isEmpty {
       Terminal.write(
         Words.printable(
-          "not confirmed yet by \(answer.pending.joined(separator: ", ")); they apply the change once reachable")
+          "not confirmed yet by \(answer.pending.joined(separator: ", ")); each node applies the change once it is reachable"
+        )
           + "\n")
     }
   }

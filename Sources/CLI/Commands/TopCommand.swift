@@ -19,7 +19,8 @@ struct TopCommand: ParsableCommand {
   @Flag(help: "Show one interval and exit.")
   var once = false
   @Option(
-    help: ArgumentHelp("Time between updates, from 0.2 to 3600 (with --json: a line each).", valueName: "seconds"))
+    help: ArgumentHelp(
+      "Time between updates, from 0.2 to 3600 (--json prints one line per update).", valueName: "seconds"))
   var interval = 1.0
 
   func validate() throws {
@@ -29,7 +30,8 @@ struct TopCommand: ParsableCommand {
   func run() throws {
     let client = connection.client()
     if let status = try? client.get(Endpoints.status), status.membership != nil, status.listeners.isEmpty {
-      throw CommandFailure("this server has no listeners, so it counts no traffic (run afloat top on a core member)")
+      throw CommandFailure(
+        "this server has no listeners, so it has no traffic statistics (run `afloat top` on a core member)")
     }
     var before = try client.get(Endpoints.figures)
     let isLive = !once && !connection.json && Terminal.outputIsTerminal

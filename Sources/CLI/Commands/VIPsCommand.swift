@@ -7,7 +7,7 @@ internal import Control
 struct VIPsCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "vips",
-    abstract: "Show the virtual IPs: holder, since when, and why.")
+    abstract: "Show which node holds each virtual IP, since when, and why.")
 
   @OptionGroup var connection: ConnectionOptions
 

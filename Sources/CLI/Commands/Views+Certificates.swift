@@ -34,7 +34,8 @@ extension Views {
       let counts = Dictionary(
         rows.map { ($0.state == .ending ? "expiring" : $0.state.rawValue, 1) }, uniquingKeysWith: +)
       let states = counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }.joined(separator: ", ")
-      text += "\(shown.count) of \(rows.count) are shown (\(states)); name a host, or use --all\n"
+      text +=
+        "\(shown.count) of \(rows.count) are shown (\(states)); pass a host name to filter the list, or use --all\n"
     }
     return text + (notes.isEmpty ? "" : "\n" + notes)
   }

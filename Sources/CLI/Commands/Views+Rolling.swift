@@ -15,7 +15,7 @@ extension Views {
     if run.state == .stopped {
       lines += [
         "afloat rolling --resume          continues at the failed node, once you have repaired it",
-        "afloat rolling --resume --skip   continues without it",
+        "afloat rolling --resume --skip   skips the failed node and continues",
         "afloat rolling --cancel          ends the run",
       ]
     }

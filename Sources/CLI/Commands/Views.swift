@@ -129,11 +129,12 @@ package struct Views {
     var text = table.text(style)
     for vip in vips where vip.keptForClients == true {
       text +=
-        "this node has handed over VIP \(Words.printable(vip.name)), but keeps the address (fenced) until its connections close\n"
+        "this node has handed over VIP \(Words.printable(vip.name)), "
+        + "but keeps the address, without answering ARP or NDP for it, until the open connections close\n"
     }
     for vip in vips {
       guard let why = vip.ineligible, vip.follows == nil else { continue }
-      text += "this node is not eligible for \(Words.printable(vip.name)): \(Words.printable(why))\n"
+      text += "this node is not eligible to hold VIP \(Words.printable(vip.name)): \(Words.printable(why))\n"
     }
     return text
   }

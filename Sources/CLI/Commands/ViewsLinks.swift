@@ -81,10 +81,10 @@ extension Views {
         default: break
         }
         if link.hears == true, let loss = link.lossIn, loss >= Self.lossWorthWords {
-          faults.append("\(one) misses \(Words.percent(loss)) of the heartbeats of \(two)")
+          faults.append("\(one) misses \(Words.percent(loss)) of the heartbeats from \(two)")
         }
         if link.isHeard == true, let loss = link.lossOut, loss >= Self.lossWorthWords {
-          faults.append("\(two) misses \(Words.percent(loss)) of the heartbeats of \(one)")
+          faults.append("\(two) misses \(Words.percent(loss)) of the heartbeats from \(one)")
         }
       }
     }

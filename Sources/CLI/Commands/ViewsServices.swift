@@ -104,7 +104,7 @@ extension Views {
     if service.paused {
       text +=
         "\n" + style.paint("paused", .warning)
-        + Words.printable(": nothing is started, stopped or promoted until afloat resume \(service.name)")
+        + Words.printable(": nothing is started, stopped or promoted until you run afloat resume \(service.name)")
     }
     return text
   }

@@ -23,8 +23,8 @@ extension Views {
     text += "\n" + listeners(top.listeners) + "\n" + servers(top.pools)
     for pool in top.pools where pool.label != nil && pool.servers.count > Self.topRowCount {
       text +=
-        "pool \(Words.printable(pool.name)): \(Self.topRowCount) of \(pool.servers.count) servers, "
-        + "failing and busy ones first (afloat pools lists all)\n"
+        "pool \(Words.printable(pool.name)): showing \(Self.topRowCount) of \(pool.servers.count) servers, "
+        + "failing and busy ones first (`afloat pools` lists all)\n"
     }
     return text
   }
@@ -158,7 +158,8 @@ extension Views {
       }
       if let label = pool.label, pool.servers.isEmpty {
         notes +=
-          Words.printable("pool \(pool.name): no server has label \(label) (afloat invite --label \(label))") + "\n"
+          Words.printable(
+            "pool \(pool.name): no server has label \(label) (to add one, run afloat invite --label \(label))") + "\n"
       }
       guard let counted else { continue }
       var parts: [String] = []

@@ -83,7 +83,9 @@ package struct Doctor: Sendable {
   /// A server without a file has neither elector nor balancer, so powers, the gate and stalls do not matter to it.
   private func examineBareServer(_ folder: String) -> Diagnosis {
     var findings = [
-      Finding(.configuration, .ok, "\(configurationFile) does not exist; a server that has joined a zone needs none")
+      Finding(
+        .configuration, .ok,
+        "\(configurationFile) does not exist; a server that has joined a zone needs no configuration file")
     ]
     findings += judgeAgent(nil) + StateFolderLook.look(folder)
     if agent == nil {
@@ -167,7 +169,7 @@ package struct Doctor: Sendable {
         findings.append(
           Finding(
             .agent, .warning, "the agent runs a configuration that differs from \(configurationFile)",
-            "afloat reload, or name the agent's file with --config"))
+            "run `afloat reload`; or, if the agent uses another file, pass that file with --config"))
       }
       let others = agent.members.filter { !$0.isSelf && $0.configuration != nil && $0.configuration != running }
       if !others.isEmpty {
@@ -199,13 +201,16 @@ package struct Doctor: Sendable {
         } catch {
           if configuration.cluster?.adopt != nil, error.code == SystemError.addressInUse {
             findings.append(
-              Finding(.listeners, .note, "listener \(listener.name) opens after the adoption, once \(endpoint) is free")
+              Finding(
+                .listeners, .note,
+                "listener \(listener.name) opens after the adoption (the takeover from keepalived), once \(endpoint) is free"
+              )
             )
             continue
           }
           let remedy =
             switch error.code {
-            case SystemError.addressInUse: "ss -ltnp shows the program that uses the port"
+            case SystemError.addressInUse: "run `ss -ltnp` to find the program that uses the port"
             case SystemError.accessDenied: "ports below 1024 need root or CAP_NET_BIND_SERVICE"
             default: "fix the bind setting of listener \(listener.name)"
             }
@@ -220,7 +225,7 @@ package struct Doctor: Sendable {
           if endpoint.port == dns.port { try ListeningSocket.checkIsFree(endpoint) }
           good.append("\(endpoint) (dns)")
         } catch {
-          let remedy = "free the port (ss -ltunp shows its program), and run as root for a port below 1024"
+          let remedy = "free the port (`ss -ltunp` shows which program uses it), and run as root for a port below 1024"
           findings.append(Finding(.listeners, .failure, "dns: \(error)", remedy))
         }
       }

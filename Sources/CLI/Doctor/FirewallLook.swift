@@ -163,7 +163,7 @@ package enum FirewallLook {
     let done = try Program.run(path, arguments: arguments, limit: outputLimit, timeout: patience)
     guard case .exited(0)? = done.ending else {
       let said = String(decoding: done.output.prefix(200), as: UTF8.self).split(separator: "\n").first.map { ": \($0)" }
-      throw LookFault("\(path) failed: \(done.ending?.words ?? "its output did not end")\(said ?? "")")
+      throw LookFault("\(path) failed: \(done.ending?.words ?? "it timed out or printed too much output")\(said ?? "")")
     }
     return done.output
   }

@@ -123,7 +123,7 @@ package enum InterfacesLook {
     if let mtu = interface.mtu, mtu < smallestMTU {
       faults.append(
         Finding(
-          .interfaces, .failure, "\(name) has an MTU of \(mtu): heartbeats need \(smallestMTU)",
+          .interfaces, .failure, "\(name) has an MTU of \(mtu): heartbeats need at least \(smallestMTU)",
           "ip link set \(name) mtu 1500"))
     }
     return faults
@@ -140,18 +140,19 @@ package enum InterfacesLook {
       faults.append(
         Finding(
           .interfaces, .failure,
-          "\(name) does not have the address \(own.addresses[path]) of \(own.name) (it has \(present.isEmpty ? "none" : present))",
-          "give it that address, correct cluster.members, or select the right member with --node"))
+          "\(name) does not have the address \(own.addresses[path]) of member \(own.name) "
+            + "(the interface has \(present.isEmpty ? "none" : present))",
+          "add that address to \(name), correct cluster.members, or select the right member with --node"))
     }
     if cluster.transport == .multicast, interface.takesMulticasts == false {
       faults.append(
         Finding(
           .interfaces, .failure, "\(name) has multicast disabled",
-          "ip link set \(name) multicast on, or cluster.transport: unicast"))
+          "run `ip link set \(name) multicast on`, or set `cluster.transport: unicast`"))
     }
     let family = own.flatMap { path < $0.addresses.count ? $0.addresses[path].family : nil }
     if family == .v6, interface.ipv6IsDisabled == true {
-      faults.append(ipv6Disabled(name, "heartbeats go over IPv6"))
+      faults.append(ipv6Disabled(name, "heartbeats cannot be sent from this member's IPv6 address"))
     }
     for member in cluster.members where member.name != cluster.node && path < member.addresses.count {
       let address = member.addresses[path]
@@ -175,7 +176,7 @@ package enum InterfacesLook {
     var faults: [Finding] = []
     let addresses = vips.flatMap(\.addresses)
     if interface.ipv6IsDisabled == true, let first = addresses.first(where: { $0.address.family == .v6 }) {
-      faults.append(ipv6Disabled(name, "\(first) cannot be added"))
+      faults.append(ipv6Disabled(name, "the VIP address \(first) cannot be added"))
     }
     if !vips.isEmpty, interface.link.hardwareAddress == 0 {
       faults.append(
@@ -232,7 +233,7 @@ package enum InterfacesLook {
         Finding(
           .interfaces, .warning,
           "rp_filter is strict on \(name), and \(twin) is in the same network: "
-            + "packets are dropped if they arrive on an interface other than the return route's",
+            + "a packet is dropped if it arrives on one interface and the reply would leave by the other",
           "sysctl -w net.ipv4.conf.all.rp_filter=2 net.ipv4.conf.\(name).rp_filter=2"))
     }
     return faults

@@ -51,7 +51,9 @@ package enum KernelLook {
     if version < (oldestWithGate.major, oldestWithGate.minor) {
       return [
         Finding(
-          .kernel, .warning, "Linux \(release) is older than 5.10: there is no kernel gate", "use Linux 5.10 or later")
+          .kernel, .warning,
+          "Linux \(release) is older than 5.10: there is no kernel gate (the eBPF filter that blocks a hung node's VIPs)",
+          "use Linux 5.10 or later")
       ]
     }
     return [Finding(.kernel, .ok, "Linux \(release)")]
@@ -89,12 +91,13 @@ package enum KernelLook {
   static func judge(_ trial: Trial) -> Finding {
     switch trial {
     case .attached: Finding(.kernel, .ok, "the kernel gate (eBPF on clsact) can be loaded and attached")
-    case .loaded(let why): Finding(.kernel, .note, "the kernel gate can be loaded; attaching it was not tried: \(why)")
+    case .loaded(let why):
+      Finding(.kernel, .note, "the kernel gate can be loaded; attaching it to an interface could not be tested: \(why)")
     case .refused(let why):
       Finding(
         .kernel, .warning,
-        "no kernel gate: \(why); a hung node keeps answering on its VIPs for some seconds, until their addresses expire, "
-          + "and a handover closes connections",
+        "no kernel gate: \(why); without this eBPF filter, a hung node keeps answering on its VIPs for some seconds, "
+          + "until their addresses expire, and a handover closes connections",
         "run the agent as root outside any user namespace; a container needs CAP_BPF and CAP_NET_ADMIN")
     }
   }
@@ -105,8 +108,10 @@ package enum KernelLook {
     guard !fences.isEmpty else { return nil }
     if open.isEmpty { return Finding(.kernel, .ok, "every VIP is protected by the kernel gate") }
     return Finding(
-      .kernel, .warning, "not protected by the kernel gate: VIP \(Spoken.list(open))",
-      "see the warnings in afloat status for the cause")
+      .kernel, .warning,
+      "not protected by the kernel gate: VIP \(Spoken.list(open)); "
+        + "if this node hangs, it may keep answering on a VIP for some seconds after the failover",
+      "see the warnings in `afloat status` for the cause")
   }
 
   /// Clocks that are further apart make the times in events and logs of two nodes useless.
@@ -140,14 +145,15 @@ package enum KernelLook {
     if let source = clocks.source, slowSources.contains(source) {
       findings.append(
         Finding(
-          .clocks, .warning, "the clock source is \(source): reading it is slow, or coarse",
+          .clocks, .warning, "the clock source is \(source), which is slow to read or has a low resolution",
           "find out why the kernel does not use the CPU's counter, such as the TSC (dmesg | grep -i clocksource)"))
     }
     if clocks.suspended > .seconds(1) {
       findings.append(
         Finding(
           .clocks, .note,
-          "this machine was suspended for \(Spoken.span(clocks.suspended)) since it booted; a holder that is suspended loses its VIPs",
+          "this machine was suspended for \(Spoken.span(clocks.suspended)) since it booted; "
+            + "a node loses its VIPs when it is suspended",
           "drain a node before it is suspended"))
     }
     if findings.isEmpty {

@@ -27,7 +27,7 @@ package enum ListenerLook {
       guard let rule = closed.first?.fate.drops.last else { return nil }
       let ports = Set(closed.map(\.endpoint.port)).sorted().map(String.init)
       return Finding(
-        .firewall, .failure, "\(rule) drops the clients of listener \(listener.name) at \(closed[0].endpoint)",
+        .firewall, .failure, "\(rule) drops client connections to listener \(listener.name) at \(closed[0].endpoint)",
         "allow TCP port \(Spoken.list(ports)) to the VIPs")
     }
   }

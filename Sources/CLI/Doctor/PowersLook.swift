@@ -53,13 +53,14 @@ package enum PowersLook {
         NeededCapability(
           number: 39, name: "CAP_BPF", level: .warning,
           consequence:
-            "there is no kernel gate: a hung node keeps answering on its VIPs for some seconds"),
+            "the kernel gate (eBPF filter) cannot be loaded, so a hung node keeps answering on its VIPs for some seconds"
+        ),
         NeededCapability(
           number: 23, name: "CAP_SYS_NICE", level: .warning,
-          consequence: "the elector has no real-time scheduling: a busy host delays heartbeats"),
+          consequence: "the elector process cannot use real-time scheduling, so CPU load can delay heartbeats"),
         NeededCapability(
           number: 14, name: "CAP_IPC_LOCK", level: .warning,
-          consequence: "the elector's memory is not locked: a host that swaps delays heartbeats"),
+          consequence: "the elector process cannot lock its memory, so swapping can delay heartbeats"),
       ]
     }
     needed += [
@@ -67,7 +68,8 @@ package enum PowersLook {
         number: 8, name: "CAP_SETPCAP", level: .failure,
         consequence: "the agent's child processes cannot drop their privileges, and do not start"),
       NeededCapability(
-        number: 7, name: "CAP_SETUID", level: .warning, consequence: "child processes keep the agent's user"),
+        number: 7, name: "CAP_SETUID", level: .warning,
+        consequence: "child processes run as the agent's user instead of an unprivileged one"),
       NeededCapability(
         number: 6, name: "CAP_SETGID", level: .warning, consequence: "child processes keep the agent's groups"),
     ]
@@ -109,7 +111,8 @@ package enum PowersLook {
     if !facts.hasUser {
       findings.append(
         Finding(
-          .permissions, .note, "there is no user afloat: elector and balancer run as \(Privileges.standInUser)",
+          .permissions, .note,
+          "there is no user `afloat`, so the elector and balancer processes run as \(Privileges.standInUser)",
           "useradd --system --no-create-home --shell /usr/sbin/nologin afloat"))
     }
     return findings
@@ -132,13 +135,13 @@ package enum PowersLook {
         return Finding(
           .realTime, .warning,
           "cannot get real-time scheduling in spite of CAP_SYS_NICE: this control group has no real-time budget; "
-            + "on a busy host heartbeats come late",
+            + "heartbeats may be delayed when the host is busy",
           "give this control group a real-time budget (cpu.rt_runtime_us), or run the agent in the root control group of the cpu controller"
         )
       }
       return Finding(
         .realTime, .warning,
-        "\(refusal): on a \(isScheduling ? "busy" : "swapping") host heartbeats come late",
+        "\(refusal); heartbeats may be delayed when the host is \(isScheduling ? "busy" : "swapping")",
         isScheduling
           ? "run the agent as root, or with CAP_SYS_NICE and LimitRTPRIO=20 in its unit"
           : "run the agent as root, or with CAP_IPC_LOCK, CAP_SYS_RESOURCE and LimitMEMLOCK=infinity in its unit")

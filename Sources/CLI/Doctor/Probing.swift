@@ -287,7 +287,7 @@ struct Probing {
       findings.append(
         Finding(
           .members, .failure, "another machine sends heartbeats under this node's name, \(cluster.node)",
-          "give every node its own name (the host's name, node:, or --node)"))
+          "give every node its own name (change the host name, set `node:` in the configuration, or pass --node)"))
     }
     if foreignMembers > 0 {
       findings.append(

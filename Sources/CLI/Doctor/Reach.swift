@@ -118,7 +118,7 @@ package enum ReachWords {
     let remedy =
       switch most.key {
       case "unknown key", "wrong key or altered":
-        "copy the correct key file to the other node (was afloat keygen run on both?)"
+        "copy the correct key file to the other node (both need the same key: run `afloat keygen` on one node only)"
       case "other cluster": "give both nodes the same cluster.name"
       case "unknown protocol version": "install the same version of Afloat on both nodes"
       default: "look for a program that sends to the heartbeat port"
@@ -134,7 +134,7 @@ package enum ReachWords {
       return [
         Finding(
           .members, .warning, "\(reach.name): the local agent does not know this member",
-          "afloat reload: the agent runs an older configuration")
+          "run `afloat reload`: the agent runs an older configuration")
       ]
     }
     if reach.agentHears == true, reach.agentIsHeard == false {
@@ -215,7 +215,7 @@ package enum ReachWords {
     if setting.usesMulticasts, !hearsByMulticast {
       faults.append(
         Finding(
-          .members, .warning, "\(reach.name): its multicasts to \(setting.way) do not arrive here, its unicasts do",
+          .members, .warning, "\(reach.name): its multicasts to \(setting.way) do not arrive here, but its unicasts do",
           multicastRemedy(at: "this node", from: reach.name)))
     }
     if hasProbes {
@@ -223,12 +223,12 @@ package enum ReachWords {
         faults.append(
           Finding(
             .members, reach.hearsUnicasts == true ? .warning : .failure,
-            "\(reach.name): afloat doctor on that node does not receive this node's multicasts to \(setting.way)",
+            "\(reach.name): `afloat doctor` on that node does not receive this node's multicasts to \(setting.way)",
             multicastRemedy(at: reach.name, from: "this node")))
       } else if !setting.usesMulticasts, reach.hearsUnicasts == false {
         faults.append(
           Finding(
-            .members, .failure, "\(reach.name): afloat doctor on that node receives no probes from this node",
+            .members, .failure, "\(reach.name): `afloat doctor` on that node receives no probes from this node",
             "check the firewalls of \(reach.name) and this node (UDP port \(setting.port))"))
       }
       if !faults.isEmpty { return faults }
@@ -272,7 +272,8 @@ package enum ReachWords {
     case .failed:
       return Finding(
         .members, .failure,
-        "\(reach.name): no heartbeats arrive from it, and \(reach.channelFault ?? "it cannot be reached")",
+        "\(reach.name): no heartbeats arrive from it, and "
+          + "\(reach.channelFault.map { "this node \($0)" } ?? "it cannot be reached")",
         "check the address, the interface and the route")
     case .silent, nil:
       return Finding(
@@ -287,7 +288,7 @@ package enum ReachWords {
     let what =
       switch channel {
       case .refused: "refuses connections"
-      case .failed: reach.channelFault ?? "cannot be connected to"
+      case .failed: "is unreachable" + (reach.channelFault.map { " (\($0))" } ?? "")
       default: "does not answer connections"
       }
     return Finding(

@@ -81,7 +81,7 @@ package enum Stalls {
     guard let timing else { return Finding(.scheduling, .ok, measured) }
     let detection = timing.heartbeat * Int64(timing.deadAfter)
     let against =
-      "heartbeat \(Spoken.span(timing.heartbeat)), dead after \(Spoken.span(detection))"
+      "heartbeat every \(Spoken.span(timing.heartbeat)), a node is declared dead after \(Spoken.span(detection))"
     // Whole tens of milliseconds from there on, three times what was seen.
     let better = max(10, (most.milliseconds * 3 / 10 + 1) * 10)
     let remedy =
@@ -91,13 +91,13 @@ package enum Stalls {
     if usual >= detection {
       return Finding(
         .scheduling, .failure,
-        "\(measured): longer than the failure detection time (\(against)); it would lose its VIPs",
+        "\(measured): longer than the failure detection time (\(against)); this node would lose its VIPs",
         remedy)
     }
     if most >= timing.heartbeat {
       let consequence =
         most >= detection
-        ? "longer than the failure detection time"
+        ? "the worst delay is longer than the failure detection time"
         : "the worst delay is longer than a heartbeat, so peers would need longer than configured to detect a failure of this node"
       return Finding(.scheduling, .warning, "\(measured): \(consequence) (\(against))", remedy)
     }

@@ -11,9 +11,10 @@ struct ApplyCommand: ParsableCommand {
     commandName: "apply", abstract: "Send a configuration to all members, test it in a trial, then keep or undo it.",
     discussion: """
       Run it as root on any member. It sends the file and the files that it references under /etc/afloat. Every member checks \
-      them first. Then the members run them on trial, VIP holders last. A new critical condition, a jump in the balancer's \
-      errors or a lost member undoes the change everywhere. Changes to members, keys, quorum or services get no trial, and \
-      must be applied separately from other changes. An unreachable member catches up when it returns.
+      them first. Then the members run the new configuration for a trial period, VIP holders last. \
+      A new critical condition, a jump in the balancer's errors or a lost member undoes the change everywhere. \
+      Changes to members, keys, quorum or services get no trial, and must be applied separately from other changes. \
+      An unreachable member catches up when it returns.
       \(ChangeStatus.help)
       """)
 
@@ -48,7 +49,8 @@ struct ApplyOptions: ParsableArguments {
 
   @Flag(
     help:
-      "Apply even if the file removes all listeners or empties a pool in use, or if members have conflicting versions.")
+      "Apply even if the file removes all listeners or empties a pool in use, or if members have conflicting configurations."
+  )
   var force = false
 
   @Flag(help: "In a cluster with two voters, apply even if the other voter is unreachable.")

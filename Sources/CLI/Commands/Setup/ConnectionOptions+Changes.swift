@@ -15,7 +15,7 @@ extension ConnectionOptions {
     do { return try client.ask(endpoint, request).value() } catch let fault as ClientFault {
       guard case .refused(let status, let error) = fault else {
         throw ChangeStatus.unfinished.failure(
-          "\(fault); the change may still be in progress (afloat config list shows the outcome)")
+          "\(fault); the change may still be in progress (`afloat config list` shows the outcome)")
       }
       if json { error.show() }
       Terminal.write((error.lines ?? []).map { Words.printable($0) + "\n" }.joined(), toError: true)
@@ -57,7 +57,7 @@ extension ConnectionOptions {
     try conclude(checked)
     guard request.check != true else { return }
     Terminal.onInterrupt(
-      say: "\nstopped watching; the apply continues in the background (afloat config list shows the outcome)\n")
+      say: "\nstopped watching; the apply continues in the background (`afloat config list` shows the outcome)\n")
     try conclude(try change(endpoint, request), after: checked)
   }
 }

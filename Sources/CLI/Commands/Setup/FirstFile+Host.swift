@@ -39,7 +39,7 @@ extension FirstFile {
     if let best = fitting.max(by: { $0.1.length < $1.1.length }) ?? named.first { return best }
     let known = all.map { "\($0.1) on \($0.0)" }.joined(separator: ", ")
     let problem =
-      interface.map { "interface \($0) has no address of the VIP's IP version" }
+      interface.map { "interface \($0) has no address in the same family (IPv4 or IPv6) as the VIP" }
       ?? "the VIP \(vip) is not in any of this machine's networks"
     throw ChangeStatus.invalid.failure("\(problem) (this machine has \(known.isEmpty ? "no address" : known))")
   }
@@ -66,7 +66,8 @@ extension FirstFile {
     .filter { $0.count >= 6 && UInt16($0[2]) != nil }
     guard rows.count == 1, let port = UInt16(rows[0][2]) else {
       throw ChangeStatus.refused.failure(
-        "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(rows.count) (apt install postgresql creates one)"
+        "--postgresql needs exactly one database cluster, but pg_lsclusters lists \(rows.count) "
+          + "(if there is none, run apt install postgresql)"
       )
     }
     return .postgresql(cluster: "\(rows[0][0])/\(rows[0][1])", port: port)

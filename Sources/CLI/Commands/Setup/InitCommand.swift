@@ -13,7 +13,7 @@ struct InitCommand: ParsableCommand {
     commandName: "init", abstract: "Make this machine the first member of a new cluster.",
     discussion: """
       Finds the interface whose network contains the VIP, writes /etc/afloat/afloat.yaml and the keys, checks the host, and starts \
-      the agent. It never overwrites a file, and running it again is safe. Then afloat invite --member adds further members.
+      the agent. It never overwrites a file, and running it again is safe. To add more members, run `afloat invite --member`.
       \(ChangeStatus.help)
       Example: afloat init --vip 192.0.2.100 --app 8080
       """)
@@ -73,13 +73,15 @@ struct InitCommand: ParsableCommand {
       "\(config) \(report.changed ? "created" : "exists"): member \(file.node) has \(file.address) on \(file.interface), and the VIP is \(file.vip)"
     )
     if report.changed, file.isVirtualMachine {
-      say("this is a virtual machine, so the configuration uses profile: vm (slower failover that tolerates VM pauses)")
+      say(
+        "this is a virtual machine, so the configuration uses `profile: vm` (slower failover that tolerates VM pauses)")
     }
     if local.agent == nil { try examine() }
     report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
     if report.started { try awaitHolder(file) } else { say("start the agent with: afloat agent --config \(config)") }
     say(
-      "next, add \(postgresql ? "two more members to start the database" : "members"): run afloat invite --member here, then run the printed command on the new machine"
+      "next, add \(postgresql ? "two more members to start the database" : "members"): "
+        + "run `afloat invite --member` here, then run the printed command on the new machine"
     )
     if connection.json { Terminal.write(try JSONLine.text(report)) }
   }
@@ -97,7 +99,8 @@ struct InitCommand: ParsableCommand {
     }
     if !Files.exists(config), let owner = AddressProbe.owner(of: file.vip.address, on: file.interface) {
       throw ChangeStatus.refused.failure(
-        "\(file.vip.address) is already in use by \(owner) (choose a free address, or run afloat invite --member there to join its cluster)"
+        "\(file.vip.address) is already in use by \(owner) (choose a free address; "
+          + "or, if that machine runs Afloat, run `afloat invite --member` on it to join its cluster)"
       )
     }
     do throws(SystemError) {

@@ -11,7 +11,8 @@ struct KeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Give all members and servers a new cluster key.",
       discussion: """
-        Run it as root on any member. No VIP moves. The old key stays valid until every member and server has the new one. \
+        Run it as root on any member. The rotation does not move any VIP. \
+        The old key stays valid until every member and server has the new one. \
         If the old key was stolen, replace it by hand instead: the thief could read the new key in transit.
         \(ChangeStatus.help)
         """)

@@ -56,7 +56,7 @@ struct MemberStart {
     Terminal.write(connection.json ? try JSONLine.text(report) : text)
     if runs, others.isEmpty {
       throw CommandFailure(
-        "this member is not connected to the others (afloat doctor checks the network and the firewall)")
+        "this member is not connected to the others (run `afloat doctor` to check the network and the firewall)")
     }
   }
 

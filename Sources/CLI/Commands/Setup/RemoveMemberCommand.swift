@@ -9,7 +9,8 @@ struct RemoveMemberCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "remove", abstract: "Take a member out of the cluster.",
     discussion: """
-      Run it as root on another member. A reachable member is drained first; then it discards its keys and stops its agent. \
+      Run it as root on a member that stays. If the member to remove is reachable, it is drained first; \
+      then it discards its keys and stops its agent. \
       If the cluster has only two voters and you remove the unreachable one, you must confirm that it will never start again.
       \(ChangeStatus.help)
       """)
@@ -65,9 +66,10 @@ struct RemoveMemberCommand: ParsableCommand {
       try DrainCommand.watch(answer, connection, printsResult: false)
     } catch let fault as ClientFault {
       throw ChangeStatus.refused.failure(
-        "\(fault); run afloat drain \(member) first, and pass any override flag to that command")
+        "\(fault); run `afloat drain \(member)` first (override flags belong to that command), then retry the removal")
     } catch is ExitCode {
-      throw ChangeStatus.unfinished.failure("\(member) is still a member, since its drain has not finished")
+      throw ChangeStatus.unfinished.failure(
+        "\(member) is still a member, since its drain has not finished (run this command again)")
     }
   }
 
@@ -76,7 +78,8 @@ struct RemoveMemberCommand: ParsableCommand {
     let local = try LocalNode(connection.client(), stateDirectory: nil)
     guard try local.controlUnit("stop") else {
       throw ChangeStatus.unfinished.failure(
-        "\(member) was removed, but its vote still counts (stop the agent, and run afloat recover \(member))")
+        "\(member) was removed, but its vote still counts (stop the agent on this node, and run afloat recover \(member))"
+      )
     }
     let recovered = Result {
       try Recovery.run(try open(local.stateDirectory), lost: [member], isPromised: true) { _ in nil }

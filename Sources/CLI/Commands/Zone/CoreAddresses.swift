@@ -53,7 +53,7 @@ package enum CoreAddresses {
       }
     }
     guard !endpoints.isEmpty else {
-      throw CommandFailure(faults.joined(separator: "; ") + " (use the addresses that afloat invite prints)")
+      throw CommandFailure(faults.joined(separator: "; ") + " (use the addresses that `afloat invite` prints)")
     }
     return Array(endpoints.prefix(maximumCount))
   }

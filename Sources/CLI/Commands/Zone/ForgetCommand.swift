@@ -19,7 +19,8 @@ struct ForgetCommand: ParsableCommand {
     var order = APIZoneOrder(names: names)
     order.by = Operator.name
     guard let answer: APIZoneAnswer = try connection.order(Endpoints.forget, order) else { return }
-    Terminal.write("\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten\n")
+    Terminal.write(
+      "\(Words.few(answer.names)) \(answer.names.count == 1 ? "is" : "are") forgotten (removed from the zone)\n")
     connection.warn(answer.warnings)
   }
 }

@@ -11,7 +11,7 @@ struct InviteCommand: ParsableCommand {
     commandName: "invite", abstract: "Print the join command for new servers or members.",
     discussion: """
       Run it on a core member. Any number of machines can join with the printed command until it expires, so keep it secret.
-      With --member it admits one machine as a member, for ten minutes, and needs root.
+      With --member (root only), the invitation is valid for ten minutes and admits one machine as a member.
       Example: afloat invite --label app --for 1h
       """)
 
@@ -28,7 +28,7 @@ struct InviteCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "Let a new machine replace the named server once that is unreachable. Revokes the old key; keeps the labels by default.",
+      "Let a new machine take over this unreachable server's name and, by default, its labels. The join revokes the old key.",
       valueName: "name"))
   var replace: String?
 

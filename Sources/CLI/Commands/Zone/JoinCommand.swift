@@ -132,7 +132,8 @@ struct JoinCommand: ParsableCommand {
       text += line
       guard text.utf8.count <= Self.maximumInputByteCount else {
         throw CommandFailure(
-          "standard input is too long for an invitation (pass only the last word of the command that afloat invite prints)"
+          "standard input is too long for an invitation "
+            + "(pass only the last word of the command that `afloat invite` prints)"
         )
       }
       if Terminal.inputIsTerminal { break }
@@ -150,7 +151,7 @@ struct JoinCommand: ParsableCommand {
     guard let cluster else { return }
     throw CommandFailure(
       "this machine is configured as a member of \(Words.printable(cluster)), so it cannot also join as a server "
-        + "(run afloat join on the new server)")
+        + "(run `afloat join` on the machine that you want to add)")
   }
 
   /// False if the operator has to start the agent.

@@ -39,14 +39,15 @@ package struct JoinReport: Encodable {
     }
     pools = membership.seen?.pools ?? pools
     guard let pools else {
-      return missing.append("the core members have not reported this server's pools yet (afloat members shows them)")
+      return missing.append(
+        "the core members have not reported this server's pools yet (check later with `afloat members`)")
     }
     let idle = pools.filter { $0.value != .up && $0.value != .backup }.sorted { $0.key < $1.key }
     missing += idle.filter { !isDrained || $0.value != .drain }.map { pool, state in
       let remedy =
         state == .maint
-        ? "to enable it, run afloat server \(pool)/NAME ready on a core member; afloat pools shows the name"
-        : "is the application running? afloat pools on a core member shows the last health check"
+        ? "to enable it, run `afloat server \(pool)/NAME ready` on a core member; `afloat pools` shows the name"
+        : "is the application running? `afloat pools` on a core member shows the last health check"
       return "this server's state in pool \(pool) is \(state.rawValue) (\(remedy))"
     }
     servingMilliseconds = pools.isEmpty || !idle.isEmpty ? nil : servingMilliseconds ?? Double(elapsed.milliseconds)
@@ -61,7 +62,9 @@ package struct JoinReport: Encodable {
       parts.append("serving after \(Words.decimal(servingMilliseconds / 1_000, 1)) s")
     } else if let pools {
       parts.append(
-        pools.isEmpty ? "no pool selects it" : isDrained ? "drained until afloat undrain" : "not serving yet")
+        pools.isEmpty
+          ? "no pool selects it by label, so it gets no traffic"
+          : isDrained ? "drained until you run afloat undrain" : "not serving yet")
     }
     return ([parts.joined(separator: "; ")] + missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()
   }

@@ -10,19 +10,22 @@ struct LeaveCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "leave", abstract: "Take this server out of its zone.",
     discussion: """
-      Drains it first and waits until it is empty. Its name is free afterwards.
-      Exit status: 0 left, 1 failed, 2 usage; 3 to 5 as for `afloat drain`, and the server stays in the zone.
+      Drains this server first and waits until its connections have finished. Afterwards, its name can be reused.
+      Exit status: 0 left, 1 failed, 2 usage; 3 to 5 the drain failed (see `afloat drain --help`), so the server has not left.
       """)
 
   @Flag(help: "Do not drain first.")
   var now = false
 
-  @Flag(help: "Only delete the key, without telling the core members: for a cloned machine, or if they are gone.")
+  @Flag(
+    help:
+      "Only delete this server's key, without telling the cluster. Use it on a cloned machine, or if the cluster is gone."
+  )
   var force = false
 
   @Option(
     help: ArgumentHelp(
-      "With --force and no agent: the state directory (default: /var/lib/afloat).", valueName: "directory"))
+      "With --force, if no agent is running: the state directory (default: /var/lib/afloat).", valueName: "directory"))
   var stateDir: String?
 
   @OptionGroup var connection: ConnectionOptions
@@ -46,12 +49,13 @@ struct LeaveCommand: ParsableCommand {
     } catch let fault as ClientFault {
       let status = DrainCommand.exitStatus(of: fault)
       let remedy =
-        status == DrainCommand.Exit.refused ? "--now leaves without a drain" : "--force works without the core members"
-      throw CommandFailure("\(fault); afloat leave \(remedy)", exitStatus: status)
+        status == DrainCommand.Exit.refused
+        ? "--now to leave without a drain" : "--force to leave without telling the core members"
+      throw CommandFailure("\(fault); run afloat leave \(remedy)", exitStatus: status)
     }
     do { try DrainCommand.watch(answer, connection, printsResult: false) } catch let status as ExitCode {
       throw CommandFailure(
-        "this server has not left, since its drain has not finished (afloat leave --now does not wait)",
+        "this server has not left, since its drain has not finished (to leave without waiting, run afloat leave --now)",
         exitStatus: status.rawValue)
     }
   }
@@ -61,12 +65,13 @@ struct LeaveCommand: ParsableCommand {
     do { try Files.remove(local.keyPath) } catch { throw CommandFailure("\(error) (run as root)") }
     guard hadKey else {
       throw CommandFailure(
-        "this machine has not joined a zone: there is no \(local.keyPath) (--state-dir names another directory)")
+        "this machine has not joined a zone: there is no \(local.keyPath) (if the state directory is elsewhere, pass --state-dir)"
+      )
     }
     let answer = APIZoneAnswer(
       names: [],
       warnings: [
-        "the core members were not notified: they list this server until you run afloat forget NAME "
+        "the core members were not notified: they list this server until you run `afloat forget NAME` on one of them "
           + "(do not run that if this machine is a clone: it would remove the original)"
       ])
     if connection.json { Terminal.write(try JSONLine.text(answer)) } else { show(answer) }

@@ -29,7 +29,8 @@ struct LocalNode {
           + "(omit --state-dir, or name another agent with --socket)")
     }
     if case .failure(let fault) = answer, Self.isLocked(stateDirectory + "/afloat.lock") {
-      throw CommandFailure("an agent uses \(stateDirectory), but \(fault)")
+      throw CommandFailure(
+        "a running agent has locked \(stateDirectory), but this command cannot query that agent: \(fault)")
     }
   }
 

@@ -45,7 +45,7 @@ extension Views {
   package func zone(_ page: APIZonePage) -> String {
     guard page.summary.total > 0 else { return zone(page.summary) }
     let rows = page.servers.isEmpty ? "no server matches\n" : zoneServers(page.servers)
-    let more = page.next.map { "more follow: add --after \(Words.printable($0))\n" } ?? ""
+    let more = page.next.map { "more servers follow: repeat the command with --after \(Words.printable($0))\n" } ?? ""
     return rows + more + "\n" + zone(page.summary)
   }
 
@@ -98,9 +98,10 @@ extension Views {
         return count > 0 ? "\(count) \(state.rawValue)" : nil
       }
       let others = pool.servers.filter { $0.state == .down } + pool.servers.filter { ![.up, .down].contains($0.state) }
-      let words = counts.isEmpty ? "no servers (afloat invite --label \(label))" : counts.joined(separator: ", ")
+      let words =
+        counts.isEmpty ? "no servers (to add one, run afloat invite --label \(label))" : counts.joined(separator: ", ")
       lines += Words.printable("pool \(pool.name) (label \(label)): \(words)")
-      lines += others.count > Words.fewCount ? " (afloat pools lists all)\n" : "\n"
+      lines += others.count > Words.fewCount ? " (`afloat pools` lists all)\n" : "\n"
       return APIPool(name: pool.name, servers: Array(others.prefix(Words.fewCount)))
     }
     return lines + (lines.isEmpty || shortened.contains { !$0.servers.isEmpty } ? pools(shortened) : "")
