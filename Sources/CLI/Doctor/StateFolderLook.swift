@@ -24,7 +24,7 @@ package enum StateFolderLook {
       }
       return []
     } catch {
-      return [Finding(.state, .failure, "\(error)", "name another directory with --state-dir")]
+      return [Finding(.state, .failure, "\(error)", "give the agent another directory with --state-dir")]
     }
   }
 
@@ -36,7 +36,9 @@ package enum StateFolderLook {
   ) -> [Finding] {
     guard facts.isFolder else {
       return [
-        Finding(.state, .failure, "\(path) is not a directory", "remove it, or name another one with --state-dir")
+        Finding(
+          .state, .failure, "\(path) is not a directory",
+          "remove it, or give the agent another directory with --state-dir")
       ]
     }
     if facts.isReadOnly {
@@ -50,7 +52,9 @@ package enum StateFolderLook {
       return [
         Finding(
           .state, user == 0 ? .failure : .note, "user \(name(user)) cannot write in \(path): \(fault)",
-          user == 0 ? "name another directory with --state-dir" : "run afloat doctor as root, like the agent")
+          user == 0
+            ? "give the agent another directory with --state-dir"
+            : "the agent runs as root, so run `afloat doctor` as root too")
       ]
     }
     var findings = exists ? judgeOwner(facts, path, user, name) : []
@@ -64,7 +68,7 @@ package enum StateFolderLook {
     }
     if findings.isEmpty {
       let state = exists ? "can be written" : "will be created when the agent starts"
-      findings.append(Finding(.state, .ok, "\(path) \(state), \(size(facts.freeByteCount)) are free"))
+      findings.append(Finding(.state, .ok, "\(path) \(state) (\(size(facts.freeByteCount)) free)"))
     }
     return findings
   }

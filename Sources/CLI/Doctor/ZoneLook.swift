@@ -37,7 +37,7 @@ package enum ZoneLook {
       }
       return Finding(
         .members, level, "\(member.name) has no contact with this server: \(fault)",
-        "check that its agent runs, and that both firewalls allow TCP to \(member.address)")
+        "check that the agent is running on \(member.name), and that both firewalls allow TCP to \(member.address)")
     }
   }
 }

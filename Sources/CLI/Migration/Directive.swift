@@ -81,7 +81,9 @@ final class Directive {
       return nil
     }
     let fitted = min(max(value, range.lowerBound), range.upperBound)
-    if fitted != value { note(.changed, "The nearest value to \(text) that Afloat accepts is \(show(fitted)).") }
+    if fitted != value {
+      note(.changed, "\(text) is outside the range that Afloat accepts, so \(show(fitted)) is used instead.")
+    }
     return show(fitted)
   }
 }

@@ -41,7 +41,10 @@ final class Draft {
   /// False, with a note, if another listener has one of these ports.
   func claim(_ host: String, _ ports: ClosedRange<Int>, for directive: Directive) -> Bool {
     if bound[host, default: []].contains(where: { $0.overlaps(ports) }) {
-      directive.note(.open, "An earlier line binds this address too, and only its rules now apply. Keep one of them.")
+      directive.note(
+        .open,
+        "An earlier line already binds this address and port, "
+          + "so clients get that section's rules instead of this section's. Remove one of the two lines.")
       return false
     }
     bound[host, default: []].append(ports)

@@ -43,9 +43,10 @@ package enum MoveRefusal: Hashable, Sendable {
     case .targetNotAlive: "that node is not alive"
     case .targetNotHeardBothWays: "that node does not receive this node's heartbeats"
     case .targetDraining: "that node is drained (run afloat undrain first)"
-    case .targetNotEligible: "that node is not eligible now (run afloat vips on that node for the cause)"
+    case .targetNotEligible: "that node is not eligible now (run `afloat vips` on that node to see why)"
     case .targetHasOtherAddresses:
-      "that node's configuration gives the VIP different addresses: make the files match and reload (afloat status shows both)"
+      "that node's configuration gives the VIP different addresses: make the files match and reload "
+        + "(`afloat status` shows the difference)"
     case .handoverUnderWay: "a handover is under way"
     }
   }

@@ -44,7 +44,7 @@ struct ElectorPlan: Sendable {
       configuration.keys.allSatisfy({ $0.count == 32 })
     else { throw PlanFault("cluster.key must be one or two keys of 32 bytes") }
     guard configuration.heartbeat > .zero, configuration.deadAfter > 0 else {
-      throw PlanFault("heartbeat and dead_after must be positive")
+      throw PlanFault("cluster.heartbeat and cluster.dead_after must be positive")
     }
     guard (1...Arrival.pathLimit).contains(configuration.interfaces.count) else {
       throw PlanFault("heartbeats need 1 to \(Arrival.pathLimit) interfaces, not \(configuration.interfaces.count)")
@@ -127,7 +127,9 @@ struct ElectorPlan: Sendable {
   func reloaded(to next: ElectorConfiguration) throws(PlanFault) -> (plan: ElectorPlan, kept: [String]) {
     var applied = next
     var kept: [String] = []
-    if next.node != configuration.node { throw PlanFault("the node's own name cannot change while it runs") }
+    if next.node != configuration.node {
+      throw PlanFault("the node's own name cannot change while the agent is running")
+    }
     if next.clusterName != configuration.clusterName { kept.append("cluster name") }
     func families(_ one: ElectorConfiguration) -> [IPAddress.Family] {
       one.members.first { $0.name == one.node }?.addresses.map(\.family) ?? []

@@ -40,7 +40,7 @@ extension Hands {
       let cause = kept.isCutOff ? "the VIP has moved again" : "they came from the VIP's new holder"
       reporter.event(
         .warning, subject: names.vip(VIPIndex(slot)),
-        cause: "reset \(count) connection(s) left from a handover: \(cause)")
+        cause: "reset \(count) connection\(count == 1 ? "" : "s") still open on this node after a handover: \(cause)")
     }
     return left
   }

@@ -293,7 +293,8 @@ final class Hands: @unchecked Sendable {
   func tellNode(_ order: NodeOrder) {
     if backlog.isEmpty, push(order) { return }
     guard backlog.count < Self.maximumBacklog || order.mustArrive else {
-      reporter.warn("the heartbeat thread is not processing its commands")
+      reporter.warn(
+        "the heartbeat thread is not responding, so a command was dropped (restart the agent if this persists)")
       return
     }
     backlog.append(order)

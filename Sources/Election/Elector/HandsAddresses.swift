@@ -49,7 +49,9 @@ extension Hands {
       for address in added { removeOrOwe(address) }
       var words = "cannot add the address to \(configuration.interface): \(error.cause)"
       if error.code == SystemError.permissionDenied { words += " (needs CAP_NET_ADMIN)" }
-      if error.code == SystemError.accessDenied { words += " (IPv6 is disabled there: net.ipv6.conf.*.disable_ipv6)" }
+      if error.code == SystemError.accessDenied {
+        words += " (IPv6 is disabled on the interface: see sysctl net.ipv6.conf.*.disable_ipv6)"
+      }
       addressFaults[vip.value] = words
       tellNode(.command(.addressResult(vip, ok: false)))
     }

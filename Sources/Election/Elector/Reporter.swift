@@ -115,14 +115,16 @@ final class Reporter {
       all.append("\(shell.refusedSends) heartbeats could not be sent; last error: \(cause)")
     }
     if shell.lostOrders > 0 {
-      all.append("\(shell.lostOrders) commands were dropped because the netlink thread's queue was full")
+      all.append(
+        "the elector was overloaded and dropped \(shell.lostOrders) internal commands, so VIP changes may have been delayed"
+      )
     }
     if shell.floods > 0 {
       all.append(
         "packets arrived on the heartbeat port faster than the elector could read them (\(shell.floods) times)")
     }
     if droppedReports > 0 {
-      all.append("\(droppedReports) elector reports were dropped because the agent did not read them")
+      all.append("the agent was too slow to read \(droppedReports) reports from the elector, so events may be missing")
     }
     return all
   }

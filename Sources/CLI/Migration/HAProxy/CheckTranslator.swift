@@ -3,7 +3,7 @@
 struct CheckTranslator {
   private static let kinds =
     "httpchk tcp-check redis-check smtpchk pgsql-check mysql-check ldap-check ssl-hello-chk external-check"
-  private static let byScript = "For a custom check, use check: {script: PATH}."
+  private static let byScript = "For a custom check, use `check: {script: PATH}`."
 
   let backend: Section
   let servers: [Server]
@@ -53,7 +53,10 @@ struct CheckTranslator {
     if onlyConnects { return .word(connecting.asDuration) }
     if reading.milliseconds != connecting {
       backend.lines.all("timeout", "check").last?
-        .note(.changed, "This timeout also covers connecting, so it decides when an unreachable host is marked down.")
+        .note(
+          .changed,
+          "In Afloat, the check timeout includes connecting, "
+            + "so an unreachable server may be marked down sooner or later than in HAProxy.")
     }
     return reading
   }
@@ -91,7 +94,8 @@ struct CheckTranslator {
   static func withHello(insteadOf check: Mapping, _ line: Directive) -> Mapping {
     line.note(
       check["tcp"] == "yes" ? .changed : .incomplete,
-      "The check only waits for a response to a ClientHello. Use check: {tls: yes} if the host trusts the certificate, or a script."
+      "The health check now only tests that the server responds to a TLS ClientHello. For a full check, "
+        + "set `check: {tls: yes}` if this host trusts the server's certificate, or use `check: {script: PATH}`."
     )
     var result = hello
     result["port"] = check["port"]
@@ -107,8 +111,8 @@ struct CheckTranslator {
   private func mysql(_ option: Directive) -> Mapping {
     option.note(
       .incomplete,
-      "The check reads the greeting and does not sign in, which MySQL counts against max_connect_errors. "
-        + "Set skip_name_resolve in MySQL, or call mysqladmin ping from check: {script: PATH}.")
+      "The check reads the greeting and disconnects without logging in, which MySQL counts against "
+        + "max_connect_errors. Set skip_name_resolve in MySQL, or run `mysqladmin ping` from `check: {script: PATH}`.")
     return Self.dialogue([("expect", Self.hex("0000000a"))])
   }
 
@@ -119,7 +123,8 @@ struct CheckTranslator {
     }
     command.note(
       .changed,
-      "A wrapper script passes the server's name, address and port to this command. It runs as the user afloat.")
+      "Afloat runs this command as the user `afloat`, through a generated script that passes it the server's name, "
+        + "address and port.")
     let lines = [
       #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
       #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,
@@ -137,11 +142,12 @@ struct CheckTranslator {
       check["port"] = first.take().words.value(after: "port").flatMap { first.number($0, 1...65_535) }
       if first.words.contains("ssl") { check["tls"] = "yes" }
       if first.words.contains(where: { $0.isOne(of: "addr sni alpn proto send-proxy") }) {
-        first.note(.incomplete, "Only port and ssl are carried over. \(Self.byScript)")
+        first.note(.incomplete, "Only the `port` and `ssl` options of this line are imported. \(Self.byScript)")
       }
     }
     for step in steps.drop(while: { $0[1] != "connect" }) {
-      step.note(.incomplete, "A check makes one connection, so this step is skipped. \(Self.byScript)")
+      step.note(
+        .incomplete, "An Afloat health check opens only one connection, so this step is skipped. \(Self.byScript)")
     }
     return Array(steps.prefix { $0[1] != "connect" })
   }
@@ -184,7 +190,10 @@ struct CheckTranslator {
       path = step.words.value(after: "uri") ?? path
       headers += step.words.indices.filter { step[$0] == "hdr" }.map { (step[$0 + 1], step[$0 + 2], step) }
       if step.words.contains(where: { $0.isOne(of: "body body-lf uri-lf") }) {
-        step.note(.incomplete, "A check has a fixed path and no body. \(Self.byScript)")
+        step.note(
+          .incomplete,
+          "Afloat's HTTP checks cannot send a body or a variable path, so that part of the line is ignored. \(Self.byScript)"
+        )
       }
     }
     for (name, value, line) in headers {
@@ -193,7 +202,8 @@ struct CheckTranslator {
       } else {
         line.note(
           name.lowercased().isOne(of: "connection user-agent") ? .missing : .incomplete,
-          "\(name): Host is the only header you can set in a check. For a raw request, use check: {tcp: {send, expect}}."
+          "The health check no longer sends this \(name) header: only a fixed Host header can be set. "
+            + "To send a raw request, use `check: {tcp: {send, expect}}`."
         )
       }
     }
@@ -204,7 +214,7 @@ struct CheckTranslator {
     if check["host"] == nil {
       option.note(
         .changed,
-        "The check speaks HTTP/1.1, with the server's address as Host. Set check: {host} to change that header.")
+        "The check speaks HTTP/1.1, with the server's address as Host. Set `check.host` to change that header.")
     }
     check.merge(Mapping(["http": .text(path), "method": .text(method.uppercased()), "expect": expect.value]))
     return check

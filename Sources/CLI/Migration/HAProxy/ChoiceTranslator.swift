@@ -24,7 +24,8 @@ struct ChoiceTranslator {
       }
       return "random_two"
     case "first":
-      line.note(loss, "Afloat uses round robin over all servers. To use one at a time, give the others backup: yes.")
+      line.note(
+        loss, "Afloat uses round robin over all servers. To use one at a time, set `backup: yes` on the others.")
       return nil
     case "source", "src":
       hash = "source"
@@ -36,15 +37,23 @@ struct ChoiceTranslator {
       }
     case let name where name.isOne(of: "hdr cook") && backend.isHTTP && sample.argument.isToken:
       hash = .of([name == "hdr" ? "header" : "cookie": .text(sample.argument)])
-      line.note(.changed, "A request without this value is hashed by its source address, not balanced by round robin.")
-      if line.words.contains("use_domain_only") { line.note(loss, "Afloat hashes the whole value.") }
+      line.note(
+        .changed,
+        "A request without this header or cookie is hashed by its source address, not balanced by round robin.")
+      if line.words.contains("use_domain_only") {
+        line.note(
+          loss, "use_domain_only is ignored: Afloat hashes the whole value, so subdomains may reach different servers.")
+      }
     default:
       line.note(
         loss,
-        "Afloat cannot hash this, so it hashes the source address. It can also hash a header, a cookie or the URI.")
+        "Afloat does not support this balancing method, and hashes the client's source address instead. "
+          + "It can also hash a header, a cookie or the URI.")
       return .of(["hash": "source"])
     }
-    if !sample.converters.isEmpty { line.note(loss, "Afloat hashes the value without its converters.") }
+    if !sample.converters.isEmpty {
+      line.note(loss, "The converters are ignored: Afloat hashes the original value to choose a server.")
+    }
     line.note(.changed, "Afloat's hash differs from HAProxy's, so clients may change servers once, at the migration.")
     return .of(["hash": hash])
   }
@@ -61,8 +70,8 @@ struct ChoiceTranslator {
     guard servers.count > 1, let other = others.first(where: isPartner) else { return }
     line.note(
       .incomplete,
-      "Each pool chooses its server independently, so a client may reach a different host here than in \(other.name). "
-        + "Use a single pool if it must be the same host."
+      "Each pool chooses its server independently, so a client may reach a different host in this backend "
+        + "than in \(other.name). Use a single pool if clients must stay on one host."
     )
   }
 
@@ -80,7 +89,8 @@ struct ChoiceTranslator {
       return nil
     }
     guard line[1].isToken else {
-      line.note(loss, "Afloat cannot use this cookie name, so clients lose their affinity. Set affinity: cookie.")
+      line.note(
+        loss, "Afloat cannot use this cookie name, so clients lose their affinity. Set `affinity: cookie` in the pool.")
       return nil
     }
     if line.words(from: 2).contains("prefix") {
@@ -100,7 +110,10 @@ struct ChoiceTranslator {
   }
 
   private func insertedCookie(_ line: Directive) -> YAML? {
-    line.note(.changed, "The cookie is always HttpOnly, is set only when it changes, and reaches the servers.")
+    line.note(
+      .changed,
+      "Afloat always marks the affinity cookie HttpOnly, sets it only when its value changes, "
+        + "and does not strip it from requests.")
     for word in line.words where word.isOne(of: "domain maxidle postonly preserve") {
       line.note(
         word == "domain" ? loss : .missing,
@@ -133,7 +146,10 @@ struct ChoiceTranslator {
         noteSharing(rule) { !tables($0).isDisjoint(with: tables(backend)) }
       }
       if !isCookie, let line = backend.lines.all("balance").last, line[1].isOne(of: "leastconn first") {
-        line.note(loss, "With affinity: source the hash alone chooses a server, whatever its load.")
+        line.note(
+          loss,
+          "This algorithm no longer applies: the stick table becomes `affinity: source`, "
+            + "which picks a server by client address, regardless of load.")
       }
       return isCookie ? Self.cookieOfServer(sample.argument) : "source"
     }
@@ -142,7 +158,8 @@ struct ChoiceTranslator {
         .incomplete,
         Sample(rule[2]).name.isOne(of: "dst dst_port int str be_id be_name always_true")
           ? "HAProxy kept all clients on one server; Afloat uses all servers. Mark all but one as backup, and import again."
-          : "Clients lose their affinity. The nearest equivalents are affinity by source or cookie, and balance: {hash}."
+          : "Afloat cannot stick on this value, so sessions are no longer sticky. "
+            + "Set `affinity` (source or cookie) or `balance.hash` in the pool instead."
       )
     }
     return nil

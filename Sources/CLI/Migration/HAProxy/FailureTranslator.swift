@@ -25,13 +25,17 @@ struct FailureTranslator {
     pool["on_down"] = servers.shared("on-marked-down") { $0.has("on-marked-down") ? "reset" : nil }
     for server in servers where backend.isHTTP {
       server.options.all("on-marked-down").last?.line
-        .note(.changed, "on-marked-down: Afloat resets upgraded connections and gRPC calls; other requests finish.")
+        .note(
+          .changed,
+          "on-marked-down: when the server goes down, Afloat resets only upgraded connections "
+            + "(such as WebSockets) and gRPC calls. Other requests may finish.")
     }
     let observing = servers.compactMap { $0.options.all("observe").last?.line }
     for line in observing {
       line.note(
         .changed,
-        "observe: five failures within 10 s eject any server of the pool for 30 s. The pool's passive key tunes this.")
+        "observe: Afloat ejects any server of this pool for 30 s after five failures within 10 s. "
+          + "To change these values, set `passive:` in the pool.")
     }
     if observing.isEmpty { pool["passive"] = "none" }
     return pool
@@ -47,8 +51,8 @@ struct FailureTranslator {
     guard attempts > 0 else { return .of(["attempts": "0"]) }
     line?.note(
       .changed,
-      "Afloat retries only idempotent requests, on other servers and within retry: {budget}. "
-        + "Only statuses of 500 and above can cause a retry."
+      "Afloat retries only idempotent requests, and sends them to another server. "
+        + "The pool's `retry.budget` limits the share of retries. Only statuses of 500 and above can cause a retry."
     )
     // HAProxy lets the client repeat a request that met a closed idle connection, and Afloat does so itself.
     let names = [("conn-failure", "connect"), ("empty-response", "lost_connection"), ("response-timeout", "timeout")]
@@ -73,13 +77,16 @@ struct FailureTranslator {
     // A hash over a map finds the same server again.
     if isHash, backend.lines.all("hash-type").last?[1] != "consistent" { return attempts }
     for backup in backups {
-      backup.line.note(.changed, "A retry may reach this backup before checks have taken the other servers down.")
+      backup.line.note(
+        .changed, "A retry may reach this backup server before health checks have marked the other servers down.")
     }
     let isSticky = backend.lines.contains { $0[0].isOne(of: "cookie appsession stick") }
     if !isHash && !isSticky { return 0 }
     if !isHash {
       line.note(
-        .changed, "Afloat first retries on the same server for all clients, not only for those with a sticky session.")
+        .changed,
+        "Afloat retries the same server before it tries another one. "
+          + "HAProxy did that only for clients with a sticky session.")
     }
     let interval = Int(Int32(line[2]) ?? -1)
     return min(max(interval > 0 ? interval - 1 : attempts + interval, 0), attempts)

@@ -38,7 +38,10 @@ struct Forwarding {
     let proxies = [frontend] + backends
     let options = proxies.compactMap(Self.option)
     for line in options where line.words.contains(where: { $0.isOne(of: "except if-none") }) {
-      line.note(.changed, "Afloat adds X-Forwarded-For to every request, after the values that it keeps.")
+      line.note(
+        .changed,
+        "Afloat appends the client's address to X-Forwarded-For on every request, regardless of `except` and `if-none`."
+      )
     }
     var keys = isAfloats ? own(proxies, options) : passing(frontend, backends)
     keys["via"] = "no"
@@ -71,8 +74,9 @@ struct Forwarding {
     let isEdge = setters.contains { $0.words.count == 4 } || setters.map { $0[3] }.distinct.count > 1
     proxies[0].head.note(
       isEdge ? .changed : .incomplete,
-      "Afloat writes X-Forwarded-For, -Proto, -Host and -Port. "
-        + "It drops these and Forwarded from a client that is not in forwarded: {trust}."
+      "Afloat writes X-Forwarded-For, -Proto, -Host and -Port. Incoming values of these headers and of "
+        + "Forwarded are dropped. "
+        + "To keep those from a proxy in front of Afloat, add its address to the listener's `forwarded.trust`."
     )
     let trusted = options.compactMap { $0.words.value(after: "except")?.addressPrefix }.map { "\($0)" }.distinct
     return Mapping([
@@ -88,7 +92,8 @@ struct Forwarding {
     guard let value = edit.value, own == nil || edit.bindValue != own, value != own?.text(for: bind) else { return }
     line.note(
       .incomplete,
-      "Servers do not get this value. To set it in a route, change the listener's forwarded: {style} to x-forwarded-for or none."
+      "Servers do not get this value, because Afloat manages the forwarding headers itself. "
+        + "To set the header in a route, change the listener's `forwarded.style` to x-forwarded-for or none."
     )
   }
 }

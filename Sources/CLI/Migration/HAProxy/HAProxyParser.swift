@@ -129,7 +129,7 @@ struct HAProxyParser {
     }
     if quote != nil { throw TranslationFault(place, "a quote is not closed", "close it, or write \\ before it") }
     if words.contains(where: { $0.isOne(of: "{% <% <%=") || $0.hasPrefix("{{") }) || word?.hasPrefix("{{") == true {
-      throw TranslationFault(place, "this is a template", "import the rendered file")
+      throw TranslationFault(place, "this line contains template syntax", "import the rendered file")
     }
     return words + (word.map { [$0] } ?? [])
   }

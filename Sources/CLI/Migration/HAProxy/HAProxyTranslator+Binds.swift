@@ -39,7 +39,9 @@ extension HAProxyTranslator {
       let options = Options([(line, place + 1)])
       if options.has("interface") || options.has("namespace") {
         line.note(
-          .closed, "Afloat binds addresses, not interfaces, so this bind is left out. Bind the interface's address.")
+          .closed,
+          "Afloat binds addresses, not interfaces, so this bind is left out. Bind to the interface's IP address instead."
+        )
         return []
       }
       let tls = options.has("ssl") ? tls(options, line) : nil
@@ -52,8 +54,9 @@ extension HAProxyTranslator {
         else {
           line.note(
             .incomplete,
-            "\(text) is not bound. Give an IP address with up to \(tls == nil ? Bind.maximumPorts : 16) TCP ports, "
-              + "split a longer range over several binds, and import again.")
+            "Afloat cannot listen on \(text): a bind needs an IP address and at most "
+              + "\(tls == nil ? Bind.maximumPorts : 16) TCP ports. "
+              + "Correct the address or split the port range, and import again.")
           return []
         }
         // Linux gives IPv4 clients to a socket on `::` too, unless they have one of their own.
@@ -74,9 +77,13 @@ extension HAProxyTranslator {
     if !isHTTP, protocols?.isEmpty == false {
       line.note(
         protocols == ["http/1.1"] ? .changed : .incomplete,
-        "Mode tcp offers no ALPN. HTTP/2 and gRPC need mode http, and protocol: h2 in the pool.")
+        "A TCP listener does not negotiate ALPN. "
+          + "For HTTP/2 or gRPC, set `mode: http` in the listener and `protocol: h2` in the pool.")
     } else if isHTTP, protocols == nil {
-      line.note(.changed, "The port offers HTTP/2, as HAProxy does from version 2.8 on. http2: no turns it off.")
+      line.note(
+        .changed,
+        "The port offers HTTP/2, as HAProxy does from version 2.8 on. To turn HTTP/2 off, set `http2: no` in the listener."
+      )
     }
     return protocols?.contains("h2")
   }
@@ -93,18 +100,21 @@ extension HAProxyTranslator {
       else {
         line.note(
           .closed,
-          "\(list.value) is unreadable or has verify options in its entries, so this bind is left out. Use crt.")
+          "This bind is left out: the crt-list \(list.value) must be readable and have no `verify` options. "
+            + "List the certificates with `crt` instead, and import again.")
         return nil
       }
       files += entries.compactMap(\.fields.first)
       line.note(
-        .changed, "Afloat chooses a certificate by the names in it; the list's filters and options are not used.")
+        .changed,
+        "Afloat chooses a certificate by the host names that it covers. The crt-list's SNI filters and options are ignored."
+      )
     }
     let paths = files.flatMap {
       $0.hasPrefix("@") ? stored($0) : bundle(path($0, base: "crt-base", for: line), for: line)
     }
     for words in paths.flatMap({ draft.surroundings.unservedCertificates[$0] ?? [] }) {
-      line.note(.incomplete, "HAProxy may serve a file that Afloat does not: \(words).")
+      line.note(.incomplete, "HAProxy may serve a certificate that Afloat does not: \(words).")
     }
     // HAProxy finds a key beside its certificate by itself.
     let keys = paths.map { $0 + ".key" }.filter { draft.read($0, for: line) != nil }
@@ -112,7 +122,11 @@ extension HAProxyTranslator {
     let verify = options["verify"] ?? "none"
     let authorities = options["ca-verify-file"] ?? options["ca-file"]
     guard !paths.isEmpty, verify == "none" || authorities != nil else {
-      line.note(.closed, "This bind names no certificate, or no ca-file for verify, so it is left out. Add that file.")
+      line.note(
+        .closed,
+        "This bind is left out, because it has "
+          + "\(paths.isEmpty ? "`ssl` but no certificate" : "`verify` but no ca-file"). Add that file, and import again."
+      )
       return nil
     }
     let common = global.all("ssl-default-bind-options").flatMap(\.words)
@@ -124,11 +138,13 @@ extension HAProxyTranslator {
       line.note(.changed, "Afloat offers no TLS before 1.2, and no ciphers with CBC or RSA key exchange.")
     }
     if verify != "none", let authorities {
-      line.note(.changed, "In mode http, servers get the client's certificate in Client-Cert.")
+      line.note(.changed, "In mode http, servers get the client's certificate in the Client-Cert header.")
       line.note(.changed, "A request gets 421 if its Host differs from the SNI name of its TLS connection.")
       let file = path(authorities, base: "ca-base", for: line)
       if draft.surroundings.names(file) != nil {
-        line.note(.incomplete, "client_ca takes one file, and \(file) is a directory. Join its certificates into one.")
+        line.note(
+          .incomplete,
+          "\(file) is a directory, but `tls.client_ca` must be a file. Concatenate the CA certificates into one file.")
       }
       tls["client_ca"] = .text(file)
       tls["client_auth"] = verify == "optional" ? "optional" : "required"

@@ -31,7 +31,8 @@ extension HAProxyTranslator {
         if status != "503" || !addSorryPage(of: backend, line) {
           line.note(
             .missing,
-            "This page is used only by deny rules. Errors that Afloat generates use the listener's error page.")
+            "Clients now get this backend's error page only from deny rules. "
+              + "For other errors, they get the listener's error page.")
         }
       }
     }
@@ -47,7 +48,8 @@ extension HAProxyTranslator {
     draft.pools[name] = .map(pool)
     line.note(
       .changed,
-      "The page is copied into when_all_down of the pool. When the queue is full, clients get the listener's error page."
+      "Clients get this page while all servers are down (it is copied into the pool's `when_all_down`). "
+        + "When the queue is full, they get the listener's error page instead."
     )
     return true
   }

@@ -29,7 +29,9 @@ extension HAProxyTranslator {
       var body = compiler.compile()
       guard !body.isEmpty else {
         frontend.head.note(
-          .closed, "No connection to port \(bind.ports.lowerBound) would reach a server, so it is not bound.")
+          .closed,
+          "Afloat does not listen on port \(bind.ports.lowerBound), "
+            + "because the imported rules would pass no connection to a server.")
         continue
       }
       body["timeouts"] = timeouts(frontend, used, isHTTP: isHTTP)
@@ -66,31 +68,41 @@ extension HAProxyTranslator {
   private func noteDifferences(_ frontend: Section, _ used: [Section], isHTTP: Bool) {
     if isHTTP, used.contains(where: { $0.closing == nil }) {
       frontend.closing?.note(
-        .changed, "Afloat keeps connections alive. Set reuse: never in a pool to close the connections to its servers.")
+        .changed,
+        "Afloat keeps connections open between requests. "
+          + "To close server connections after each request, set `reuse: never` in the pool.")
     }
     if notedModes.isEmpty {
       frontend.head.note(
-        .changed, "All pools: the round-robin order differs from HAProxy's, and a recovered server joins at once.")
+        .changed,
+        "All pools: the round-robin order differs from HAProxy's, and a recovered server rejoins the rotation immediately."
+      )
       frontend.head.note(
         .changed,
-        "All pools: a retry skips a server that checks have taken down, and pauses once all servers have refused.")
+        "All pools: retries skip servers that health checks have marked down. "
+          + "If every server refuses the connection, Afloat pauses before the next retry.")
       frontend.head.note(
-        .changed, "All listeners: clients beyond limits: {connections}, by default 20,000, are refused.")
+        .changed,
+        "All listeners: at the connection limit (`limits.connections`, 20,000 by default), "
+          + "new clients are refused, not queued.")
     }
     guard notedModes.insert(isHTTP).inserted else { return }
-    let differences =
+    let differences: [String] =
       isHTTP
       ? [
         "Host matching ignores case and port. Paths are decoded and their dot segments resolved before matching.",
-        "If there are rules on paths, a path with a % that lacks two hex digits gets 400.",
-        "Messages with LF as a line end, folded headers, padded chunk sizes, or both a length and chunks are refused.",
-        "Afloat's own responses have different bodies and headers. An oversized request head gets 431 or 414, "
-          + "and CONNECT is refused.",
+        "If the listener has path rules, a request with invalid percent-encoding in its path gets 400.",
+        "Afloat rejects HTTP messages with bare LF line endings, folded headers, padded chunk sizes, "
+          + "or both Content-Length and chunked encoding.",
+        "Afloat's built-in error responses differ from HAProxy's. "
+          + "Oversized headers or URLs get 431 or 414, and CONNECT is refused.",
         "Servers get HTTP/1.1 without Proxy-* headers, and header names keep their case.",
-        "Plain ports take HTTP/2 only with http2: yes. HTTP/1.1 without Host gets 400.",
-        "A POST may get 502 if its server closes a keep-alive connection at that moment. reuse: never in a pool prevents that.",
-        "After a client half-closes, Afloat waits one second for the response. Body timeouts apply to each KiB.",
-      ] : ["A connection is reset if no server is available or if it times out."]
+        "Ports without TLS accept HTTP/2 only if you set `http2: yes`. An HTTP/1.1 request without a Host header gets 400.",
+        "A POST may get 502 if its server closes a keep-alive connection just as Afloat reuses it. "
+          + "To prevent that, set `reuse: never` in the pool.",
+        "After a client half-closes its connection, the server has only one second to respond. "
+          + "A body times out unless each KiB arrives within the timeout.",
+      ] : ["Clients get a TCP reset when no server is available or their connection times out."]
     for text in differences {
       frontend.head.note(.changed, "All listeners in mode \(isHTTP ? "http" : "tcp"): \(text)")
     }
@@ -102,8 +114,8 @@ extension HAProxyTranslator {
     for line in lines {
       line.note(
         .changed,
-        "Listeners do not queue clients: each serves at least 20,000 and refuses those beyond its limit. "
-          + "To limit the load on a server, set its max_connections."
+        "Afloat refuses excess clients instead of queueing them, so a maxconn below its default of 20,000 "
+          + "per listener is ignored. To limit the load on a server, set that server's `max_connections`."
       )
     }
     let connections = lines.compactMap { $0.number($0[1], 1...1_000_000)?.integer }.min() ?? 0
@@ -137,7 +149,9 @@ extension HAProxyTranslator {
     }
     if tunnels.distinct.count > 1 {
       frontend.head.note(
-        .changed, "timeouts: {tunnel} is the longest timeout of this frontend's backends, and applies to all of them.")
+        .changed,
+        "This frontend's backends have different idle timeouts, but a listener has only one (`timeouts.tunnel`). "
+          + "The longest now applies to all of them.")
     }
     let tunnel = tunnels.max(by: isShorter)
     guard isHTTP else { return .of(["tunnel": tunnel]) }
@@ -145,7 +159,9 @@ extension HAProxyTranslator {
     // `idle` also limits a client that reads slowly, so a short time between requests would cut downloads.
     (frontend.lines.take("timeout", "http-keep-alive") ?? frontend.lines.take("timeout", "http-request"))?
       .note(
-        .changed, "timeouts: {idle} follows timeout client, because it also applies while a client reads a response.")
+        .changed,
+        "Idle keep-alive connections now close after `timeout client`, not after this timeout. "
+          + "Afloat has one setting (`timeouts.idle`) for both idle clients and slow downloads.")
     return .of([
       "request_head": frontend.timeout("http-request") ?? client, "idle": client, "client_body": client,
       "tunnel": tunnel,

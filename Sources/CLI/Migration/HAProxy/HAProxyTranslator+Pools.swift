@@ -63,7 +63,9 @@ extension HAProxyTranslator {
       pool["servers"] = .of(["dns": .text(first.host), "port": .number(first.port)])
       pool["tls"] = tls(first, host: nil)
       for option in first.options.all("maxconn") where option.value != "0" {
-        option.line.note(.missing, "maxconn: servers discovered by DNS have no max_connections.")
+        option.line.note(
+          .missing,
+          "maxconn: this limit is ignored, because Afloat cannot limit connections to servers discovered by DNS.")
       }
     } else {
       pool["servers"] = entries(servers, of: backend)
@@ -88,11 +90,16 @@ extension HAProxyTranslator {
       let options = Options(defaults + [(line, place + 1)])
       guard let server = server(line, address: line[place], options, backend) else {
         line.note(
-          .incomplete, "A server needs an IP address or a host name, and a TCP port. SRV records are not supported.")
+          .incomplete,
+          "This server is left out: it needs an IP address or a host name, and a TCP port. SRV records are not supported."
+        )
         continue
       }
       if let twin = servers.first(where: { $0.host == server.host && $0.port == server.port }) {
-        line.note(.incomplete, "Server \(twin.name) has this address already. Raise its weight instead.")
+        line.note(
+          .incomplete,
+          "This server is left out, because \(twin.name) has the same address. Raise the weight of \(twin.name) instead."
+        )
       } else {
         servers.append(server)
       }
@@ -106,7 +113,8 @@ extension HAProxyTranslator {
       address.host = "127.0.0.1"
       line.note(
         .incomplete,
-        "HAProxy connects to the address that the client used, Afloat to 127.0.0.1. Set the server's real address.")
+        "HAProxy connects to the address that the client connected to, but Afloat connects to 127.0.0.1. "
+          + "Set the server's real address.")
     }
     guard IPAddress(address.host)?.isHost ?? (HostName.isValid(address.host) && !address.host.hasPrefix("_")) else {
       return nil
@@ -138,7 +146,7 @@ extension HAProxyTranslator {
         server.line.note(
           .incomplete,
           "This template becomes a single server. "
-            + "To use all addresses of a DNS name, give it its own pool with servers: {dns, port}."
+            + "To use all addresses of a DNS name, create a separate pool with `servers: {dns, port}`."
         )
       }
       let options = server.options
@@ -152,7 +160,9 @@ extension HAProxyTranslator {
       if options.has("send-proxy-v2-ssl") || options.has("send-proxy-v2-ssl-cn") {
         entry["proxy_protocol"] = "v2"
         server.line.note(
-          .incomplete, "The PROXY header holds addresses only. X-Forwarded-Proto and Client-Cert carry the TLS details."
+          .incomplete,
+          "Afloat's PROXY header carries only addresses, no TLS details. "
+            + "HTTP servers can read those from the X-Forwarded-Proto and Client-Cert headers."
         )
       }
       entries.add(server.name, entry.entries.count == 1 ? address : .map(entry))
@@ -171,16 +181,17 @@ extension HAProxyTranslator {
     if options.has("sni") && fixed == nil {
       line.note(
         .incomplete,
-        "Afloat sends a fixed SNI name to a server, by default the host name in its address. Set tls: {name}.")
+        "Afloat sends a fixed SNI name to a server, by default the host name in its address. "
+          + "To send another name, set the server's `tls.name`.")
     } else if verifies && name == nil {
       line.note(
         .incomplete,
         "HAProxy verified the chain only; Afloat also requires \(host ?? server.host) in the certificate. "
-          + "If the certificate has another name, set tls: {name}."
+          + "If the certificate has another name, set `tls.name`."
       )
     }
     if options["check-sni"] ?? name != name {
-      line.note(.incomplete, "check-sni: checks use the same SNI name as traffic, set by tls: {name}.")
+      line.note(.incomplete, "check-sni: checks use the same SNI name as traffic, set by `tls.name`.")
     }
     if options["ssl-max-ver"]?.isOne(of: "SSLv3 TLSv1.0 TLSv1.1") == true {
       line.note(.incomplete, "Afloat requires TLS 1.2 or later. Enable it on the server.")
@@ -204,10 +215,15 @@ extension HAProxyTranslator {
     }
     for server in servers
     where server.options.takes("alpn", "h2,http/1.1") || server.options.takes("alpn", "http/1.1,h2") {
-      server.line.note(.incomplete, "A pool speaks one protocol, here HTTP/1.1. For gRPC, give it protocol: h2.")
+      server.line.note(
+        .incomplete,
+        "Afloat does not negotiate the HTTP version with servers, so this pool uses HTTP/1.1. "
+          + "For gRPC, set `protocol: h2` in the pool.")
     }
     servers.first { $0.options.has("ssl") }?.line
-      .note(.changed, "A response without a length is cut off unless the server ends it with close_notify.")
+      .note(
+        .changed,
+        "Afloat treats a response of unknown length as truncated unless the server ends it with a TLS close_notify.")
     for server in servers where server.options.takes("proto", "fcgi") {
       server.line.note(.incomplete, "Afloat does not support FastCGI. Put a web server in front of this server.")
     }
@@ -215,7 +231,8 @@ extension HAProxyTranslator {
     if backend.lines.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
     if closing?[1].isOne(of: "httpclose forceclose") == true {
       closing?.note(
-        .changed, "With reuse: never, server connections close after each request. Client connections stay open.")
+        .changed,
+        "Afloat closes only the server connection after each request (`reuse: never`). Client connections stay open.")
     }
     return pool
   }
@@ -227,7 +244,10 @@ extension [Server] {
     let values = map { read($0.options) }
     let chosen = values.compactMap { $0 }.first
     for (server, value) in zip(self, values) where value != chosen {
-      server.line.note(kind, "\(name): the first value in the backend applies to all servers of the pool.")
+      server.line.note(
+        kind,
+        "\(name): Afloat sets this per pool, not per server, so the first value in the backend now applies to all servers."
+      )
     }
     return chosen
   }

@@ -63,7 +63,8 @@ final class HAProxyTranslator {
     if let folder = global.take(base)?[1] { return (folder.before("/") ?? folder) + "/" + name }
     line.note(
       .incomplete,
-      "Afloat looks for \(name) in the directory of its configuration file. Copy it there, or write its absolute path.")
+      "Afloat looks for \(name) in the directory of its configuration file. "
+        + "Copy \(name) to that directory, or use its absolute path.")
     return name
   }
 

@@ -100,7 +100,9 @@ struct KeepalivedParser {
           place, "more than \(Self.maximumIncludes) files are included", "does a file include itself?")
       }
       guard let text = draft.surroundings.read(path) else {
-        throw TranslationFault(place, "cannot read \(path)", "import on the host that has it; a pattern may have one *")
+        throw TranslationFault(
+          place, "cannot read \(path)",
+          "run the import on the host that has this file; an include pattern may contain only one *")
       }
       try read(.init(path: path, text: text))
     }

@@ -16,7 +16,7 @@ struct Tracking {
         guard let definition = node.take(kind, use.take()[0]),
           let subject = definition.children.take("script") ?? definition.children.take("process")
         else {
-          use.note(.incomplete, "No usable \(kind) block has this name. Add the check under the VIP's requires key.")
+          use.note(.incomplete, "No usable \(kind) block has this name. Add the check to the VIP's `requires` list.")
           continue
         }
         if givesWayToBalancer(definition, subject) { continue }
@@ -37,17 +37,20 @@ struct Tracking {
     // The name of a script says nothing once its text is known.
     let words = line.words(from: 1).flatMap(\.fields).dropFirst(body.isEmpty ? 0 : 1)
     let command = (line[0] == "process" ? "pidof " : "") + words.joined(separator: " ")
-    let remedy = "The VIP tracks Afloat's balancer instead. Put any other tests into a script under requires."
+    let remedy =
+      "The VIP tracks Afloat's balancer instead. Put any other tests into a script, and add it to the VIP's `requires` list."
     switch Reliance(code: [command] + body, statistics: draft.statistics) {
     case .independent: return false
     case .process:
       definition.noteBlock(
-        .changed, "This tracks HAProxy. The VIP now tracks Afloat's balancer instead, under requires.")
+        .changed,
+        "This check tests whether HAProxy is running. The VIP now requires Afloat's balancer to be running instead.")
     case .statistics:
       definition.noteBlock(
         .incomplete, "This polls HAProxy's statistics, which are gone once HAProxy stops, so it is left out. \(remedy)")
     case .unclear:
-      definition.noteBlock(.incomplete, "This may fail without HAProxy, so the whole check is left out. \(remedy)")
+      definition.noteBlock(
+        .incomplete, "This check mentions HAProxy and may fail once HAProxy is stopped, so it is left out. \(remedy)")
     }
     return true
   }
@@ -71,7 +74,10 @@ struct Tracking {
   private func weighed(_ requirement: Mapping, _ use: Directive, _ definition: Directive?) -> Mapping? {
     let words = use.take().words + (definition?.children.take("weight")?.words ?? [])
     if words.contains("reverse") {
-      use.note(.incomplete, "A requirement cannot be reversed. Require a script with the opposite exit status.")
+      use.note(
+        .incomplete,
+        "Afloat does not support `reverse`, so this check is left out. "
+          + "Add a script with the opposite exit status to the VIP's `requires` list.")
       return nil
     }
     var requirement = requirement
@@ -94,7 +100,10 @@ struct Tracking {
     script["timeout"] = lines.take("timeout").flatMap { $0.duration($0[1]) } ?? every
     for key in ["rise", "fall"] { script[key] = lines.take(key).flatMap { $0.number($0[1], 1...100) } ?? "1" }
     if mentions("stop keepalived", line) || mentions("keepalived stop", line) || mentions("killall keepalived", line) {
-      line.note(.incomplete, "This script stops keepalived to give the address up. Let it exit with status 1 instead.")
+      line.note(
+        .incomplete,
+        "This script stops keepalived to release the VIP, which has no effect on Afloat. "
+          + "Change the script to exit with status 1 instead.")
     }
     return script
   }
@@ -119,16 +128,16 @@ struct Tracking {
           if concernsHAProxy(line) {
             line.note(
               .incomplete,
-              "This may start HAProxy, whose ports Afloat now uses, so it is left out. "
-                + "Move the script's other commands to on_change."
+              "This script is left out, because it may start HAProxy on ports that Afloat now uses. "
+                + "Move its other commands to the VIP's `on_change` script."
             )
             continue
           }
           line.note(
             .changed,
-            "on_change runs this when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT)."
+            "The `on_change` hook runs this script when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT)."
               + (line[0] == "notify"
-                ? " keepalived calls it with STOP when it exits, so the adoption needs --force." : "")
+                ? " Stopping keepalived runs the script with STOP, so `afloat adopt keepalived` needs --force." : "")
           )
           let priority = block.children.all("priority").last?[1] ?? "0"
           let arguments = [block[0] == "vrrp_instance" ? "INSTANCE" : "GROUP", block[1], state, priority]

@@ -18,7 +18,8 @@ struct VRRPTranslator {
     for node in nodes { node.take("global_defs") }
     let instances = nodes.flatMap { $0.all("vrrp_instance") }
     for instance in instances where addresses(of: instance).isEmpty {
-      instance.noteBlock(.incomplete, "This instance has no usable address. A VIP needs one.")
+      instance.noteBlock(
+        .incomplete, "This instance is left out, because it has no valid address in virtual_ipaddress.")
     }
     guard let first = instances.first(where: { !addresses(of: $0).isEmpty }) else { return }
     let (members, owners) = members(noting: first)
@@ -29,7 +30,7 @@ struct VRRPTranslator {
       "members": members.value, "adopt": "keepalived",
     ])
     draft.cluster.comment =
-      "With adopt, the agent waits for `afloat adopt keepalived`. Remove that line where no keepalived runs."
+      "keepalived keeps the VIPs until you run `afloat adopt keepalived`. Without keepalived, remove `adopt` below."
     addMail()
     var placed: Set<IPAddress> = []
     for node in nodes {
@@ -54,7 +55,10 @@ struct VRRPTranslator {
     let receivers = global.inside("notification_email").filter { $0[0].contains("@") }.flatMap { $0.take().words }
     guard let mail = YAML.oneOrList(receivers.distinct) else { return }
     for line in switches {
-      line.note(.changed, "The cluster sends one mail for each event, also for servers and members.")
+      line.note(
+        .changed,
+        "Afloat sends one mail per event for the whole cluster, and reports server and node failures as well as VIP changes."
+      )
     }
     var alert = Mapping(["mail": mail, "smtp": .text(server[1].withPort(server[2].port ?? 25))])
     alert["from"] = global.all("notification_email_from").last { $0[1].contains("@") }.map { .text($0.take()[1]) }
@@ -71,7 +75,8 @@ struct VRRPTranslator {
       } else if !line.isTaken || line[0] == "interface" {
         line.noteBlock(
           .incomplete,
-          "The first file has a different setting, which applies to all members. Change this node's file if needed.")
+          "This line is ignored: it differs from the first keepalived.conf, whose settings apply to all members. "
+            + "If this node needs it, edit the node's Afloat configuration.")
       }
     }
   }
@@ -85,7 +90,7 @@ struct VRRPTranslator {
       let instances = single.filter { names.contains($0[1]) }
       single.removeAll { names.contains($0[1]) }
       if instances.isEmpty {
-        group.noteBlock(.incomplete, "This group names no usable instance.")
+        group.noteBlock(.incomplete, "This group is left out, because none of its instances could be imported.")
       } else {
         groups.append((group, instances))
       }
@@ -95,7 +100,8 @@ struct VRRPTranslator {
 
   private func interface(of instance: Directive) -> String {
     if let name = instance.children.take("interface")?[1], name.isMade(of: "._-"), name.count <= 15 { return name }
-    instance.note(.incomplete, "The instance names no usable interface, so eth0 is used. Correct it.")
+    instance.note(
+      .incomplete, "The instance names no usable interface, so eth0 is used. Correct `interface` in the imported file.")
     return "eth0"
   }
 
@@ -134,11 +140,15 @@ struct VRRPTranslator {
       list = addresses.enumerated().map { .init(name: "node\($0 + 1)", address: $1) }
       first.note(
         .incomplete,
-        "The members are placeholders. Add --member HOSTNAME=ADDRESS for each node, this file's node first.")
+        "The entries in `cluster.members` are placeholders. Import again with --member HOSTNAME=ADDRESS "
+          + "for each node, starting with the node that this file comes from.")
     } else if let stranger = named.first(where: {
       !list.map(\.address).contains($0) && $0.family == list[0].address.family
     }) {
-      first.note(.incomplete, "The files name the node \(stranger), which is not a member. Add it with --member.")
+      first.note(
+        .incomplete,
+        "The keepalived configuration mentions \(stranger), but no --member has that address. "
+          + "Import again with a --member for that node.")
     }
     var members = Mapping()
     for member in list { members[member.name] = .text(member.address.description) }
@@ -161,7 +171,10 @@ struct VRRPTranslator {
     let priorities = twins.mapValues { Double(Int($0.take("priority")?[1] ?? "") ?? 100) }
     let assumed = hasMaster ? 0 : 100.5
     if !hasMaster, twins.count < members.count {
-      instance.note(.changed, "The node order in prefer is a guess. Import the other nodes' keepalived.conf files too.")
+      instance.note(
+        .changed,
+        "The order of nodes in the VIP's `prefer` list is a guess, because some nodes' priorities are unknown. "
+          + "Import the other nodes' keepalived.conf files too.")
     }
     let ranked = members.sorted { priorities[$0] ?? assumed > priorities[$1] ?? assumed }
     let lines = twins[ranked[0]] ?? instance.children
@@ -185,8 +198,8 @@ struct VRRPTranslator {
     if parts.count > 1 {
       head.note(
         .changed,
-        "This becomes several VIPs, as each has one interface and at most 16 addresses. "
-          + "They share their node preference and requirements; move them together."
+        "This block becomes several VIPs, because a VIP has one interface and at most 16 addresses. "
+          + "They share their node preference and requirements, but `afloat move` must be run for each."
       )
     }
     let tracking = Tracking(node: node, blocks: blocks, replacesHAProxy: replacesHAProxy, draft: draft)

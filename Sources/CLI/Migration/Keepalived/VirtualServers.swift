@@ -13,14 +13,15 @@ struct VirtualServers {
       guard block.children.take("protocol")?[1].uppercased() ?? "TCP" == "TCP" else {
         block.noteBlock(
           .incomplete,
-          "Afloat balances TCP only, so this service stops when keepalived stops. Keep IPVS for it, with ipvsadm."
+          "Afloat balances TCP only, so this service stops when keepalived stops. "
+            + "To keep the service, configure it in IPVS with ipvsadm."
         )
         continue
       }
       if seen.insert(block.words).inserted {
         add(block)
       } else {
-        block.noteBlock(.needless, "An earlier block describes this service.")
+        block.noteBlock(.needless, "This block duplicates an earlier virtual_server block.")
       }
     }
   }
@@ -42,11 +43,14 @@ struct VirtualServers {
     }
     block.note(
       .open,
-      "Afloat is a proxy: servers see the node's address, so their rules on source addresses stop working. See proxy_protocol."
+      "Afloat is a proxy: servers see the node's address, so their rules on source addresses stop working. "
+        + "To pass on the client's address, set `proxy_protocol` on the pool's servers."
     )
     if let kind = lines.take("lb_kind") ?? lines.take("lvs_method"), kind[1] != "NAT" {
       kind.note(
-        .changed, "Responses pass through Afloat. Servers must listen on their own addresses, and do not need the VIP.")
+        .changed,
+        "Afloat has no direct routing or tunnelling, so responses pass through it. "
+          + "Servers must listen on their own addresses, and do not need the VIP.")
     }
     var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
     if let line = lines.take("persistence_timeout"), line[1] != "0" {
@@ -65,7 +69,9 @@ struct VirtualServers {
     for line in lines.all("real_server") + lines.all("sorry_server") {
       let address = line[1].withPort(line[2].port ?? port)
       guard IPAddress(line[1])?.isHost == true, seen.insert(address).inserted else {
-        line.noteBlock(.incomplete, "Each server of a pool needs an address of its own.")
+        line.noteBlock(
+          .incomplete,
+          "This server is left out: it needs a valid IP address and port that no other server of the pool uses.")
         continue
       }
       let weight = line.take().children.take("weight").flatMap { $0.number($0[1], 0...1000) } ?? "1"
@@ -80,7 +86,9 @@ struct VirtualServers {
     guard let line = lines.take("lb_algo") ?? lines.take("lvs_sched") else { return "least_connections" }
     if line[1].isOne(of: "rr wrr") { return nil }
     if line[1].isOne(of: "sh mh") { return .of(["hash": "source"]) }
-    if !line[1].isOne(of: "lc wlc sed") { line.note(.incomplete, "The nearest algorithm is least_connections.") }
+    if !line[1].isOne(of: "lc wlc sed") {
+      line.note(.incomplete, "Afloat does not have this scheduler, so the pool uses `least_connections` instead.")
+    }
     return "least_connections"
   }
 
@@ -91,7 +99,10 @@ struct VirtualServers {
     let checks = checkers.map { check($0.take(), host: lines.take("virtualhost")) }
     guard var check = checks.first else { return "none" }
     for (checker, other) in zip(checkers, checks) where other != check {
-      checker.note(.changed, "A pool has one check, so the first one applies to all servers.")
+      checker.note(
+        .changed,
+        "This check is ignored: a pool has only one health check, "
+          + "so the first check in this virtual_server applies to all servers.")
     }
     check["every"] = lines.take("delay_loop").flatMap { $0.duration($0[1]) }
     return .map(check)
@@ -108,16 +119,23 @@ struct VirtualServers {
         "status": .oneOrList(url.take("status_code")?.words(from: 1) ?? ["200-299"]),
         "body_regex": url.take("regex").map { .text($0[1]) },
       ])
-      url.take("digest")?.note(.incomplete, "The nearest equivalent is expect: {body_contains}.")
+      url.take("digest")?.note(
+        .incomplete,
+        "The health check no longer compares the body's digest. "
+          + "To test for text in the body, set `check.expect.body_contains`.")
       for other in lines.all("url").dropFirst() {
-        other.noteBlock(.incomplete, "An http check requests only one path. To test more, use check: {script: PATH}.")
+        other.noteBlock(
+          .incomplete,
+          "This url is no longer checked: an HTTP check requests only one path. To test more, use `check: {script: PATH}`."
+        )
       }
     } else if checker[0] == "SMTP_CHECK" {
       check["tcp"] = .of(["expect": .text("220")])
     } else if checker[0] != "TCP_CHECK" {
       checker.noteBlock(
         .incomplete,
-        "The check now only opens a TCP connection. check: {script: PATH} gets each server's address and port.")
+        "The check now only opens a TCP connection. "
+          + "For a custom check, use `check: {script: PATH}`; the script gets each server's address and port.")
     }
     if checker[0] == "SSL_GET" { check = CheckTranslator.withHello(insteadOf: check, checker) }
     check["port"] = lines.take("connect_port").flatMap { $0.number($0[1], 1...65_535) }

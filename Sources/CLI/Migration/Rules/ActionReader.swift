@@ -40,16 +40,22 @@ struct ActionReader {
 
   private func modern(_ words: [String]) -> Rule.Action? {
     let (verb, first, second) = (words.first ?? "", words[at: 1] ?? "", words[at: 2] ?? "")
-    if line[0] == "http-after-response" { line.note(.changed, "This applies only to responses from servers.") }
+    if line[0] == "http-after-response" {
+      line.note(.changed, "This rule now applies only to responses from servers, not to those that Afloat generates.")
+    }
     switch verb {
     case "allow", "accept": return .allow
     case "set-header", "add-header": return edit(first, second, replaces: verb == "set-header")
     case "del-header" where words.count == 2: return edit(first, nil)
     case "del-header":
-      return skip(.open, "Afloat removes headers only by their full names. List them under headers of the route.")
+      return skip(
+        .open,
+        "These headers are no longer removed, because Afloat cannot match header names by pattern. "
+          + "Use one del-header rule per name, and import again.")
     case "replace-header", "replace-value":
       line.note(
-        isOfResponse ? .incomplete : .open, "The header passes unchanged. A route can only set, add and remove headers."
+        isOfResponse ? .incomplete : .open,
+        "This rule is left out, so the header is not rewritten. A route can only set, add and remove headers."
       )
       return isOfResponse ? nil : .alter(.header(first.lowercased()))
     case _ where Self.harmless.contains(where: verb.hasPrefix):
@@ -58,12 +64,16 @@ struct ActionReader {
       return skip(.open, "Afloat does not support this action on responses. Do it on the backend servers.")
     case "deny": return .deny(reply(words, usual: 403) ?? errorPage(403))
     case "reject", "silent-drop", "tarpit":
-      if proxy.isHTTP { line.note(.changed, "Afloat responds to such requests at once, with an error status.") }
+      if proxy.isHTTP {
+        line.note(
+          .changed,
+          "Afloat responds to such requests immediately with an error status, instead of dropping or delaying them.")
+      }
       return .deny(reply(words, usual: verb == "tarpit" ? 500 : 403) ?? errorPage(403))
     case "return":
       return reply(words, usual: 200).map { .answer($0) }
         ?? .close(
-          "This response cannot be imported. In a route, use respond for fixed text of up to 16 KiB, or static for files."
+          "This response cannot be imported. In a route, use `respond` for fixed text of up to 16 KiB, or `static` for files."
         )
     case "redirect": return redirect(Array(words.dropFirst()))
     case "replace-path", "replace-uri", "replace-pathq":
@@ -72,15 +82,21 @@ struct ActionReader {
     case "set-src":
       line.note(
         .incomplete,
-        "set-src is not supported. The client address comes from the connection or from a PROXY header (proxy_protocol of a bind)."
+        "set-src is not supported. "
+          + "The client address comes from the connection or from a PROXY header (set `proxy_protocol` on the bind)."
       )
       return .alter(.source)
     case "auth":
-      return .close("Afloat has no password authentication. Use tls: {client_ca}, or let the servers authenticate.")
+      return .close(
+        "Afloat has no password authentication. "
+          + "Require client certificates (`tls.client_ca`), or check passwords on the backend servers.")
     case "use-service" where first == "prometheus-exporter":
       line.note(.incomplete, Advice.statistics)
       return .answer(Self.respond(404))
-    default: return .close("Afloat has no action like \(verb). Let the servers do it, and remove the line.")
+    default:
+      return .close(
+        "Afloat does not support the action \(verb). Move this logic to the backend servers, remove the line, and import again."
+      )
     }
   }
 
@@ -92,18 +108,20 @@ struct ActionReader {
     switch verb {
     case "add": return edit(name, value.replacing("%", with: "%%"), replaces: false)
     case "del" where name.isMade(of: "-_") && ["", ".*", ".*$"].contains(value): return edit(name, nil)
-    case "allow", "pass": return skip(.incomplete, "Write it as http-request allow, and import again.")
+    case "allow", "pass":
+      return skip(.incomplete, "This legacy rule is left out. Rewrite it as `http-request allow`, and import again.")
     case _ where isOfResponse || verb == "del":
       return skip(
         verb == "rep" ? .incomplete : .open,
-        "The message passes unchanged. A route can only set, add and remove headers.")
+        "This rule is left out, so it no longer changes or blocks anything. A route can only set, add and remove headers."
+      )
     case "rep":
       let pattern = ["^([^ :]*) ", "^([^ ]*) ", "^([^ ]+) "].compactMap(line[1].after).first
       guard let pattern, let replacement = line[2].after("\\1 ") else { return rewrite(nil) }
       return rewrite(PrefixRewrite(pattern: pattern, replacement: replacement, groups: 1))
     default:
       return .close(
-        "Afloat cannot match raw request lines. Rewrite this rule as http-request deny or use_backend with an ACL.")
+        "Afloat cannot match raw request lines. Rewrite this rule as `http-request deny` or `use_backend` with an ACL.")
     }
   }
 
@@ -115,9 +133,11 @@ struct ActionReader {
   /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
   private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
     guard let rewrite else {
-      return .close("Afloat can rewrite only a path prefix, with rewrite: {prefix: {from, to}}.")
+      return .close(
+        "This rewrite cannot be imported. "
+          + "Afloat can only replace a path prefix, with a route's `rewrite: {prefix: {from, to}}`.")
     }
-    if rewrite.from == rewrite.to { return skip(.needless, "This leaves the path as it is.") }
+    if rewrite.from == rewrite.to { return skip(.needless, "This rule does not change the path.") }
     if !rewrite.from.isEmpty {
       line.note(.changed, "Afloat rewrites \(rewrite.from) only as whole segments at the start of a path.")
     }
@@ -138,14 +158,14 @@ struct ActionReader {
     if !isOfResponse, lower == "host" {
       if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
         return .close(
-          "Afloat can set Host only to a fixed value per server (its host key). "
-            + "Set a fixed Host in a backend without server-template."
+          "Afloat can set the Host header only to a fixed value per server. "
+            + "Use a fixed value without a condition, in a backend that has no server-template, and import again."
         )
       }
     } else if !isOfResponse, let format, Forwarding.isOwnValue(format, of: name) {
       // The listener adds the value behind the routes' edits.
       if line.words.contains(where: { $0.isOne(of: "if unless") }) {
-        line.note(.changed, "Afloat adds this value to every request.")
+        line.note(.changed, "The condition is ignored: Afloat adds this header value to every request.")
       }
       if replaces { return .edit(HeaderEdit(isOfResponse: false, name: name)) }
     } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
@@ -165,7 +185,7 @@ struct ActionReader {
           .incomplete,
           "Routes can set only fixed header values, so \(name) is removed to prevent spoofing. Let the servers read "
             + (format == "%[src]" || format == "%ci" ? "the last X-Forwarded-For" : "X-Forwarded-* or Client-Cert")
-            + ", as forwarded: {style} writes it."
+            + " instead. The listener's `forwarded.style` selects the forwarding headers that Afloat adds."
         )
       }
       return .edit(HeaderEdit(isOfResponse: isOfResponse, name: name, value: value, replaces: replaces || value == nil))
@@ -187,7 +207,10 @@ struct ActionReader {
       return Self.respond(status)
     }
     if let page = rawAnswer(file.take()[2]) { return page }
-    file.note(.missing, "The file is unreadable or above 16 KiB, so routes respond with \(status) without it.")
+    file.note(
+      .missing,
+      "This error page is left out: it must be a readable file with an HTTP response of at most 16 KiB. "
+        + "Routes respond with an empty \(status) instead.")
     return Self.respond(status)
   }
 
@@ -234,7 +257,10 @@ struct ActionReader {
       }
     }
     guard let text, (200...599).contains(status) else {
-      line.note(.missing, "This response is not fixed text that the import can read.")
+      line.note(
+        .missing,
+        "This rule's custom response is left out. "
+          + "Only fixed text or a readable text file of up to 16 KiB can be imported, with a status from 200 to 599.")
       return nil
     }
     return text.isEmpty && headers.isEmpty && usual != 200
@@ -245,9 +271,13 @@ struct ActionReader {
     let addsSlash = words.contains("append-slash")
     let tail = addsSlash ? "{path}/" : words.contains("drop-query") ? "{path}" : "{uri}"
     if words.contains("keep-query") {
-      line.note(.incomplete, "The redirect drops the query. Write {query} into its target.")
+      line.note(
+        .incomplete, "The redirect now drops the query string. To keep it, add {query} to the route's `redirect.to`.")
     }
-    if addsSlash { line.note(.changed, "The slash is always added, and the query is dropped.") }
+    if addsSlash {
+      line.note(
+        .changed, "The redirect now appends a slash even if the path already ends in one, and drops the query string.")
+    }
     var target =
       words.value(after: "location") ?? words.value(after: "prefix").map { ($0 == "/" ? "" : $0) + tail }
       ?? words.value(after: "scheme").map { $0 + "://{host}" + tail } ?? ""

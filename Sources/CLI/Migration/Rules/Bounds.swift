@@ -8,7 +8,7 @@ struct Bounds {
   private(set) var possibly: [Match]
   private var cause: String?
 
-  private static let tooLarge = "a condition with so many alternatives"
+  private static let tooLarge = "a condition with this many alternatives"
 
   init(_ holds: Bool) {
     surely = holds ? [Match()] : []

@@ -101,7 +101,8 @@ struct ConditionReader {
     case "url" where comparison.method == "beg" && comparison.values.allSatisfy { $0.hasPrefix("/") }:
       return path(comparison)
     case "url":
-      return path(comparison)?.or(Bounds(unknown: "the query (line \(line.line); use path to ignore the query)"))
+      return path(comparison)?.or(
+        Bounds(unknown: "the query string of `url` (line \(line.line); use `path` if the query does not matter)"))
     case "hdr", "fhdr":
       guard canSee(name) else { return nil }
       if name == "host" { return host(comparison) }
@@ -152,7 +153,7 @@ struct ConditionReader {
       [Self.plainName($0, method: "str"), Self.plainName("." + $0, method: "end")]
     }
     return Bounds(.sni, plain + (comparison.method == "str" ? [] : below.compactMap { $0 }))
-      .or(Bounds(unknown: "parts of server names, only whole names and domains"))
+      .or(Bounds(unknown: "partial SNI names, only whole names and domains"))
   }
 
   /// `host` ignores case, port and a final dot. Patterns do so too, or a spelling could pass a refusal and fit a later route.
@@ -179,6 +180,8 @@ struct ConditionReader {
     guard let values else { return nil }
     let bounds = Bounds(.path, values)
     return usable.values == comparison.values
-      ? bounds : bounds.or(Bounds(unknown: "encodings, dot segments or queries in paths"))
+      ? bounds
+      : bounds.or(
+        Bounds(unknown: "path patterns that contain percent-encoding, double slashes, dot segments or a query"))
   }
 }

@@ -39,7 +39,9 @@ final class RouteCompiler {
       return try table.keys(isHTTP: isHTTP)
     } catch {
       frontend.head.note(
-        .closed, "The rules need more than 256 routes. Remove conditions of header rules, or split the frontend.")
+        .closed,
+        "This frontend's rules need more than 256 routes, the limit for a listener. "
+          + "Use fewer conditional header rules, or split the frontend.")
       return Mapping(["routes": isHTTP ? .list([.map(Self.closed)]) : nil])
     }
   }
@@ -85,28 +87,39 @@ final class RouteCompiler {
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
     guard let doubt = bounds.doubt else { return certain + limits }
-    let cause = "Afloat cannot test \(doubt)."
+    let cause = "Afloat cannot evaluate \(doubt)."
     switch rule.action {
     case .close, .alter: return [(bounds.possibly, rule.action)]
     case .allow:
-      rule.line.note(.closed, "\(cause) Requests that only this condition would allow fall through to the later rules.")
+      rule.line.note(
+        .closed,
+        "\(cause) Requests that relied on this condition to be allowed now go on to the later rules, which may deny them."
+      )
       return certain
     case .edit(var edit) where !edit.isOfResponse || edit.value == nil:
-      rule.line.note(.incomplete, "\(cause) \(edit.name) is removed whenever this condition would decide.")
+      rule.line.note(
+        .incomplete, "\(cause) To be safe, the \(edit.name) header is removed whenever this condition might match.")
       (edit.value, edit.bindValue, edit.replaces) = (nil, nil, true)
       return certain + [(bounds.possibly, .edit(edit))]
     case .edit:
-      rule.line.note(.incomplete, "\(cause) Let the servers send this header.")
+      rule.line.note(
+        .incomplete,
+        "\(cause) Responses that depend on this condition no longer get the header. Let the servers send it.")
       return certain
     case .backend(let name) where !guards(name):
       rule.line.note(
         .open,
-        "\(cause) Requests that only this condition would match fall through to the later backends. "
-          + "Match a host, path, header or source."
+        "\(cause) Requests that relied on this condition now go to a later use_backend or the default backend. "
+          + "Rewrite the condition to match on host, path, header or source address."
       )
       return certain
     default:
-      return certain + [(bounds.possibly, .close("\(cause) Match a host, path, header or source, or remove the line."))]
+      return certain + [
+        (
+          bounds.possibly,
+          .close("\(cause) Rewrite the condition to match on host, path, header or source address, or remove the line.")
+        )
+      ]
         + limits
     }
   }
@@ -225,12 +238,16 @@ final class RouteCompiler {
         }
         rule.line.note(
           hasExemption ? .incomplete : .changed,
-          "limits: {connections_per_source} applies to every client of the listener.")
+          "This rule becomes `limits.connections_per_source`, which applies to every client of the listener, with no exemptions."
+        )
         connectionsPerSource = most
         return []
       }
       if counter.sample.name.hasSuffix("_http_req_rate"), isHTTP, let period = period(tracking, rule.proxy) {
-        rule.line.note(.changed, "rate_limit counts separately for each route to a pool, and responds with 429.")
+        rule.line.note(
+          .changed,
+          "This rule becomes `rate_limit`, which counts a client's requests separately for each route. "
+            + "Clients over the limit get 429.")
         return [
           (
             matches,
@@ -242,7 +259,7 @@ final class RouteCompiler {
     rule.line.note(
       .open,
       "Afloat does not track \(counter.sample.name) and treats it as 0. "
-        + "The nearest equivalents are rate_limit and connections_per_source."
+        + "The nearest equivalents are a route's `rate_limit` and a listener's `limits.connections_per_source`."
     )
     return []
   }

@@ -27,7 +27,9 @@ extension APIAdoption {
 
   func warnings(of node: String) -> [String] {
     let failed = failures.map { "undoing the adoption failed on \($0)" }
-    if phase == .watching { return failed + ["\(phase.words) (afloat adopt keepalived --check)"] }
+    if phase == .watching {
+      return failed + ["\(phase.words) (to see whether Afloat can take over, run afloat adopt keepalived --check)"]
+    }
     return failed + (nodes.first { $0.name == node }?.notes ?? [])
   }
 }

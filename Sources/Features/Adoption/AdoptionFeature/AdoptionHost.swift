@@ -114,7 +114,7 @@ struct AdoptionHost {
     let age = Clock.monotonic - (startedAt ?? Clock.monotonic)
     if daemons.isEmpty, age > Self.patience {
       throw AdoptionFault(
-        description: "keepalived was started but is not running (see its log, and keepalived --config-test)")
+        description: "keepalived was started but is not running (check its log, and run `keepalived --config-test`)")
     }
     // A daemon with a bad file runs for a moment.
     return daemons.isEmpty || age < .seconds(1) ? "keepalived is starting" : nil
@@ -129,10 +129,12 @@ struct AdoptionHost {
     }
     if let work = try start() { return work }
     if let vip = missing.first {
-      return "keepalived has not taken VIP \(vip.name) (see its log; --to NODE names another holder)"
+      return "keepalived has not taken VIP \(vip.name) (check keepalived's log, "
+        + "or retry the undo with --to NODE to choose another node)"
     }
     if let other = held.keys.sorted().first(where: { name in !own.contains { $0.name == name } }) {
-      return "keepalived has taken VIP \(other) here too (--to NODE gives it all VIPs on one node)"
+      return "keepalived has taken VIP \(other) here too, although another node should get it "
+        + "(retry the undo with --to NODE to return all VIPs to one node)"
     }
     try bridge.lower()
     return nil
@@ -179,7 +181,8 @@ struct AdoptionHost {
       report.losses += KeepalivedDuties.losses(in: process.configuration, besides: addresses)
       if process.isInContainer {
         report.losses.append(
-          "keepalived runs in a container, which --undo cannot start (turn off the container's automatic restart)")
+          "keepalived runs in a container, so --undo will not be able to start it again (before adopting, "
+            + "turn off the container's automatic restart)")
       }
     }
     if daemons.isEmpty, let name = held.keys.min() {
@@ -193,7 +196,8 @@ struct AdoptionHost {
         link.hardwareAddress >> 16 != 0x5e00
       else { continue }
       report.losses.append(
-        "keepalived has VIP \(vip.name) on \(link.name), but Afloat's configuration says \(vip.interface) (correct its interface)"
+        "keepalived has VIP \(vip.name) on \(link.name), but Afloat's configuration says \(vip.interface) "
+          + "(correct the VIP's `interface` setting)"
       )
     }
     return report

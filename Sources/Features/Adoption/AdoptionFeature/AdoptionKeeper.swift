@@ -174,7 +174,7 @@ actor AdoptionKeeper: AgentPart {
     }
     guard let gate = view.gate, gate.warnings.isEmpty else { return nil }
     return vips.first { !mine.contains($0.name) && !gate.fenced.contains($0.name) }.map {
-      "VIP \($0.name) is not fenced yet"
+      "VIP \($0.name) is not yet blocked on this standby node by the kernel gate"
     }
   }
 
@@ -191,7 +191,8 @@ actor AdoptionKeeper: AgentPart {
         return "they are about to open"
       }
       try await shaper.reshape(order, opensListeners: true, by: plans)
-      controls.record("adoption", subject: node.text, cause: "the ports are free, and the listeners are open")
+      controls.record(
+        "adoption", subject: node.text, cause: "the ports are now free, so Afloat has opened its listeners")
       return nil
     } catch {
       portsFreeSince = nil
@@ -282,7 +283,8 @@ actor AdoptionKeeper: AgentPart {
     guard own.order.phase.isRest else {
       throw Refusal(
         .conflict,
-        "\(undoes ? "an adoption" : "an undo") is still under way (finish it: afloat adopt keepalived\(undoes ? "" : " --undo"))"
+        "\(undoes ? "an adoption" : "an undo") is still under way (to finish it, "
+          + "run afloat adopt keepalived\(undoes ? "" : " --undo"))"
       )
     }
     let preflight = undoes ? survey.undoing(to: chosen) : survey.adopting()
