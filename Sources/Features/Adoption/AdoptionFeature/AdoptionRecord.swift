@@ -24,7 +24,8 @@ struct AdoptionRecord: Codable, Equatable, Sendable {
     do { if let stored = try file.read().value { self = stored } } catch {
       if let cause = error.systemError { throw cause }
       throw StartFailure(
-        "\(file.path) is damaged or was written by a later version (remove it; the node then follows the other members)",
+        "\(file.path) is damaged or was written by a later version of Afloat "
+          + "(remove the file; this node then gets the adoption state from the other members)",
         exitStatus: 2)
     }
   }

@@ -56,7 +56,8 @@ package struct AdoptionSurvey: Sendable {
         shown.nodes.append(.init(name: name.text, keepalived: .unknown, notes: ["its agent is not reporting"]))
         if !order.phase.isRest {
           shown.waiting.append(
-            "\(name): its agent is not reporting (start it; --force continues if the machine is off)")
+            "\(name): its agent is not reporting (start the agent; if that machine is off, repeat the command with --force)"
+          )
         }
         continue
       }
@@ -78,11 +79,13 @@ package struct AdoptionSurvey: Sendable {
       let nodes = keepalivedHolders(vip.name)
       found.homes[vip.name] = nodes.first
       if nodes.isEmpty {
-        found.doubts.append("no member has an address of VIP \(vip.name) (make sure that no other machine has it)")
+        found.doubts.append(
+          "no member has an address of VIP \(vip.name) "
+            + "(make sure that no machine outside the cluster holds this VIP)")
       } else if nodes.count > 1 {
         found.obstacles.append(
           "\(nodes.map(\.text).joined(separator: " and ")) have addresses of VIP \(vip.name) "
-            + "(fix keepalived, or write one VIP for each vrrp_instance)"
+            + "(only one node may hold a VIP: fix keepalived's split brain, or define a separate VIP for each vrrp_instance)"
         )
       }
       if forecast(vip) == nil {
@@ -116,14 +119,16 @@ package struct AdoptionSurvey: Sendable {
   private func completed(_ preflight: Preflight) -> Preflight {
     var found = preflight
     found.obstacles += absent.map {
-      "\($0) is not reporting (start its agent, with this version and cluster.adopt; or remove it from the members)"
+      "\($0) is not reporting "
+        + "(start its agent with the same Afloat release and with `cluster.adopt` set, or remove the node from `cluster.members`)"
     }
     found.obstacles += unheard.filter { reports[$0] != nil }.map {
       "heartbeats cannot be exchanged with \($0) (see afloat doctor)"
     }
     if Set(reports.values.map(\.vipsDigest)).count > 1 {
       found.obstacles.append(
-        "the members' configuration files list different VIPs (copy one file to all, then afloat reload --all)")
+        "the members' configuration files list different VIPs "
+          + "(copy the same file to every member, then run afloat reload --all)")
     }
     let homes = Set(found.homes.values).sorted()
     for home in homes {
@@ -132,7 +137,7 @@ package struct AdoptionSurvey: Sendable {
       }
       if homes.count > 1, reports[home]?.hasGate == false {
         found.obstacles.append(
-          "\(home) has no kernel gate, and several nodes hold VIPs "
+          "\(home) has no kernel gate (eBPF filter), which the handover needs when several nodes hold VIPs "
             + "(stop keepalived on all holders but one; with --undo, use --to NODE)"
         )
       }

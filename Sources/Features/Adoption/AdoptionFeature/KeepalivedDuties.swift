@@ -29,7 +29,9 @@ package enum KeepalivedDuties {
       var words = line.split { $0.isWhitespace || $0 == "{" || $0 == "}" }[...]
       guard let first = words.first ?? (line.contains("}") ? "" : nil) else { continue }
       if ending.contains(first) {
-        found.insert("keepalived's \(first) would be lost when keepalived stops (set that up by other means)")
+        found.insert(
+          "keepalived's \(first) would be lost when keepalived stops (configure a replacement outside keepalived first)"
+        )
       }
       if first == "notify_stop" {
         found.insert("stopping keepalived runs its notify_stop script (check that it does not stop a service)")
@@ -44,7 +46,9 @@ package enum KeepalivedDuties {
       if isInAddresses, let word = words.first, let address = IPAddress(word.prefix { $0 != "/" }),
         !adopted.contains(address)
       {
-        found.insert("keepalived's address \(address) is not part of any VIP (add it to vips)")
+        found.insert(
+          "keepalived's address \(address) is not part of any VIP (add it under `vips:`, or it is lost when keepalived stops)"
+        )
       }
       if line.contains("}") { isInAddresses = false }
     }

@@ -19,7 +19,7 @@ package struct Courier: Sendable {
     package var fault: String? {
       switch self {
       case .delivered: nil
-      case .withdrawn: "withdrawn, because this node has regained quorum"
+      case .withdrawn: "the alert was withdrawn, because this node has regained quorum"
       case .failed(let cause): cause
       }
     }
@@ -57,7 +57,7 @@ package struct Courier: Sendable {
     case .program(let path): try run(path, [], letter.environment, input: letter.json(), receiver.timeout)
     case .sendmail(let to, let path):
       guard Files.exists(path) else {
-        throw Fault(description: "there is no \(path) (install a mail server, or add smtp: HOST to the receiver)")
+        throw Fault(description: "there is no \(path) (install a mail server, or add `smtp: HOST` to the receiver)")
       }
       let lines = letter.mail(from: receiver.from, to: to, unixNanoseconds: Clock.unixNanoseconds)
       let sender = receiver.from.map { ["-f", $0] } ?? []
@@ -104,7 +104,9 @@ package struct Courier: Sendable {
     job.pauseSeconds = letter.notice.isFromMinority ? Self.minorityPauseSeconds : 0
     if let path = receiver.authoritiesFile {
       job.authorities = String(decoding: try Files.read(path, limit: Self.maximumAuthoritiesByteCount), as: UTF8.self)
-      guard !job.authorities.isEmpty else { throw Fault(description: "\(path) is empty (ca: needs PEM certificates)") }
+      guard !job.authorities.isEmpty else {
+        throw Fault(description: "\(path) is empty (the receiver's `ca` file must contain PEM certificates)")
+      }
     }
     // This path stays the agent's own version when a package upgrade replaces the file.
     let child = try Program(

@@ -66,7 +66,8 @@ package enum TransferProgram {
       limitFarewell()
       return nil
     case malformedURL: return "the URL is malformed"
-    case notVerified: return "\(String(cString: answer.error)) (for a private certificate authority, set ca: FILE)"
+    case notVerified:
+      return "\(String(cString: answer.error)) (for a private certificate authority, add `ca: FILE` to the receiver)"
     default: return String(cString: answer.error) + (answer.status >= 400 ? " (last reply: \(reply(answer)))" : "")
     }
   }

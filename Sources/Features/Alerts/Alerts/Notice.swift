@@ -44,7 +44,7 @@ extension AlertEvent {
       text = "\(noun) \(subject) moved \(way) to \(fact.state)" + (fact.text.isEmpty ? "" : ": \(fact.text)")
     } else if !fact.isProblem, let recovery = fact.recovery {
       status = .resolved
-      text = recovery + (count > 0 ? "; before that: \(fact.text)" : "")
+      text = recovery + (count > 0 ? "; the problem was: \(fact.text)" : "")
       urgency += AlertKind.allCases.count + 1
     }
     if count > 1 { text += " (\(count) times since the last message)" }

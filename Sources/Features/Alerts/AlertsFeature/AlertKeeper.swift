@@ -107,7 +107,7 @@ final class AlertKeeper: AgentPart {
   private func test(_ request: APIAlertTestRequest) async throws -> [APIAlertTestResult] {
     let all = board.configuration.alerts
     guard !all.isEmpty else {
-      throw Refusal(.conflict, "the configuration has no receiver (add alerts: [{mail: ADDRESS}])")
+      throw Refusal(.conflict, "the configuration has no receiver for alerts (add `alerts: [{mail: ADDRESS}]`)")
     }
     let chosen = all.filter { $0.name == request.receiver ?? $0.name }
     guard !chosen.isEmpty else {

@@ -39,7 +39,7 @@ final class AlertStore: Sendable {
         try file.write(records)
         failure.withLock { $0 = nil }
       } catch {
-        let words = "a restart may repeat alerts: \(error)"
+        let words = "cannot save the alert state, so a restart may repeat alerts: \(error)"
         failure.withLock { $0 = words }
       }
     }

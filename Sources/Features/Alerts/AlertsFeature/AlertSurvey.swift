@@ -189,7 +189,7 @@ package struct AlertSurvey {
       case .expired: "expired at \(row.notAfter?.minute ?? "")"
       case .early: "is not valid before \(row.notBefore?.minute ?? "")"
       case .missing: "has not been issued"
-      case .unusable, .valid, .superseded: "is refused"
+      case .unusable, .valid, .superseded: "was rejected"
       }
     var fact = Fact(
       .certificate, "\(row.use.rawValue)/\(name.drop { $0 == "/" })", state: row.state.rawValue,
@@ -223,7 +223,8 @@ package struct AlertSurvey {
         Fact(
           .configuration, "refused/\(status.node)",
           text:
-            "\(status.node) refused its configuration file and runs the previous one (afloat status there says why)",
+            "\(status.node) refused its configuration file and runs the previous one "
+            + "(run `afloat status` on that node to see why)",
           recovery: "\(status.node) has accepted its configuration file"))
     }
     let groups = Dictionary(grouping: present.filter { $0.configuration != nil }) { $0.configuration }

@@ -148,7 +148,7 @@ package struct ApplyNode: Sendable {
     if let other = run == nil ? participant.coordinator(now: now) : name {
       refusal.summary = "another apply is under way, started on \(other)"
     } else if !version.follows(record.committed) {
-      refusal.summary = "another configuration change was committed in the meantime"
+      refusal.summary = "another configuration change was committed in the meantime (try again)"
     } else if !conflicting.isEmpty, !terms.isForced {
       refusal.summary = "this member and \(conflicting.map(\.text).shortList) have committed different configurations"
       refusal.override = "--force"

@@ -63,7 +63,7 @@ package struct Bundle: Codable, Equatable, Sendable {
 
   package static let tooLarge =
     "the configuration references more than \(maximumFileCount) files or \(maximumByteCount >> 20) MiB in its directory "
-    + "(move large directories elsewhere, and copy them yourself)"
+    + "(move large directories out of the configuration directory, and copy them to each member yourself)"
 }
 
 extension Bundle.File: Codable {

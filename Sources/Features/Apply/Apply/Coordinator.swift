@@ -143,7 +143,7 @@ struct Coordinator: Sendable {
   }
 
   private mutating func watch(_ now: Instant) {
-    if abortsOnProblems("the trial has failed", now) { return }
+    if abortsOnProblems("the trial of the new configuration failed", now) { return }
     let length = stage == .tryingAll ? version.watch : version.watch / 2
     if done.count == members.count {
       let start = watchStart ?? now
@@ -186,7 +186,8 @@ struct Coordinator: Sendable {
       return ApplyOutcome(
         kind: .refused,
         summary:
-          "an interrupted apply by \(version.author) had to be finished first, as version \(version.serial) (review it, then try again)"
+          "an interrupted apply by \(version.author) had to be finished first, as version \(version.serial) "
+          + "(review that version, then run your command again)"
       )
     }
     return ApplyOutcome(kind: .applied, problems: problems, findings: findings)
@@ -211,7 +212,7 @@ struct Coordinator: Sendable {
       if case .failed(let lines)? = responses[member]?.result { return lines.map { "\(member): \($0)" } }
       guard now >= heardAt[member, default: now] + Self.silence else { return [] }
       let needs =
-        " (check that it has the same Afloat release, cluster.apply: yes, the same apply key, and free disk space)"
+        " (check that it has the same Afloat release, `cluster.apply: yes`, the same apply.key, and free disk space)"
       return ["\(member): it does not respond\(stage == .promising ? needs : "")"]
     }
     // Each member's own errors are worth a short wait.

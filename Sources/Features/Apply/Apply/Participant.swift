@@ -23,7 +23,7 @@ struct Participant: Sendable {
     /// Set if the member catches up, and watches by itself.
     let watchEnd: Instant?
     var judgedAt: Instant
-    var doubt: String? = "its trial has just begun"
+    var doubt: String? = "it has only just started testing the new configuration"
     var hasFailed = false
   }
 
@@ -106,7 +106,8 @@ struct Participant: Sendable {
       response.result =
         engagement.failure.map { .failed($0) } ?? (engagement.findings == nil ? .pending(obstacle) : .done)
     case .trial:
-      let doubt = trial?.version.id == request.version.id ? trial?.doubt : "its trial has not begun"
+      let doubt =
+        trial?.version.id == request.version.id ? trial?.doubt : "it has not started testing the new configuration"
       response.result = engagement.failure.map { .failed($0) } ?? doubt.map { .pending($0) } ?? .done
     case .accept:
       guard request.ballot == record.promised, request.version.follows(record.committed) else { return nil }

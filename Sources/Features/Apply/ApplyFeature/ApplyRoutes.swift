@@ -22,7 +22,9 @@ struct ApplyRoutes: AgentPart {
   private func ofMember<Part>(_ part: Part?) throws -> Part {
     guard let part else {
       throw Refusal(
-        .conflict, "this node is not a member of a cluster (run this on a member; afloat reload applies a local file)")
+        .conflict,
+        "this node is not a member of a cluster "
+          + "(run this command on a member, or run `afloat reload` to load this node's own configuration file)")
     }
     return part
   }

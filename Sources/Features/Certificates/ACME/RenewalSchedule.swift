@@ -153,7 +153,8 @@ package struct RenewalSchedule: Sendable {
       {
         work.attempt?.succeed(with: certificate, now: now)
       } else {
-        let cause = "the new certificate is not valid now, or is older than the present one (check this node's clock)"
+        let cause =
+          "the new certificate is outside its validity period, or is older than the current one (check this node's clock)"
         work.attempt?.fail(OrderFailure(cause), wasProbed: true, now: now)
       }
     case .failed(let failure): work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)

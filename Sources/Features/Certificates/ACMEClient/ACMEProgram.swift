@@ -43,7 +43,7 @@ package enum ACMEProgram {
   /// The child's side. Returns the exit status.
   package static func run(user: String) -> Int32 {
     guard FileDescriptor.isOpen(controlDescriptor) else {
-      Console.error("afloat \(command) is started by the agent")
+      Console.error("`afloat \(command)` is an internal command that is started by the agent; do not run it by hand")
       return 2
     }
     do {

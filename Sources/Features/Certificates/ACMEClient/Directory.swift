@@ -16,9 +16,9 @@ struct Problem: Decodable {
     let remedy =
       switch kind {
       case "dns": " (check the name's records in public DNS)"
-      case "connection": " (the authority must reach port 80 at every address of the name; check DNS and firewalls)"
+      case "connection": " (the CA must reach port 80 at every address of the name; check DNS and firewalls)"
       case "unauthorized", "incorrectResponse": " (check that public DNS points to this balancer)"
-      case "caa": " (allow this authority in the name's CAA record)"
+      case "caa": " (allow this CA in the name's CAA record)"
       case "invalidContact", "unsupportedContact": " (correct acme.contact)"
       case "rejectedIdentifier": " (remove the name from acme.names)"
       case "externalAccountRequired":
@@ -38,7 +38,8 @@ extension HTTPClient.Answer {
   func require(_ subject: String) throws(OrderFailure) {
     if (200..<300).contains(status) { return }
     throw OrderFailure(
-      "the authority refuses \(subject): \(problem?.words ?? "status \(status)")", retryAfter: retryAfter)
+      "the ACME server refused the request for \(subject): \(problem?.words ?? "status \(status)")",
+      retryAfter: retryAfter)
   }
 
   func value<Value: Decodable>(_ subject: String) throws(OrderFailure) -> Value {
@@ -84,7 +85,7 @@ struct Directory {
     } catch {
       let remedy =
         error.kind == .untrusted
-        ? "install ca-certificates, or name a private authority's certificate in acme.ca"
+        ? "install ca-certificates, or for a private CA, set `acme.ca` to its certificate file"
         : "check acme.directory and this node's access to it"
       throw OrderFailure("cannot reach \(url): \(error.words) (\(remedy))")
     }

@@ -41,7 +41,7 @@ struct NameProbe {
       let thumbprint = String(text.dropFirst(token.count + 1))
       guard thumbprints.contains(thumbprint), found ?? thumbprint == thumbprint else {
         throw failure(
-          address, "port 80 answers for another ACME account",
+          address, "the challenge response on port 80 is for another ACME account",
           remedy: "list the same key first in cluster.key on all nodes")
       }
       found = thumbprint
@@ -68,7 +68,7 @@ struct NameProbe {
     case .refused: "port 80 refuses connections"
     case .silent: "port 80 does not answer"
     case .noRoute: "this node has no route to port 80"
-    case .untrusted, .other: "port 80 fails: \(fault.words)"
+    case .untrusted, .other: "the request to port 80 failed: \(fault.words)"
     }
   }
 

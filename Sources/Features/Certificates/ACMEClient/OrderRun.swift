@@ -57,7 +57,7 @@ final class OrderRun {
     guard try wait(for: "the order", at: url, toBe: "ready", "valid").status == "ready" else { return nil }
     let finished = try post(present(placed.finalize, "a URL for the signing request"), #"{"csr":"\#(order.request)"}"#)
     if finished.problem?.kind == "orderNotReady" { return nil }
-    try finished.require("the signing request")
+    try finished.require("order finalization")
     let done = try wait(for: "the order", at: url, toBe: "valid")
     let download = try read(present(done.certificate, "the certificate's URL"))
     try download.require("the certificate")
@@ -104,7 +104,7 @@ final class OrderRun {
       if wanted.contains(status) { return resource }
       guard ["pending", "ready", "processing"].contains(status) else {
         let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
-        throw OrderFailure("the authority reports \(subject) as \(status): \(problem?.words ?? "no reason given")")
+        throw OrderFailure("the ACME server reports \(subject) as \(status): \(problem?.words ?? "no reason given")")
       }
       guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
         throw OrderFailure(
@@ -138,11 +138,11 @@ final class OrderRun {
       nonce = answer.fields["replay-nonce"]
       if answer.problem?.kind != "badNonce" { return answer }
     }
-    throw OrderFailure("the authority has refused \(Self.mostNonces) of its own nonces in a row")
+    throw OrderFailure("the ACME server has refused \(Self.mostNonces) of its own nonces in a row")
   }
 
   private func present<Value>(_ value: Value?, _ subject: String) throws(OrderFailure) -> Value {
-    guard let value else { throw OrderFailure("the authority's response lacks \(subject)") }
+    guard let value else { throw OrderFailure("the ACME server's response lacks \(subject)") }
     return value
   }
 }

@@ -101,7 +101,8 @@ struct CertificateSource: Equatable, Sendable {
       gaps[folder] = Gap(
         fault: .init(
           "\(folder) has become empty",
-          "its previous certificates stay in use; mount it again, or create any non-hidden file in it to unload them"))
+          "if the directory was unmounted, mount it again; to unload its certificates, create any non-hidden file in it"
+        ))
     }
     // Editors, Kubernetes and version control keep hidden entries of their own.
     var names = Set(listed.filter { !$0.hasPrefix(".") || hasKnownEnding($0) })

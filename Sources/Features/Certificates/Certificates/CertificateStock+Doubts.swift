@@ -40,7 +40,8 @@ extension CertificateStock {
         ? names.contains { $0.hasSuffix(host.dropFirst()) }
         : APICertificate.names(covering: host.filter { $0 != "[" && $0 != "]" }).contains(where: names.contains)
       return isCovered
-        ? nil : CertificateFinding(.doubt, use, .init("no certificate covers \(host), which a route matches", remedy))
+        ? nil
+        : CertificateFinding(.doubt, use, .init("no certificate covers \(host), which is used in a route", remedy))
     }
   }
 
@@ -58,6 +59,6 @@ extension CertificateStock {
 extension [CertificateFinding] {
   /// At most `limit` lines, and one that counts the rest.
   package func lines(limit: Int = 10) -> [String] {
-    prefix(limit).map(\.description) + (count > limit ? ["and \(count - limit) more findings about certificates"] : [])
+    prefix(limit).map(\.description) + (count > limit ? ["and \(count - limit) more certificate problems"] : [])
   }
 }

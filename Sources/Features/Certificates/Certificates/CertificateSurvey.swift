@@ -134,7 +134,8 @@ package struct CertificateSurvey: Sendable {
     addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
     if served.isEmpty, let use = uses.first, use.orderedName == nil {
-      let fault = CertificateFault("there is no certificate to serve", "put one with its key into \(use.place.path)")
+      let fault = CertificateFault(
+        "there is no certificate to serve", "put a certificate and its key into \(use.place.path)")
       findings.append(CertificateFinding(.bare, use, fault))
       bareListeners.insert(name)
     }
@@ -228,7 +229,9 @@ package struct CertificateSurvey: Sendable {
           continue
         }
         found.append(
-          CertificateFinding(.doubt, item.use, .init(fault.cause + ", so its clients are refused", fault.remedy)))
+          CertificateFinding(
+            .doubt, item.use,
+            .init(fault.cause + ", so clients with certificates from that CA are refused", fault.remedy)))
       } else if start <= now, part.notAfter < good.facts.notAfter {
         let fault = Credential.ending(of: part.subject, in: item.path, end: part.notAfter, now: now)
         found.append(CertificateFinding(now < part.notAfter ? .ending : .doubt, item.use, fault))
@@ -256,7 +259,8 @@ package struct CertificateSurvey: Sendable {
       return isSuperseded ? .superseded : .valid
     }
     let title = item.path + (facts.names.first.map { " for \($0)" } ?? "")
-    let remedy = item.use.orderedName == nil ? "renew it" : "afloat certificates says why it is not renewed"
+    let remedy =
+      item.use.orderedName == nil ? "renew it" : "run `afloat certificates` to see why it has not been renewed"
     guard var fault = facts.faultOfDates(title, at: now) else {
       let fault = CertificateFault("\(title) expires at \(APITime(unixSeconds: facts.notAfter).minute)", remedy)
       findings.append(CertificateFinding(.ending, item.use, fault))

@@ -18,7 +18,7 @@ extension Credential {
     let verb = now < end ? "expires" : "expired"
     return .init(
       "the intermediate \"\(intermediate)\" in \(path) \(verb) at \(APITime(unixSeconds: end).minute)",
-      "get the current chain from the authority")
+      "get the current chain from your CA")
   }
 
   func missingIntermediate(_ path: String) -> CertificateFault {
@@ -35,7 +35,7 @@ extension Credential {
       case .privateRoot, .publicRoot: "has a root that this system does not trust"
       }
     let cause = "\(path) \(flaw), so other certificates are served for \(name ?? "its names")"
-    return CertificateFault(cause, "remove it, or remove the other certificates").unserved
+    return CertificateFault(cause, "remove this file; to serve it instead, remove the other certificates").unserved
   }
 
   func faultOfChain(_ path: String, replacing old: Credential, at now: Int64) -> CertificateFault? {
@@ -56,7 +56,7 @@ extension Credential {
       for signer in signers { X509_free(signer) }
       ERR_clear_error()
     }
-    let remedy = "clients are refused without a revocation list that their issuer signed; add that list"
+    let remedy = "clients are refused until you add a revocation list signed by the CA that issued their certificates"
     let byName = Dictionary(grouping: signers) { OpenSSLText.hash(of: X509_get_subject_name($0)) }
     guard parts.contains(where: { byName[$0.issuerHash] != nil }) else {
       return [.init("no revocation list in \(path) was issued by an authority in client_ca", remedy)]

@@ -54,7 +54,9 @@ final class CredentialReader {
     guard let leaf = leaves.first ?? (hasKey ? all.first { !Self.issues($0, in: all) } : nil) else { return nil }
     guard leaves.count <= 1, all.count <= Self.maximumChainLength else {
       throw .init(
-        "\(path) contains more than one server certificate, or more than \(Self.maximumChainLength) certificates",
+        leaves.count > 1
+          ? "\(path) contains more than one server certificate"
+          : "\(path) contains more than \(Self.maximumChainLength) certificates",
         "give each server certificate a file of its own, with its intermediates")
     }
     // An authority whose key lies beside it is not served, so that this key never reaches the balancer.

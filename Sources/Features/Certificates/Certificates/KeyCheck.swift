@@ -57,7 +57,8 @@ final class KeyCheck {
     guard
       chain.isEmpty || chain.contains(where: { X509_verify(leaf.certificate, X509_get0_pubkey($0.certificate)) == 1 })
     else {
-      return .init("the intermediate in \(path) did not sign the certificate", "use the chain that came with it")
+      return .init(
+        "the intermediate in \(path) did not sign the certificate", "use the chain that came with the certificate")
     }
     return refusal(of: leaf, key: key, chain: chain).map {
       .init(

@@ -32,7 +32,7 @@ struct UnservedFile: Equatable, Sendable {
           .unknown, .init("\(path) is not served: it is in OpenSSL's TRUSTED CERTIFICATE format", remedy)
         )
       } else if !file.keys.isEmpty && file.certificates.isEmpty {
-        let remedy = "put its certificate into \(CertificateSource.stem(path)).crt, or remove it"
+        let remedy = "put its certificate into \(CertificateSource.stem(path)).crt, or remove the key file"
         (content, fault) = (.key, .init("\(path) holds a key that no certificate uses", remedy))
       } else {
         return nil
@@ -51,8 +51,12 @@ struct UnservedFile: Equatable, Sendable {
     case .ending: ("its name does not end in .pem, .crt or .cer", "rename it, " + listing)
     case .hidden: ("its name begins with a dot", "rename it, " + listing)
     case .tooDeep: ("it is nested more than \(CertificateSource.maximumDepth) directories deep", listing)
-    case .besideCertbot: ("in certbot's directory, only the subdirectory live is read", listing)
-    case .besideFullChain: ("the full chain beside it is served instead", "move it to a directory of its own")
+    case .besideCertbot: ("in certbot's directory, only the subdirectory `live/` is read", listing)
+    case .besideFullChain:
+      (
+        "the fullchain file in the same directory is served instead",
+        "to serve this file too, move it to a directory of its own"
+      )
     case nil where hasKey: ("it looks like a CA certificate, by its name or its key usage", "rename or reissue it")
     case nil: ("it has no key", "append the key, or put it into \(CertificateSource.stem(source.path)).key")
     }

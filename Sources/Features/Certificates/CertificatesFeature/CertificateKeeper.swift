@@ -62,7 +62,7 @@ final class CertificateKeeper: AgentPart {
     table.get(Endpoints.certificates) { _ in self.rows }
     table.get(Endpoints.authority) { _ in
       guard let pem = await self.perform({ $0.automatic.authority?.certificate }) else {
-        throw Refusal(.notFound, "this node has no built-in CA for its API (set api.tls: auto)")
+        throw Refusal(.notFound, "this node has no built-in CA for its API (set `api.tls: auto`)")
       }
       return APIAuthorityCertificate(pem: pem)
     }

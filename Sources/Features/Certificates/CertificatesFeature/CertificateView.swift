@@ -28,7 +28,7 @@ struct CertificateView: Sendable {
     guard !failingNames.isEmpty else { return }
     let failing = Set(rows.filter { failingNames.contains($0.acmeName ?? "") }.compactMap { $0.listener })
     for name in failing.subtracting(summaries.map(\.listener)).sorted().prefix(Self.maximumReasons) {
-      reasons.append("listener \(name): ACME has issued no certificate to serve (afloat certificates says why)")
+      reasons.append("listener \(name): ACME has issued no certificate to serve (run `afloat certificates` to see why)")
     }
   }
 }

@@ -65,7 +65,8 @@ package struct HookTerms: Sendable {
     let names = try value("AFLOAT_CLUSTER").split(separator: "/").map(String.init)
     guard names.count == 2, let major = UInt8(names[0]), NodeName.isValid(names[1]) else {
       throw .nowhere(
-        "'\(environment["AFLOAT_CLUSTER"] ?? "")' is not VERSION/NAME of a cluster, such as 15/main (see pg_lsclusters)"
+        "'\(environment["AFLOAT_CLUSTER"] ?? "")' is not a PostgreSQL cluster name "
+          + "(use VERSION/NAME, such as 15/main; see pg_lsclusters)"
       )
     }
     (version, cluster) = (Int(major), names[1])

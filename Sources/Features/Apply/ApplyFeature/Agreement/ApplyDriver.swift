@@ -67,7 +67,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
     guard let keys else {
       throw Refusal(
         .conflict, "cluster.apply is off on this member",
-        advice: "set cluster.apply: yes and add apply.key on each member, or copy the file and run afloat reload --all")
+        advice: "set `cluster.apply: yes` and install apply.key on each member, "
+          + "or copy the configuration file to each member yourself and run afloat reload --all")
     }
     return try keys.get()
   }
@@ -189,7 +190,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
     }
     keys = nil
     var outcome = ApplyOutcome(
-      refusal: "the agent is stopping; once it is running again, afloat config list shows the outcome")
+      refusal:
+        "the agent is stopping; once it is running again, run `afloat config list` to see whether the change was applied"
+    )
     outcome.kind = .unknown
     proposer.take()?.resume(returning: outcome)
   }
@@ -202,7 +205,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
       return nil
     }
     throw Refusal(
-      .unavailable, "afloat apply is testing a new configuration on this member",
+      .unavailable, "`afloat apply` is testing a new configuration on this member",
       advice: "try again when it has finished")
   }
 

@@ -98,7 +98,8 @@ actor ApplyWorker: ClusterReading {
       throw Postponed(reason: "no reachable member has the files of this configuration version")
     }
     guard bundle.format == 1 else {
-      throw Refusal(.conflict, "this member's Afloat release is too old for these files (upgrade it)")
+      throw Refusal(
+        .conflict, "this member's Afloat release is too old to read the configuration sent to it (upgrade Afloat)")
     }
     if let problem = bundle.problem { throw Refusal(.conflict, problem) }
     return bundle
@@ -126,8 +127,10 @@ actor ApplyWorker: ClusterReading {
     guard version.members.contains(plan.node) else { return ApplyFindings() }
     if version.watch > .zero, !isBehind, !isUndoable(bundle, after: try await accepted(agent)) {
       throw Refusal(
-        .conflict, "the new file changes members, keys, quorum or services on this member, which a trial cannot undo",
-        advice: "compare the files; --watch 0 applies the new file without a trial")
+        .conflict,
+        "the new file changes members, keys, quorum or services on this member, "
+          + "and such a change cannot be undone if the trial fails",
+        advice: "compare the new file with this member's current one, or use --watch 0 to apply it without a trial")
     }
     if !terms.isForced { try checkAddresses(in: bundle) }
     let local = LocalFiles(place)

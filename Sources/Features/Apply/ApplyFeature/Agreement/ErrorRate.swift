@@ -70,7 +70,8 @@ package struct ErrorRate: Sendable {
       let (errors, now) = count.since(start, kind)
       guard let share = shares[kind], errors >= Self.fewestErrors, now > 2 * share + kind.margin else { continue }
       return
-        "the balancer has \(kind) \(errors) clients, a rate of \(Int(now * 100))%, up from \(Int(share * 100))% before the change "
+        "the balancer has \(kind == .failed ? "failed to serve" : "refused") \(errors) clients, "
+        + "a rate of \(Int(now * 100))%, up from \(Int(share * 100))% before the change "
         + "(if this is expected, skip the trial with --watch 0)"
     }
     return nil

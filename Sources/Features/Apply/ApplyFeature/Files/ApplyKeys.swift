@@ -30,9 +30,9 @@ struct ApplyKeys: Sendable {
     let found = if let signing { Optional(signing.publicKey) } else { try read(Self.publicName, forbidding: 0o022) }
     guard let publicKey = found else {
       throw Refusal(
-        .conflict, "cluster.apply needs \(directory)/\(Bundle.privateKeyName)",
+        .conflict, "cluster.apply needs \(directory)/\(Bundle.privateKeyName), which is missing",
         advice:
-          "make one with afloat keygen and copy it to each member with mode 0600; a witness needs only \(Self.publicName)"
+          "create the key with `afloat keygen` and copy it to each member with mode 0600; a witness needs only \(Self.publicName)"
       )
     }
     self.publicKey = publicKey

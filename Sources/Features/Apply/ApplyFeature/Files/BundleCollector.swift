@@ -21,7 +21,10 @@ struct BundleCollector {
       guard Bundle.isValid(name: name) else {
         throw Refusal(
           .invalid,
-          "cannot send \(path) to other members: its path is reserved, invalid or too deep (rename or move it)")
+          "cannot send \(path) to other members: rename or move it "
+            + "(\(Bundle.privateKeyName) and \(Bundle.editedDirectory)/ are reserved; "
+            + "a path may have at most \(Bundle.maximumDepth) components of up to 200 bytes each, without control characters)"
+        )
       }
       try add(name)
       if named.certificates.contains(path) { for key in keys(beside: name) { try add(key) } }
@@ -32,7 +35,8 @@ struct BundleCollector {
     guard name != directory.mainName, bundle.files[name] == nil else { return }
     guard let path = directory.path(of: name) else {
       bundle.links = (bundle.links ?? []) + [name]
-      return warnings.append("\(name) is a symbolic link, so it is not sent (create it on each member)")
+      return warnings.append(
+        "\(name) is a symbolic link, so it is not sent to other members (create the link on each member)")
     }
     entryCount += 1
     guard entryCount <= 2 * Bundle.maximumFileCount, byteCount <= Bundle.maximumByteCount else {
@@ -45,7 +49,10 @@ struct BundleCollector {
       return try noteDirectories(above: name)
     }
     guard Bundle.isValid(name: name + "/x") else {
-      throw Refusal(.invalid, "\(path) is nested too deeply to send to other members")
+      throw Refusal(
+        .invalid,
+        "\(path) is nested too deeply to send to other members "
+          + "(files may be at most \(Bundle.maximumDepth - 1) directories below the configuration directory)")
     }
     if !bundle.owned.contains(where: { name.hasPrefix($0 + "/") }) { bundle.owned.append(name) }
     // Editors and version control keep hidden entries of their own. A served directory needs .well-known.

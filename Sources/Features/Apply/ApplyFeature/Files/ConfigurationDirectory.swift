@@ -67,7 +67,10 @@ struct ConfigurationDirectory: InstallerDisk, Sendable {
 
   private func inside(_ name: String) throws -> String {
     guard let path = path(of: name) else {
-      throw Refusal(.conflict, "\(root)/\(name) has a symbolic link in its path, which apply does not follow")
+      throw Refusal(
+        .conflict,
+        "\(root)/\(name) has a symbolic link in its path, which `afloat apply` does not follow "
+          + "(replace the link with a real file or directory)")
     }
     return path
   }

@@ -41,10 +41,13 @@ struct LocalFiles {
         && (try? directory.read(name))?.bytes != file.bytes
     }
     return ApplyFindings(
-      changes: restored.keys.sorted().map { "file \($0) differs from the cluster's copy, and will be restored" }
-        .fittingFrame,
+      changes: restored.keys.sorted().map {
+        "file \($0) differs from the cluster's copy, and will be restored from that copy"
+      }
+      .fittingFrame,
       warnings: renewed.keys.sorted().map {
-        "\($0) differs from the cluster's copy, but is kept (to replace it, delete it on that member and run afloat apply on another)"
+        "\($0) differs from the cluster's copy, but is kept because it may have been renewed locally "
+          + "(to replace the file, delete it on that member, then run `afloat apply` on another member)"
       }.fittingFrame)
   }
 }

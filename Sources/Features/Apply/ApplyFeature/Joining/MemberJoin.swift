@@ -33,7 +33,7 @@ struct MemberJoin {
   /// Returns the name of the cluster. Errors describe themselves for the operator.
   func run() throws -> String {
     guard let invitation = MemberInvitation(token: order.invitation), let endpoint = order.core.first else {
-      throw StartFailure("the invitation is incomplete (copy the whole line that afloat invite --member prints)")
+      throw StartFailure("the invitation is incomplete (copy the whole line printed by `afloat invite --member`)")
     }
     ApplyFeature.repair(file: order.configurationFile, stateDirectory: order.stateDirectory)
     if let cluster = try joinedCluster(invitation) { return cluster }
@@ -70,7 +70,7 @@ struct MemberJoin {
   private func joinedCluster(_ invitation: MemberInvitation) throws -> String? {
     guard !Files.exists("\(order.stateDirectory)/\(ZoneTerms.keyFile)") else {
       throw StartFailure(
-        "this machine has already joined a cluster as a server (run afloat leave and systemctl stop afloat first)")
+        "this machine has already joined a cluster as a server (run `afloat leave` and `systemctl stop afloat` first)")
     }
     guard Files.exists(order.configurationFile) else { return nil }
     // A member that was removed while it was off still has its old file.
@@ -81,7 +81,8 @@ struct MemberJoin {
       cluster.members.contains(where: { $0.name != order.name && order.core.map(\.address).contains($0.address) })
     else {
       throw StartFailure(
-        "\(order.configurationFile) exists, and join never overwrites it (stop the agent, and move the file away)")
+        "\(order.configurationFile) exists, and `afloat join` never overwrites it (stop the agent, and move the file away)"
+      )
     }
     return cluster.name
   }
@@ -127,7 +128,7 @@ struct MemberJoin {
     let deadline = Clock.monotonic + Self.responseTime
     while Clock.monotonic < deadline {
       do { if let frame = try line.poll() { return frame } } catch {
-        throw JoinPostponed("the join was interrupted: \(error) (run it again)")
+        throw JoinPostponed("the join was interrupted: \(error) (run afloat join again)")
       }
       Terminal.pause(GuestLine.pollInterval)
     }

@@ -30,7 +30,9 @@ package struct JointReloadRound: Sendable {
       case .recorded?: break
       case .refused(_, let error)?: faults += (error.lines ?? [error.error]).map { "\(member): \($0)" }
       default:
-        faults.append("\(member): its agent does not respond (start it, or run afloat reload on each of the others)")
+        faults.append(
+          "\(member): its agent does not respond (start the agent, or run `afloat reload` on each of the other members)"
+        )
       }
     }
   }
@@ -47,7 +49,7 @@ package struct JointReloadRound: Sendable {
       "\(members.map(\.key.text).sorted().joined(separator: ", ")): file checksum \(digest)"
     }
     return Refusal(
-      .conflict, "the members' files differ, so nothing was applied; copy one file to all",
+      .conflict, "the members' files differ, so nothing was applied; copy the same configuration file to every member",
       override: "--allow-different",
       lines: lines.sorted())
   }
@@ -61,7 +63,8 @@ package struct JointReloadRound: Sendable {
     }
     return Refusal(
       .unavailable,
-      "the reload failed partway, and some members may be running the new file (afloat members shows each member's file)",
+      "the reload failed partway, and some members may be running the new file "
+        + "(run `afloat members` to see which configuration each member runs)",
       lines: faults + revert.faults.map { "not rolled back on \($0)" })
   }
 }

@@ -51,8 +51,9 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
     guard let version = await removal() else { return }
     let advice =
       wasListed
-      ? "its keys are deleted, and its configuration is saved as \(try await driver.worker.discardMembership(version))"
-      : "if you have added it again, update the other members first; otherwise delete \(place.directory.file) and its keys"
+      ? "its keys have been deleted, and its configuration is saved as \(try await driver.worker.discardMembership(version))"
+      : "to add this node back, first list it in `cluster.members` on the other members; "
+        + "otherwise delete \(place.directory.file) and the cluster's key files on this node"
     throw StartFailure("\(plan.node) was removed from the cluster while it was unreachable (\(advice))", exitStatus: 2)
   }
 

@@ -106,7 +106,8 @@ extension ApplyOrders {
       guard place.store.entries.contains(where: { $0.version.members.map(\.text).contains(request.name) }) else {
         let known = members.map(\.name.text).joined(separator: ", ")
         throw Refusal(
-          .notFound, "there is no member \(request.name) (members are \(known); afloat forget removes a server)")
+          .notFound,
+          "there is no member \(request.name) (members are \(known); to remove a joined server, use `afloat forget`)")
       }
       return APIApplyAnswer(
         .unchanged, "\(request.name) has already been removed", serial: await driver.node.record.committed?.serial ?? 0)
@@ -137,7 +138,8 @@ extension ApplyOrders {
     var answer = try await submit(draft, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
-        "\(member.name) is unreachable, so it does not know of its removal, and may take the VIPs until it reaches a member "
+        "\(member.name) is unreachable, so it has not been told of its removal "
+          + "and may claim the VIPs until it reconnects to a member "
           + "(wipe that machine; if it is out of your control, replace the cluster's keys)")
     }
     return answer
@@ -216,7 +218,7 @@ extension ApplyOrders.Draft {
     guard try orders.parse(editor.bytes, shownAs: "the edited file").cluster?.keyFiles.map(\.path) == keys else {
       throw Refusal(
         .conflict, "cluster.key is written in a way that Afloat cannot edit",
-        advice: "write it as key: file:cluster.key")
+        advice: "write it as `key: file:cluster.key`")
     }
     draft.main.bytes = editor.bytes
     return draft

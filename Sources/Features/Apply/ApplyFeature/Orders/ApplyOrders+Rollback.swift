@@ -85,7 +85,7 @@ extension ApplyOrders {
     guard isAlike(parsed) == (true, true) else {
       throw Refusal(
         .conflict, "the earlier configuration is incompatible with the current members and keys",
-        advice: "print it with afloat config show, edit it, and run afloat apply FILE")
+        advice: "save it to a file with `afloat config show`, edit that file, and run afloat apply FILE")
     }
     return editor.bytes
   }

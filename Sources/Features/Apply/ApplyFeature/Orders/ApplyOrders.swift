@@ -66,7 +66,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     guard let signing = keys.signing else {
       throw Refusal(
         .conflict,
-        "\(plan.node) is a witness or has lost its apply.key, so it cannot change the cluster's configuration",
+        "\(plan.node) has no apply.key (which is normal for a witness), so it cannot change the cluster's configuration",
         advice: "run this on another member")
     }
     return (keys, signing)
@@ -80,7 +80,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     else {
       throw Refusal(
         .invalid,
-        "the file must list \(plan.node) in cluster.members, and must not set node, because all members share it")
+        "the file must list \(plan.node) in cluster.members, and must not set `node:`, because all members share the same file"
+      )
     }
     var (bundle, warnings) = try collect(
       draft, after, known: before.namedFiles(in: running.bytes, file: place.directory.file))
@@ -95,7 +96,7 @@ struct ApplyOrders: ClusterReading, Sendable {
       let serial = node.record.committed?.serial ?? 0
       var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
       answer.warnings = place.directory.undoneEdits.suffix(3).map {
-        "\($0) holds an edit that was undone (apply it again, or delete it)"
+        "\($0) holds an edit that was undone after a failed trial (fix and apply that file, or delete it)"
       }
       answer.warnings += kept
       return answer
@@ -156,7 +157,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     guard let name = changed.min() else { return }
     throw Refusal(
-      .conflict, "\(name) on \(plan.node) has changed since the last apply",
+      .conflict, "the file \(name) on \(plan.node) has changed since the last apply",
       advice: "run afloat apply on that member first")
   }
 

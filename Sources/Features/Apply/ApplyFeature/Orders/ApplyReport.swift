@@ -55,7 +55,7 @@ struct ApplyReport {
   mutating func addFiles(from installed: Bundle?, to bundle: Bundle) {
     let names = bundle.files.filter { $0.key != ApplyKeys.publicName && installed?.files[$0.key] != $0.value }.keys
       .sorted()
-    answer.changes += names.map { "file \($0) is sent" }.fittingFrame
+    answer.changes += names.map { "file \($0) is sent to the members" }.fittingFrame
     answer.changes +=
       (installed?.files ?? [:]).keys.filter(bundle.removes).sorted().map { "file \($0) is removed" }.fittingFrame
     guard answer.outcome == .undone, case let stay = names.filter({ bundle.files[$0]?.isPEM == true }), !stay.isEmpty

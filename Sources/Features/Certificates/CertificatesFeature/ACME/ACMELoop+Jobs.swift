@@ -37,7 +37,7 @@ extension ACMELoop {
       return (.probe(name: name, thumbprints: accounts.map(\.thumbprint), own: own), nil)
     case .askWindow:
       guard let identifier = files[name]?.identifier else {
-        throw OrderFailure("the certificate has no authority key identifier")
+        throw OrderFailure("cannot ask the ACME server when to renew: the certificate has no authority key identifier")
       }
       return (.askWindow(try authority(entry.settings), certificate: identifier), nil)
     case .order:
@@ -59,7 +59,7 @@ extension ACMELoop {
       String(decoding: try Files.read($0, limit: Self.mostTrustedBytes), as: UTF8.self)
     }
     guard trusted?.contains("-----BEGIN") ?? true else {
-      throw OrderFailure("the file of acme.ca holds no PEM certificate")
+      throw OrderFailure("the `acme.ca` file holds no PEM certificate")
     }
     return ACMEJob.Authority(directory: settings.directory, trusted: trusted)
   }
@@ -81,7 +81,7 @@ extension ACMELoop {
           keep(file, of: name, "certificate_issued", from: directory)
         }
       case (_, .failed(let failure), _): throw failure
-      default: throw OrderFailure("the ACME client's result does not match its job")
+      default: throw OrderFailure("internal error: the ACME client returned an unexpected result")
       }
     } catch { fail(work, name, error) }
     step()

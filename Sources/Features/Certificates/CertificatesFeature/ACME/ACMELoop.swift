@@ -44,7 +44,7 @@ struct ACMELoop: Sendable {
     if stored?.damage != nil {
       warn(
         "warning", plan.node.text,
-        "\(store.attempts.path) is unreadable, so earlier failures of ACME orders are forgotten")
+        "\(store.attempts.path) is unreadable, so failed ACME orders may be retried sooner than scheduled")
     }
   }
 

@@ -49,7 +49,7 @@ struct CheckHook {
 
   func report() throws(HookEnd) -> CopyReport {
     if cluster.dataCopy.isTorn {
-      return CopyReport(role: .none, isFit: false, reason: "a rewind was interrupted, so the replica must be rebuilt")
+      return CopyReport(role: .none, isFit: false, reason: "pg_rewind was interrupted, so the replica must be rebuilt")
     }
     guard cluster.postmaster != nil, !isPrivateServer else {
       let isThere = cluster.hasData
@@ -100,7 +100,8 @@ struct CheckHook {
     if major < 15 || minor < [15: 13, 16: 9, 17: 5][major, default: 0] {
       return "PostgreSQL \(major).\(minor) is too old: install 15.13, 16.9, 17.5 or later"
     }
-    return logLevel == "minimal" ? "wal_level is minimal, which replicas cannot follow: set it to replica" : nil
+    return logLevel == "minimal"
+      ? "wal_level is minimal, which does not support replication: set `wal_level = replica`" : nil
   }
 
   private func lead(_ connection: Connection, _ state: ServerState) throws(HookEnd) -> CopyReport {
@@ -191,7 +192,8 @@ struct CheckHook {
       if replay.isHeld || waited >= Self.replayTimeout {
         report.isFit = false
         report.reason =
-          "its position is unknown until it has replayed its WAL" + (replay.delay.map { " (\($0))" } ?? "")
+          "this replica's WAL position is unknown until it has replayed its WAL"
+          + (replay.delay.map { " (\($0))" } ?? "")
         return report
       }
       Threads.sleep(.milliseconds(5))
@@ -239,7 +241,7 @@ struct ReplayState {
         exists(select from pg_stat_activity where backend_type = 'walreceiver'), pg_is_wal_replay_paused(),
         current_setting('recovery_min_apply_delay')
       """)
-    guard let applied = UInt64(row[1]) else { throw .tryAgain("PostgreSQL has no replay position") }
+    guard let applied = UInt64(row[1]) else { throw .tryAgain("PostgreSQL does not report a WAL replay position") }
     self.applied = applied
     waitsForWAL = ["RecoveryWalStream", "RecoveryRetrieveRetryInterval"].contains(row[2])
     isHeld = ["RecoveryApplyDelay", "RecoveryPause", "RecoveryConflict", "BufferPin", "relation"].contains {
@@ -249,6 +251,6 @@ struct ReplayState {
     sender = row[4].isEmpty ? nil : row[4]
     isDetached = row[0] == "t" && row[5] == "f"
     isPaused = row[6] == "t"
-    delay = isPaused ? "its replay is paused" : row[7] == "0" ? nil : "recovery_min_apply_delay is \(row[7])"
+    delay = isPaused ? "WAL replay is paused" : row[7] == "0" ? nil : "recovery_min_apply_delay is \(row[7])"
   }
 }

@@ -41,12 +41,12 @@ extension CheckHook {
         continue
       }
       if cluster.settings.entry(name) != own {
-        details.notes.append("Afloat overrides \(name) = '\(own.value)' of \(own.file) with '\(required)'")
+        details.notes.append("Afloat overrides \(name) = '\(own.value)' in \(own.file) with '\(required)'")
       } else if name == "listen_addresses" {
         details.notes.append(
-          "\(own.file) sets \(name) = '\(own.value)', which must include the node's address and the VIP")
+          "\(own.file) sets \(name) = '\(own.value)'; make sure that this includes the node's address and the VIP")
       } else {
-        details.problems.append("\(own.file) sets \(name) = '\(own.value)', and Afloat needs '\(required)'")
+        details.problems.append("\(own.file) sets \(name) = '\(own.value)', but Afloat needs '\(required)'")
       }
     }
     for (name, value) in cluster.settingsFiles.configuredSettings where !cluster.settingsFiles.isTemporary(name) {
@@ -56,15 +56,17 @@ extension CheckHook {
       details.notes.append("\(winner.file) overrides the configured \(name) with '\(winner.value)'")
     }
     if let refused = cluster.session.refusedSettings {
-      details.problems.append("PostgreSQL refuses postgresql.settings, so the previous settings stay: \(refused.error)")
+      details.problems.append(
+        "PostgreSQL rejected `postgresql.settings`, so the previous settings stay in effect: \(refused.error)")
     }
     if AccessRules((try? Files.read(cluster.settingsFiles.accessFile)) ?? []).block.contains(AccessRules.localRule) {
       details.notes.append(
-        "Afloat overrides \(cluster.settingsFiles.accessFile) with '\(AccessRules.localRule)', which its own sessions need"
+        "Afloat added the rule '\(AccessRules.localRule)' to \(cluster.settingsFiles.accessFile) "
+          + "so that it can connect to PostgreSQL"
       )
     }
     if !cluster.terms.ports.isEmpty, !cluster.terms.ports.contains(cluster.port) {
-      details.problems.append("PostgreSQL has port \(cluster.port), which is not among the service's ports")
+      details.problems.append("PostgreSQL uses port \(cluster.port), which is not listed in the service's `ports`")
     }
   }
 
@@ -138,7 +140,7 @@ extension CheckHook {
       details.notes.append("PostgreSQL has invalidated the logical slot \(slot.name): see max_slot_wal_keep_size")
     }
     for slot in try PhysicalSlot.all(on: connection) where !slot.isActive && slot.holdsRows {
-      details.notes.append("the slot \(slot.name) is not in use, and keeps vacuum from removing rows")
+      details.notes.append("the replication slot \(slot.name) is not in use, and keeps vacuum from removing dead rows")
     }
     if cluster.roles.commitsWait {
       // That is the default, and the publisher then forgets changes that no replica has.
@@ -146,7 +148,7 @@ extension CheckHook {
         "select quote_ident(subname) from pg_subscription where subenabled and subsynccommit in ('off', 'local') order by 1 limit 3"
       )
       details.problems += hasty.map {
-        "a failover would lose rows of the subscription \($0): ALTER SUBSCRIPTION \($0) SET (synchronous_commit = on)"
+        "a failover would lose rows of the subscription \($0): run ALTER SUBSCRIPTION \($0) SET (synchronous_commit = on)"
       }
     }
     let waiting = try connection.values(
@@ -157,7 +159,8 @@ extension CheckHook {
     }
     if let since = cluster.session.waitingCommit?.since, Clock.monotonic >= since + Self.stallTime {
       details.problems.append(
-        "commits wait for the replicas; with synchronous_commit = remote_apply they wait for the replay too")
+        "commits are stalled waiting for the synchronous replicas "
+          + "(check the replicas; with synchronous_commit = remote_apply, slow WAL replay also blocks commits)")
     }
   }
 
@@ -240,12 +243,14 @@ extension CheckHook {
   {
     let replay = try ReplayState(connection)
     details.replayedPosition = replay.applied
-    if hasStalled(replay, report) { details.problems.append("its replay has stalled, so a promotion would wait") }
+    if hasStalled(replay, report) {
+      details.problems.append("WAL replay has stalled, which would delay a failover to this replica")
+    }
     let isFarBehind = report.history.map { $0.end - $0.applied > Self.longReplay } ?? false
     if let delay = replay.delay
       ?? (isFarBehind ? "it has more than \(Self.longReplay >> 20) MiB of WAL to replay" : nil)
     {
-      details.notes.append("\(delay), so its promotion may take long")
+      details.notes.append("\(delay), so promoting this replica may take a long time")
     }
     if let leader = leaderPeer, let relation = leaderFacts?.relation, !report.isStreaming, relation != .canFollow {
       details.problems.append(RoleHooks.message(for: relation, leader.name))

@@ -12,7 +12,7 @@ extension RoleHooks {
     try cluster.settingsFiles.prepare()
     if cluster.dataCopy.isTorn {
       try cluster.process.stop(inOrder: false)
-      throw .rebuild("a rewind of the data here was interrupted")
+      throw .rebuild("pg_rewind was interrupted on this node")
     }
     if cluster.postmaster == nil {
       try cluster.dataCopy.finishSwap()
@@ -65,7 +65,9 @@ extension RoleHooks {
         and state is distinct from 'idle' and usename is distinct from '\(DebianCluster.role)' and exists(select from pg_stat_activity where backend_type = 'startup'
           and (wait_event like 'RecoveryConflict%' or wait_event_type in ('Lock', 'BufferPin')))
       """)
-    if !ended.isEmpty { cluster.session.notify("terminated sessions that blocked the replay: \(ended.count)") }
+    if !ended.isEmpty {
+      cluster.session.notify("terminated \(ended.count) session\(ended.count == 1 ? "" : "s") that blocked WAL replay")
+    }
   }
 
   /// A replica whose replay from the archive stands still for this long gets a new copy.
@@ -74,7 +76,7 @@ extension RoleHooks {
   /// Throws as long as the archive may still help.
   func catchUpFromArchive(at position: UInt64, behind peer: Peer) throws(HookEnd) {
     guard try catchesUpFromArchive(at: position) else { return }
-    throw .tryAgain("\(Self.message(for: .tooOld, peer.name)), so this replica reads the archive")
+    throw .tryAgain("\(Self.message(for: .tooOld, peer.name)), so the replica is catching up from the WAL archive")
   }
 
   private func catchesUpFromArchive(at position: UInt64) throws(HookEnd) -> Bool {
@@ -99,14 +101,15 @@ extension RoleHooks {
   }
 
   static func foreignData(_ leader: NodeName) -> HookEnd {
-    .notHere("\(message(for: .foreign, leader)); it holds user data, so Afloat does not overwrite it")
+    .notHere(
+      "\(message(for: .foreign, leader)); Afloat will not overwrite the local database, because it holds user data")
   }
 
   static func message(for relation: LocalReplica.Relation, _ leader: NodeName) -> String {
     switch relation {
-    case .canFollow: "the data here can follow that of \(leader)"
-    case .foreign: "the data here belongs to a different database cluster than that of \(leader)"
-    case .diverged: "the data here has diverged from that of \(leader)"
+    case .canFollow: "this node can replicate from \(leader)"
+    case .foreign: "this node's data belongs to a different database cluster than the data on \(leader)"
+    case .diverged: "this node's data has diverged from the data on \(leader)"
     case .ahead: "\(leader) has lost writes that this replica still has"
     case .tooOld: "\(leader) has removed WAL that this replica still needs"
     }

@@ -13,7 +13,8 @@ struct RoleHooks {
     guard let term = cluster.terms.term else { throw .nowhere("AFLOAT_TERM is not set") }
     try cluster.settingsFiles.prepare()
     if cluster.postmaster == nil {
-      throw .tryAgain("PostgreSQL is not running: the demote hook starts it as a replica")
+      throw .tryAgain(
+        "PostgreSQL is not running, so it cannot be promoted until the demote hook has started it as a replica")
     }
     if cluster.runsAsFollower, cluster.wal.unfinishedSegment != nil {
       try cluster.process.stop(inOrder: false)
@@ -146,7 +147,7 @@ struct RoleHooks {
   /// Has `count` of the copies acknowledge each write; returns when the server goes by it.
   func acknowledge(_ words: [String]) throws(HookEnd) {
     guard let count = words.first.flatMap({ Int($0) }), count >= 0, count < words.count else {
-      throw .nowhere("sync takes a number and at least as many replicas: sync 1 n2 n3")
+      throw .nowhere("`sync` needs a count followed by at least that many replica names, such as `sync 1 n2 n3`")
     }
     for word in words.dropFirst() where NodeName(word) == nil { throw .nowhere("\(word) is not a node's name") }
     let copies = count == 0 ? [] : Array(words.dropFirst())
