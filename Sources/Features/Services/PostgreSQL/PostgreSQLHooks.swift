@@ -19,7 +19,7 @@ package enum PostgreSQLHooks {
   ]
   private static let usage = """
     usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
-    The agent runs it as root, and passes the rest in AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
+    The agent runs this as root, and sets AFLOAT_NODE, AFLOAT_MEMBERS, AFLOAT_CLUSTER, AFLOAT_TERM and AFLOAT_SECRET.
     Exit status: 0 done, 1 try again, 3 rebuild first, 5 not possible on this node, 6 not possible on any node.
 
     """

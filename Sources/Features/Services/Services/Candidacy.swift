@@ -42,13 +42,13 @@ package enum Shortage: Hashable, Sendable {
     case .votes: "it is waiting for responses from a majority of the voters"
     case .unfit(let reason): reason.isEmpty ? "its database cannot lead" : reason
     case .notCounted(let leader):
-      "it is not a synchronous replica: \(leader) stopped waiting for it, so it may lack writes"
+      "it is not a synchronous replica, so it may lack writes that \(leader) acknowledged"
     case .onlyLeader(let leader): "only \(leader) has every acknowledged write"
     case .behind(let node): "\(node) has newer writes than this replica, but cannot become leader"
     case .copies(let nodes, let missing):
       "it must reach \(missing) more of the replicas on \(list(nodes)) to rule out data loss"
     case .choice(let nodes):
-      "\(list(nodes)) hold data of their own: choose whose data to use with afloat resume NAME --from NODE"
+      "\(list(nodes)) each hold data of their own: to choose which data to keep, run afloat resume NAME --from NODE"
     case .ending(let node): "it is waiting for the service to stop on \(node)"
     case .positions(let nodes): "it is waiting for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"
@@ -267,7 +267,7 @@ package struct Candidacy: Hashable, Sendable {
     guard chosen != nil || full.count <= 1 else { return .wait(.choice(full)) }
     let leader = chosen ?? full.first ?? me
     guard !setup.neverLeading.contains(leader) else {
-      return .wait(.unfit("\(leader) holds the data, but has promote: no"))
+      return .wait(.unfit("\(leader) holds the data, but `promote: no` prevents it from leading"))
     }
     guard leader == me else { return .handOn(to: leader) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }

@@ -47,7 +47,8 @@ extension CopyReport: Codable {
     let name = try container.decode(String.self, forKey: .role)
     guard let role = Role(rawValue: name) else {
       throw DecodingError.dataCorruptedError(
-        forKey: .role, in: container, debugDescription: "'\(name)' is not leader, follower, stopped or none")
+        forKey: .role, in: container,
+        debugDescription: "'role' must be leader, follower, stopped or none, not '\(name)'")
     }
     var flushed: [NodeName: UInt64] = [:]
     for (name, end) in try container.decodeIfPresent([String: UInt64].self, forKey: .copies) ?? [:] {

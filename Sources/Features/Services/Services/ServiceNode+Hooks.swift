@@ -210,7 +210,7 @@ extension ServiceNode {
     // A position counts only if the earlier leader cannot use this copy any more.
     let isFenced = report.role != .follower || report.isDetached || term.node == me || copy.source == term.node
     if !mayLead, voter.accepted?.record.leader != me {
-      (report.isFit, report.reason) = (false, "it is configured with promote: no")
+      (report.isFit, report.reason) = (false, "it is configured with `promote: no`")
     }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }
     if term.node != me {

@@ -15,7 +15,7 @@ extension Preflight {
     }
     let steps = [
       service.leader.map { "\($0) stops leading \(service.name)" }, "\(target) is promoted",
-      service.vip.map { "VIP \($0) follows" },
+      service.vip.map { "VIP \($0) moves to \(target)" },
     ]
     return Preflight(
       steps: steps.compactMap { $0 },

@@ -19,7 +19,7 @@ enum RenamedServices {
       else { continue }
       return Refusal(
         .conflict,
-        "service \(new.name) replaces \(old.name), and would have no leader until every member is reachable "
+        "service \(new.name) replaces \(old.name); as a new service it would have no leader until every member is reachable "
           + "(bring \(missing.map(\.name.text).shortList) back first, or override with \(Reload.override))",
         override: Reload.override)
     }

@@ -32,7 +32,8 @@ extension ServiceCoordinator {
       if let to = NodeName(request.to), plan.services.contains(where: { $0.name == name && !$0.isAutomatic }) {
         return try await takeOver(name, by: to)
       }
-      throw Refusal(.conflict, "no node leads \(name), so there is nothing to move (afloat services \(name) says why)")
+      throw Refusal(
+        .conflict, "no node leads \(name), so there is nothing to move (run `afloat services \(name)` to see why)")
     }
     if leader.text == request.to { throw Refusal(.conflict, "\(leader) leads \(name) already") }
     if intents.pauses[name] != nil {
@@ -154,7 +155,7 @@ extension ServiceCoordinator {
       throw Refusal(.invalid, "'from' must be the name of a node")
     }
     let acceptsLoss = request.acceptLoss ?? false
-    let doubt = acceptsLoss ? ", though writes may be missing" : ""
+    let doubt = acceptsLoss ? ", accepting possible data loss" : ""
     controls.record(
       "service_copy_chosen", subject: request.service,
       cause: "\(request.by ?? "an operator") chose the data of \(from)\(doubt)")

@@ -194,7 +194,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let leaders = sources.configuration.leaders(of: service)
     guard leaders.contains(where: { $0.text == request.to }) else {
       throw Refusal(
-        .conflict, "\(request.to) cannot lead \(service.name) (\(leaders.map(\.text).joined(separator: ", ")) can)")
+        .conflict,
+        "\(request.to) cannot lead \(service.name) (possible leaders: \(leaders.map(\.text).joined(separator: ", ")))")
     }
     let lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
     var answer = try await moveService(APIMoveRequest(vip: service.name, to: request.to))

@@ -209,7 +209,7 @@ final class ServiceLane: @unchecked Sendable {
       resetQueue.sync {}
       ask(next)
       noteChange()
-      around.record("service_leading", name, "this node leads it from now on (\(termWords))")
+      around.record("service_leading", name, "this node is now the leader (\(termWords))")
     case .shutGate:
       var next = wish
       next.openIn = 0
@@ -269,7 +269,7 @@ final class ServiceLane: @unchecked Sendable {
       diskFault = nil
       return true
     } catch {
-      diskFault = "this node does not vote on \(name): \(error)"
+      diskFault = "this node cannot save its vote, so it does not vote in elections for \(name): \(error)"
       return false
     }
   }
@@ -377,10 +377,16 @@ final class ServiceLane: @unchecked Sendable {
       checkError: hookFault)
     let unfenced =
       wantsLease && !around.isFenced(name)
-      ? "its ports are not behind the kernel gate, so a hung leader would not be fenced" : nil
+      ? "it cannot lead until the kernel gate (the eBPF filter that fences a hung leader) covers the service's ports"
+      : nil
     if let unfenced { view.reason += (view.reason.isEmpty ? "" : "; ") + unfenced }
-    view.problems = [diskFault, unfenced, watermarks.error.map { "the leader's position cannot be stored: \($0)" }]
-      .compactMap(\.self)
+    view.problems = [
+      diskFault, unfenced,
+      watermarks.error.map {
+        "cannot save the leader's replication position, which is used to detect lost writes: \($0)"
+      },
+    ]
+    .compactMap(\.self)
     view.sinceUnixNanoseconds = sinceUnixNanoseconds
     if let handedOverAt, Clock.monotonic - handedOverAt < .seconds(15) { view.hasHandedOver = true }
     view.database = database

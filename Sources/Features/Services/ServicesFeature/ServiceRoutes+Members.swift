@@ -15,7 +15,7 @@ extension ServiceRoutes {
 
   func preflight(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws -> Preflight {
     let member = try await check(request, agent)
-    let action = request.command == .restart ? "restarts" : "is replaced by a copy of the leader's"
+    let action = request.command == .restart ? "restarts" : "is replaced by a fresh copy from the leader"
     return Preflight(
       steps: ["the database of \(request.service) on \(member.name) \(action)"],
       warnings: member.role == "leader" ? ["clients of \(request.service) will have to reconnect"] : [])
@@ -28,14 +28,17 @@ extension ServiceRoutes {
     let configured = try service(name)
     guard request.command == .restart ? configured.kind.traits.canRestart : configured.hasCopies else {
       throw Refusal(
-        .conflict, "\(request.command.rawValue) is for PostgreSQL, and \(name) is of kind \(configured.kind.rawValue)")
+        .conflict,
+        "`\(request.command.rawValue)` is for PostgreSQL services, but \(name) is of kind \(configured.kind.rawValue)")
     }
     let (sources, views) = (await agent.sources(), views)
     let service = sources.services.first { $0.name == name }
     let databases = service?.members.filter { $0.role != "witness" } ?? []
     guard let service, let member = databases.first(where: { $0.name == node }) else {
       throw Refusal(
-        .notFound, "\(node) has no database of \(name) (it runs on \(databases.map(\.name).joined(separator: ", ")))")
+        .notFound,
+        "\(node) has no database for service \(name) (the service runs on \(databases.map(\.name).joined(separator: ", ")))"
+      )
     }
     if service.paused { throw Refusal(.conflict, "\(name) is paused (run afloat resume \(name) first)") }
     guard let view = NodeName(node).flatMap({ views[$0, name] }) else {
@@ -43,7 +46,8 @@ extension ServiceRoutes {
     }
     guard view.commandsDone != nil else { throw Refusal(.conflict, "\(node) runs an older Afloat: upgrade it first") }
     if view.runsCommand, let hook = view.hook {
-      throw Refusal(.conflict, "\(node) is busy with \(hook); afloat services \(name) shows its progress")
+      throw Refusal(
+        .conflict, "\(node) is busy with the hook '\(hook)'; run `afloat services \(name)` to see the progress")
     }
     // The hook would refuse too, but only after the clients were reset.
     if request.command == .restart, member.role == "leader", let error = member.database?.startError {
@@ -52,13 +56,17 @@ extension ServiceRoutes {
     guard request.command == .reinit else { return member }
     guard let leader = views.primary(of: name)?.text else {
       throw Refusal(
-        .conflict, "no node leads \(name), so the data on \(node) may be the newest (afloat services \(name) says why)")
+        .conflict,
+        "no node leads \(name), so reinit could destroy the newest data "
+          + "(run `afloat services \(name)` to see why there is no leader)"
+      )
     }
     if leader == node {
       throw Refusal(.conflict, "\(node) leads \(name): move the service first (afloat move \(name) NODE)")
     }
     if view.knowsLostWrites == true {
-      throw Refusal(.conflict, views.loss(in: name) ?? "\(node) has newer data")
+      throw Refusal(
+        .conflict, views.loss(in: name) ?? "\(node) has newer data than the leader, which reinit would destroy")
     }
     return member
   }

@@ -38,7 +38,8 @@ struct ServiceRoutes: AgentPart {
   func requests() throws -> ServiceCoordinator {
     guard let coordinator else {
       throw Refusal(
-        .conflict, "this node has no cluster, so it has no services (add cluster: and services: to its configuration)")
+        .conflict,
+        "this node is not in a cluster, so it has no services (add `cluster:` and `services:` to its configuration)")
     }
     return coordinator
   }
@@ -88,8 +89,8 @@ struct ServiceRoutes: AgentPart {
     guard let leader = views.rolledBackLeader(of: name), views[leader, name]?.isPaused == true else { return }
     throw Refusal(
       .conflict,
-      "the data on \(leader) has reverted to an older state. To keep it, add --from \(leader) --accept-loss. "
-        + "To return to the newer data, add --from and a replica's name")
+      "the data on \(leader) has reverted to an older state. To keep that state, add `--from \(leader) --accept-loss`. "
+        + "To return to the newer data, add `--from NODE`, naming a replica")
   }
 
   func preflight(_ request: APIPauseRequest, isPaused: Bool, _ agent: any RunningAgent) async throws
@@ -105,7 +106,7 @@ struct ServiceRoutes: AgentPart {
     let leaders = board.configuration.leaders(of: service)
     guard leaders.contains(where: { $0.text == from }) else {
       let known = leaders.map(\.text).joined(separator: ", ")
-      throw Refusal(.notFound, "\(from) cannot lead \(service.name) (\(known) can)")
+      throw Refusal(.notFound, "\(from) cannot lead \(service.name) (possible leaders: \(known))")
     }
     let views = self.views
     let hasLoss = views.loss(in: service.name) != nil
@@ -124,8 +125,9 @@ struct ServiceRoutes: AgentPart {
     if let leader = views.registeredLeader(of: service.name), request.acceptLoss != true {
       throw Refusal(
         .conflict,
-        "\(leader) was the last leader of \(service.name), and \(from) may lack writes that were acknowledged. Bring back "
-          + "the nodes that afloat services \(service.name) lists; if they are lost for good, accept the data loss",
+        "\(leader) was the last leader of \(service.name), and \(from) may lack writes that were acknowledged. "
+          + "Run `afloat services \(service.name)` to see which nodes to bring back; if they are lost for good, "
+          + "accept the data loss",
         override: "--accept-loss")
     }
   }

@@ -35,6 +35,7 @@ final class ServiceStore {
 struct ServiceStoreFault: Error, CustomStringConvertible {
   var path: String
   var description: String {
-    "\(path) is damaged, and may hold a vote of this node: move the state directory away, which makes this node a new voter"
+    "\(path) is damaged, so this node's earlier votes are unknown: move the state directory away, "
+      + "and the node rejoins as a new voter"
   }
 }

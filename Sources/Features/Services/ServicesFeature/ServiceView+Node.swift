@@ -30,14 +30,16 @@ extension ServiceView {
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
       shortage = "it is waiting for a synchronous replica"
     }
-    if node.waitsForReplica { shortage = "strict mode waits for a synchronous replica" }
+    if node.waitsForReplica { shortage = "it is waiting for a synchronous replica, which strict mode requires" }
     // A running replica that is not healthy needs its own fix, whatever else has failed.
     let isUnhealthy =
       role == .follower && report?.isFit == false && !(hookError?.contains(report?.reason ?? "") ?? false)
     let causes = [diskError, shortage, hookError == nil || isUnhealthy ? report?.reason : nil, hookError]
     var reasons = causes.compactMap { $0 }.filter { !$0.isEmpty }
     if node.holdsForeignData {
-      reasons.append("its data has a different origin than the leader's, and is kept until you remove it")
+      reasons.append(
+        "its data is unrelated to the leader's, and Afloat does not overwrite it: remove the data to make this node a replica"
+      )
     }
     if node.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }

@@ -310,11 +310,18 @@ package final class ServicesKeeper: Sendable {
 
   /// Hands over a service that this node leads. Returns when a leader is registered anew or the time is over, or throws `Refusal`.
   package func move(_ service: String, to node: NodeName) async throws {
-    guard let lane = lane(service) else { throw Refusal(.notFound, "this node does not know the service \(service)") }
+    guard let lane = lane(service) else {
+      throw Refusal(.notFound, "the service \(service) is not loaded on this node (see afloat status)")
+    }
     let before = lane.view
-    guard before.phase == .leading else { throw Refusal(.conflict, "\(service) is not led by this node now") }
+    guard before.phase == .leading else {
+      throw Refusal(.conflict, "this node is not currently the leader of \(service)")
+    }
     guard before.copies.contains(node) || before.copies.count <= 1 else {
-      throw Refusal(.conflict, "\(node) is not a synchronous replica now (afloat services says why)")
+      throw Refusal(
+        .conflict,
+        "\(node) is not a synchronous replica now, so it cannot take over (run `afloat services \(service)` to see why)"
+      )
     }
     lane.post(.move(to: node))
     let deadline = Clock.monotonic + Self.moveLimit
@@ -327,7 +334,7 @@ package final class ServicesKeeper: Sendable {
       if view.phase != .leading { hasBegun = true } else if hasBegun { break }
       guard !hasBegun, !isPreparing else { continue }
       if Clock.monotonic >= deadline - Self.moveLimit + Self.patienceToBegin {
-        throw Refusal(.conflict, "\(node) cannot take over \(service) now: its replica is not connected to this node")
+        throw Refusal(.conflict, "\(node) cannot take over \(service) now: its replica is not connected to the leader")
       }
       // The next check may find a replica that has just connected.
       lane.post(.move(to: node))

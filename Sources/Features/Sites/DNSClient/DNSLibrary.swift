@@ -84,7 +84,7 @@ package struct DNSLibrary: Sendable {
     defer { free(raw.records) }
     switch raw.outcome {
     case .answered: break
-    case .unwritable: return .failure(DNSFault("libldns cannot write the request"))
+    case .unwritable: return .failure(DNSFault("libldns cannot encode the DNS request"))
     case .malformed: return .failure(DNSFault("the reply is not a DNS message"))
     case .unanswered:
       let lacksRoute = [ENETUNREACH, EADDRNOTAVAIL, EAFNOSUPPORT].contains(raw.system_error)

@@ -24,7 +24,7 @@ package struct SetupFacts: Sendable {
   private static let maximumAddressCount = 4
 
   /// The first of the given resolvers that works, or the fault of the first one.
-  private(set) var resolver: Result<Endpoint, DNSFault> = .failure(DNSFault("there is no resolver"))
+  private(set) var resolver: Result<Endpoint, DNSFault> = .failure(DNSFault("no DNS resolver is configured"))
   /// Nil without a delegation or a resolver.
   private(set) var parent: Result<Parent, DNSFault>?
   private var replies: [(question: DNSQuestion, outcome: DNSOutcome)] = []
@@ -79,7 +79,8 @@ package struct SetupFacts: Sendable {
     switch self[question] {
     case .success(let reply) where reply.isDefinite: return .success(reply)
     case .success(let reply): return .failure(DNSFault("\(subject) answers \(reply.code) for \(question.name)."))
-    case .failure(let fault): return .failure(DNSFault("\(subject) does not answer for \(question.name).: \(fault)"))
+    case .failure(let fault):
+      return .failure(DNSFault("\(subject) does not answer a query for \(question.name): \(fault)"))
     case nil: return .failure(DNSFault("\(subject) was not queried"))
     }
   }

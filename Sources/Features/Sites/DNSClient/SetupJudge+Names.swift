@@ -25,7 +25,8 @@ extension SetupJudge {
     }
     return [.ok("\(subject) is authoritative for \(update.zone)")]
       + dns.names.map { name in
-        let remedy = "start the agents; afloat dns on the active site shows a failed update"
+        let remedy =
+          "make sure the agents are running, then run `afloat dns` on the active site to check for a failed update"
         switch records(of: name.fullName, at: update.server, .udp) {
         case .failure(let fault):
           return .problem("\(subject) returned no record for \(name.fullName): \(fault)", remedy)
@@ -51,14 +52,15 @@ extension SetupJudge {
       for case (let site, .failure(let fault)) in said {
         return .problem(
           "site \(site) has no answer for \(name.fullName): \(fault)",
-          "configure the same DNS names on all sites, and run afloat dns on that site")
+          "configure the same DNS names on all sites, and run `afloat dns` on the failing site")
       }
       let answers = said.compactMap { site, answer in (try? answer.get()).map { (site: site, words: $0) } }
       guard Set(answers.map(\.words)).count > 1 else { return nil }
       return .problem(
         "the sites disagree on \(name.fullName): "
           + answers.map { "\($0.site) says \($0.words)" }.joined(separator: ", "),
-        "open UDP port \(dns.linkPort) between the sites, and give them the same dns.key; afloat dns shows the link")
+        "open UDP port \(dns.linkPort) between the sites, and give them the same dns.key; run `afloat dns` to check the link"
+      )
     }
   }
 
@@ -82,7 +84,7 @@ extension SetupJudge {
     guard case .host(let host) = name.lastResort else { return [] }
     let found = records(of: host, at: resolver, .resolver)
     guard (try? found.get())?.addresses.isEmpty != false else { return [] }
-    return [.problem("\(host), the last resort of \(name.fullName), has no address", "check last_resort")]
+    return [.problem("\(host), the `last_resort` host of \(name.fullName), does not resolve", "check last_resort")]
   }
 
   /// A resolver asks only one of the parent's servers, and another may still have the old record.
@@ -96,7 +98,7 @@ extension SetupJudge {
   }
 
   private func answer(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
-    let remedy = "fix the problems above, and run afloat dns on each site" + Self.cacheHint
+    let remedy = "fix the problems above, and run `afloat dns` on each site" + Self.cacheHint
     switch records(of: name.fullName, at: resolver, .resolver) {
     case .failure(let fault): return .problem("\(name.fullName) does not resolve: \(fault)", remedy)
     case .success(let records):
@@ -126,12 +128,13 @@ extension SetupJudge {
 
   private func alias(_ name: DNSConfiguration.Name, _ resolver: Endpoint) -> SetupFinding {
     let found = records(of: name.alias, at: resolver, .resolver)
-    let remedy = "make it a CNAME of \(name.fullName), without other records" + Self.cacheHint
+    let remedy = "make \(name.alias) a CNAME of \(name.fullName), without other records" + Self.cacheHint
     switch found {
     case .success(let records) where records.contains { $0.type == .cname && $0.value == name.fullName }:
       guard let stale = staleServer(for: name) else { return .ok("\(name.alias) is a CNAME of \(name.fullName)") }
       return .problem(
-        "\(stale) still has an address for \(name.alias)", "trigger a zone transfer from its primary")
+        "the name server \(stale) still has an address for \(name.alias) instead of the CNAME",
+        "trigger a zone transfer from its primary")
     case .success(let records):
       let target = records.values(.cname, of: name.alias).first ?? Self.words(records)
       return .problem("\(name.alias) points to \(target), so it does not fail over", remedy)
@@ -141,11 +144,12 @@ extension SetupJudge {
 
   private func bare(_ domain: String, _ resolver: Endpoint) -> SetupFinding {
     let wanted = dns.sites.flatMap(\.addresses)
-    let remedy = "give it exactly the addresses \(Self.list(wanted))" + Self.cacheHint
+    let remedy = "set the A and AAAA records of \(domain) to exactly \(Self.list(wanted))" + Self.cacheHint
     switch records(of: domain, at: resolver, .resolver) {
     case .success(let records) where Set(records.addresses) == Set(wanted):
       return .ok("\(domain) has the addresses of all sites")
-    case .success(let records): return .problem("\(domain) resolves to \(Self.words(records))", remedy)
+    case .success(let records):
+      return .problem("\(domain) resolves to \(Self.words(records)), which differs from the sites' addresses", remedy)
     case .failure(let fault): return .problem("\(domain) does not resolve: \(fault)", remedy)
     }
   }
@@ -153,7 +157,7 @@ extension SetupJudge {
   /// The addresses and CNAMEs of the answers for both families. A success is never empty.
   private func records(of name: String, at server: Endpoint, _ way: DNSQuestion.Way) -> Result<[DNSRecord], DNSFault> {
     var records: [DNSRecord] = []
-    var cause = "it has no address"
+    var cause = "the name has no A or AAAA record"
     for question in SetupFacts.addressQuestions(name, at: server, way) {
       switch facts[question] {
       case .success(let reply):

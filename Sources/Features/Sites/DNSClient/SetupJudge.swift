@@ -70,7 +70,8 @@ package struct SetupJudge {
     return [
       .problem(
         "a name server of \(parent) " + (faults.first.map { "does not answer: \($0)" } ?? "has no address"),
-        "allow outgoing DNS queries from this machine to port 53 of any address, or tell your DNS host")
+        "allow outgoing DNS queries from this machine to port 53 of any address, or report the failing server to your DNS host"
+      )
     ]
   }
 
@@ -79,14 +80,14 @@ package struct SetupJudge {
       return [
         .problem(
           "the DNS host of \(parent) serves \(dns.zone) itself, so resolvers never ask the sites",
-          "delete the DNS zone \(dns.zone) there, and paste the NS records into \(parent)")
+          "delete the DNS zone \(dns.zone) at your DNS host, and paste the NS records into \(parent)")
       ]
     }
     let hosts = reply.authority.values(.ns, of: dns.zone)
     guard reply.isDefinite, reply.isAuthoritative || (!hosts.isEmpty && reply.answers.isEmpty) else {
       return [
         .problem(
-          "a name server of \(parent) answers \(reply.code) without authority",
+          "a name server of \(parent) gives no authoritative answer (response code \(reply.code))",
           "check the NS records of \(parent), and that no firewall here redirects port 53")
       ]
     }
@@ -102,9 +103,10 @@ package struct SetupJudge {
           "\(parent) has a DS record for \(dns.zone), so validating resolvers reject the unsigned answers",
           "delete the DS record"))
     } else if signature?.isDefinite != true {
-      problems.append(.problem("\(parent) did not answer the DS query for \(dns.zone)", "run this again"))
+      problems.append(.problem("\(parent) did not answer the DS query for \(dns.zone)", "run this command again"))
     }
-    return problems.isEmpty ? [.ok("\(parent) delegates \(dns.zone) to the sites, with glue and without DS")] : problems
+    return problems.isEmpty
+      ? [.ok("\(parent) delegates \(dns.zone) to the sites, with correct glue records and no DS record")] : problems
   }
 
   private func differences(hosts: [String], glue: [DNSRecord], in parent: String) -> [SetupFinding] {
@@ -113,14 +115,15 @@ package struct SetupJudge {
     if Set(hosts) != Set(wanted) {
       problems.append(
         .problem(
-          "\(parent) delegates \(dns.zone) to \(Self.list(hosts))", "make the NS records exactly \(Self.list(wanted))"))
+          "\(parent) delegates \(dns.zone) to \(Self.list(hosts)), which differs from the sites' name servers",
+          "make the NS records exactly \(Self.list(wanted))"))
     }
     for (site, host) in zip(dns.sites, wanted) where hosts.contains(host) {
       let found = glue.filter { $0.name == host }.addresses
       guard Set(found) != Set(site.addresses) else { continue }
       problems.append(
         .problem(
-          "\(parent) has \(found.isEmpty ? "no glue" : "the glue " + Self.list(found)) for \(host)",
+          "\(parent) has \(found.isEmpty ? "no glue record" : "incorrect glue (\(Self.list(found)))") for \(host)",
           "give \(host) exactly the addresses \(Self.list(site.addresses)) in the DNS zone \(parent)"))
     }
     return problems
@@ -143,7 +146,8 @@ package struct SetupJudge {
           .problem(
             "\(subject) answers \(reply.code) over \(name), without the SOA of \(dns.zone)",
             reply.code == .serverFailure
-              ? "run afloat dns there" : "check that site's dns.zone, and that no other name server uses port 53"))
+              ? "run `afloat dns` on that site to see why"
+              : "check that site's dns.zone, and that no other name server uses port 53"))
       case .failure(let fault): silences.append((name, fault))
       case nil: break
       }

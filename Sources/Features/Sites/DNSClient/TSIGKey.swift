@@ -7,7 +7,8 @@ package struct TSIGKey: Codable, Equatable, Sendable {
   /// A longer file is refused.
   private static let maximumByteCount = 16 * 1024
   private static let algorithms = ["hmac-sha1", "hmac-sha256", "hmac-sha384", "hmac-sha512"]
-  private static let remedy = "write the output of tsig-keygen or keymgr -t, or one line hmac-sha256:NAME:SECRET"
+  private static let remedy =
+    "the file must hold the output of `tsig-keygen` or `keymgr -t`, or one line `hmac-sha256:NAME:SECRET`"
 
   /// The algorithm and the name are in lower case, without a final dot.
   package let algorithm: String
@@ -17,7 +18,7 @@ package struct TSIGKey: Codable, Equatable, Sendable {
   package static func read(_ path: String) throws(DNSFault) -> TSIGKey {
     let file: (bytes: [UInt8], mode: UInt32)
     do { file = try Files.readWithMode(path, limit: maximumByteCount) } catch {
-      throw DNSFault("cannot read the TSIG key \(path): \(error.cause) (dns.update.key names the file)")
+      throw DNSFault("cannot read the TSIG key \(path): \(error.cause) (check the path in dns.update.key)")
     }
     guard file.mode & 0o004 == 0 else { throw DNSFault("others can read \(path) (run chmod 600 \(path))") }
     guard file.mode & 0o002 == 0 else { throw DNSFault("others can write \(path) (run chmod 600 \(path))") }

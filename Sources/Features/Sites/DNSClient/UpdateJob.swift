@@ -40,11 +40,11 @@ package struct UpdateJob: Codable, Sendable {
     if let host = hosts.first(where: { !DNSName.isValid($0) }) {
       return "\(host.debugDescription) is not a domain name"
     }
-    if records.isEmpty, target != nil { return "there is no address for \(name)" }
+    if records.isEmpty, target != nil { return "there is no address to publish for \(name)" }
     if !(0...Int(Int32.max)).contains(ttlSeconds) { return "\(ttlSeconds) s is not a valid TTL" }
     // A server would delete the addresses and then ignore the CNAME.
     guard case .host = target, name == zone else { return nil }
-    return "\(name) is the apex of its DNS zone and cannot be a CNAME (give last_resort as addresses)"
+    return "\(name) is the apex of its DNS zone and cannot be a CNAME (set `last_resort` to IP addresses)"
   }
 
   /// Nil if the server has confirmed the update.
@@ -57,7 +57,7 @@ package struct UpdateJob: Codable, Sendable {
     let code = reply.signatureError == .noError ? reply.code : reply.signatureError
     if code != .noError { return "\(server) answers \(code): \(explanation(of: code))" }
     guard !reply.isVerified else { return nil }
-    return "the reply of \(server) has no valid signature, so the update may be lost "
+    return "the reply of \(server) has no valid signature, so the update may not have been applied "
       + "(set dns.update.server to the primary server, without a proxy)"
   }
 
@@ -68,7 +68,7 @@ package struct UpdateJob: Codable, Sendable {
       return nil
     }
     return "\(server) has ignored the CNAME, since \(name) has other records, and the name now has no address "
-      + "(remove those records, or give last_resort as addresses)"
+      + "(remove those records, or set `last_resort` to IP addresses)"
   }
 
   private func explanation(of code: DNSReply.Code) -> String {
@@ -78,9 +78,10 @@ package struct UpdateJob: Codable, Sendable {
       "it does not accept the key in \(keyFile) (give the server a key of that name and algorithm, and allow it to update \(zone))"
     case .badTime: "its clock and this node's differ by more than 5 minutes (synchronise both with NTP)"
     case .refused:
-      "the key may not change \(name) (allow A, AAAA and CNAME in BIND's update-policy, or in Knot's acl)"
+      "the TSIG key is not allowed to change \(name) (allow A, AAAA and CNAME in BIND's update-policy, or in Knot's acl)"
     case .notAuthoritative:
-      "it does not serve the DNS zone \(zone), or the key may not update it (check the zone's name, and set dns.update.server to its primary)"
+      "it does not serve the DNS zone \(zone), or the TSIG key is not allowed to update that zone "
+        + "(check the zone's name, and set dns.update.server to its primary)"
     case .notInZone: "\(name) is not in the DNS zone \(zone) (check the zone's name)"
     case .notImplemented:
       "it does not accept dynamic updates (set dns.update.server to the primary server, and enable updates on it)"

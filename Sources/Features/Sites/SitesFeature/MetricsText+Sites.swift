@@ -20,10 +20,10 @@ extension MetricsText {
     let pairs = dns.names.flatMap { name in
       name.candidates.map { (labels: [("name", name.name), ("site", $0.site)], candidate: $0) }
     }
-    each("site_fit", .gauge, "1 while the site is healthy for the name.", pairs, \.labels) {
+    each("site_fit", .gauge, "1 while the site meets the requirements of the DNS name.", pairs, \.labels) {
       $0.candidate.health == .fit ? 1 : 0
     }
-    each("site_active", .gauge, "1 while the site is active for the name.", pairs, \.labels) {
+    each("site_active", .gauge, "1 while the site is the active site for the DNS name.", pairs, \.labels) {
       $0.candidate.active ? 1 : 0
     }
     each("dns_name_served", .gauge, "1 while the name resolves to a healthy site.", dns.names, { [("name", $0.name)] })
@@ -32,11 +32,16 @@ extension MetricsText {
     }
     if let updates = dns.updates {
       let results = [("ok", updates.sent), ("failed", updates.failed)]
-      each("dns_updates_total", .counter, "Updates by RFC 2136.", results, { [("result", $0.0)] }) { $0.1 }
+      each(
+        "dns_updates_total", .counter, "Dynamic DNS updates (RFC 2136) sent, by result.", results,
+        { [("result", $0.0)] }
+      ) { $0.1 }
     }
     guard let figures = dns.figures else { return }
     let answers = figures.answers.sorted { $0.key < $1.key }
-    each("dns_responses_total", .counter, "Responses of the name server.", answers, { [("code", $0.key)] }) { $0.value }
+    each("dns_responses_total", .counter, "DNS responses sent, by response code.", answers, { [("code", $0.key)] }) {
+      $0.value
+    }
     one("dns_limited_total", .counter, "Queries that the rate limit dropped or truncated.", [], "\(figures.limited)")
     one("dns_ignored_total", .counter, "Packets that were not DNS queries.", [], "\(figures.ignored)")
   }

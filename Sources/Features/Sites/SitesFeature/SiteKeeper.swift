@@ -75,7 +75,7 @@ final class SiteKeeper: AgentPart {
     table.get(Endpoints.dns) { _ in
       if let shown = self.shown { return shown }
       guard self.board.configuration.dns != nil else {
-        throw Refusal(.notFound, "the configuration has no sites: and dns: sections (see docs/guides/sites.md)")
+        throw Refusal(.notFound, "the configuration has no `sites:` and `dns:` sections (see docs/guides/sites.md)")
       }
       throw Refusal(.unavailable, "the link to the other sites is not running (see afloat status)")
     }
@@ -98,7 +98,7 @@ final class SiteKeeper: AgentPart {
     guard next != nil, !hasThread.exchange(true, ordering: .relaxed) else { return }
     failure.withLock { $0 = nil }
     let fail: @Sendable (any Error) -> Void = { [self] error in
-      let words = "the link to the other sites has stopped: \(error); a reload starts it again"
+      let words = "the link to the other sites has stopped: \(error); run `afloat reload` to restart the link"
       events.record("warning", subject: "sites", cause: words, level: .warning)
       failure.withLock { $0 = words }
       shown = nil

@@ -130,7 +130,9 @@ final class SiteLoop {
       let (datagram, source) = batch[index]
       guard let message = plan.opened(datagram) else {
         if let site = plan.peers.first(where: { $0.value.address == source.address })?.key {
-          faults.note("its datagrams are not signed with this site's dns.key", of: site, Clock.boot)
+          faults.note(
+            "its heartbeats are not signed with the local dns.key (use the same key on all sites)", of: site, Clock.boot
+          )
         }
         continue
       }
@@ -151,7 +153,9 @@ final class SiteLoop {
         let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
         guard let refusal else { continue }
         let own = plan.dns.localAddresses[0]
-        faults.note("\(own) \(refusal) (check that this machine has \(own), and dns.site)", of: ask.to, now)
+        faults.note(
+          "\(own) \(refusal) (check that this machine has the address \(own), and that dns.site names this site)",
+          of: ask.to, now)
       } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
         let target = Endpoint(address: speaker, port: plan.dns.linkPort)
         DatagramSocket.send(plan.sealed(ask), from: raw, to: SocketAddress(target))

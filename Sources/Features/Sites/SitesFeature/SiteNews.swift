@@ -21,7 +21,7 @@ struct SiteNews {
       if site.state == .silent, silent.insert(site.name).inserted {
         events.append(Event(kind: "site_lost", subject: site.name, cause: site.fault ?? "", isBad: true))
       } else if site.state == .heard, silent.remove(site.name) != nil {
-        events.append(Event(kind: "site_back", subject: site.name, cause: "it responds on the inter-site link"))
+        events.append(Event(kind: "site_back", subject: site.name, cause: "the site is reachable again"))
       }
     }
     for name in picture.names {

@@ -44,9 +44,12 @@ struct SitePicture {
     if let digest = link.digest {
       // The low half covers the names, of which a witness has none.
       if (digest ^ plan.terms.digest) >> 32 != 0 {
-        shown.fault = "its configuration differs in sites, DNS zone, when_split, witness or dead_after"
+        shown.fault =
+          "its configuration differs from this site's: compare `sites`, the DNS zone, `when_split`, `witness` and `dead_after`"
       } else if digest != plan.terms.digest, !shown.isWitness, !plan.dns.isWitness {
-        shown.fault = "its configuration differs in the names, or in a name's prefer, ttl, failback or last_resort"
+        shown.fault =
+          "its configuration differs from this site's: compare the DNS names and their `prefer`, `ttl`, "
+          + "`failback` and `last_resort`"
       }
     } else if link.presence == .silent {
       shown.fault =
@@ -72,7 +75,7 @@ struct SitePicture {
       let isHeard = standing.candidates.contains { $0.site == site && $0.presence.isHeard }
       shown.reason =
         !isHeard
-        ? "\(plan.name(of: site)) is unreachable from here, but has the vote of the witness or third site"
+        ? "\(plan.name(of: site)) is unreachable from here, but stays active because the witness or third site votes for it"
         : better.isEmpty ? "\(plan.name(of: site)) is preferred and healthy" : better.joined(separator: "; ")
     case .likely(let site):
       let doubted = standing.candidates.first { $0.report.isActive }.map { plan.name(of: $0.site) }
@@ -93,7 +96,7 @@ struct SitePicture {
         "\($0) runs this site's link to the other sites, but does not respond on UDP port \(plan.dns.linkPort)"
       }
         ?? "no node holds VIP \(plan.dns.vip ?? ""), so this site has no link to the other sites"
-    case .outvoted: "this site cannot reach any other voter"
+    case .outvoted: "this site cannot reach any other site or witness, so it has no majority"
     case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
     case .suspect(let site): "\(plan.name(of: site)) has missed heartbeats"
     case .lease: "no site has the votes of a majority yet"
@@ -114,10 +117,10 @@ struct SitePicture {
         .unknown, site.presence.isHeard ? "its checks have not finished" : "it has not reported yet"
       )
     case .stopping: shown.cause = "its agent is stopping"
-    case .outvoted: shown.cause = "it cannot reach any other voter"
+    case .outvoted: shown.cause = "it cannot reach any other site or witness"
     case .excluded: shown.cause = "its configuration does not list this DNS name"
     case .lacks(let place):
-      shown.cause = "its requirement \(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)") fails"
+      shown.cause = "its requirement '\(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)")' fails"
       if let own, own.health == site.report.health {
         shown.cause = own.cause
       } else if own != nil, !node.isSpeaker, let speaker = plan.speaker(in: fitness.view) {

@@ -24,10 +24,10 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .invitationOver: "the invitation has expired (run afloat invite on a core member for a new one)"
-    case .invitationRevoked: "the invitation was revoked (run afloat invite on a core member for a new one)"
+    case .invitationOver: "the invitation has expired (run `afloat invite` on a core member for a new one)"
+    case .invitationRevoked: "the invitation was revoked (run `afloat invite` on a core member for a new one)"
     case .full:
-      "the zone has reached its limit of \(ZoneRegister.maximumServerCount) servers (afloat forget NAME frees a slot)"
+      "the zone has reached its limit of \(ZoneRegister.maximumServerCount) servers (to remove one, run afloat forget NAME)"
     case .nameTaken(let name):
       "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
     case .stillReachable(let name): "the server \(name) is still reachable, so it cannot be replaced (stop it first)"
@@ -35,22 +35,27 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .promoted(let name):
       "\(name) is now listed in cluster.members, so it cannot also be a server (run afloat forget \(name) on a core member)"
     case .addressTaken(let address, let name):
-      "\(address) is the address of server \(name) (each server needs its own, without NAT; afloat forget \(name) frees it)"
+      "\(address) is the address of server \(name) (each server needs its own address, without NAT; "
+        + "if \(name) is gone, run afloat forget \(name))"
     case .addressOfCore(let address):
-      "\(address) is the address of a core member or a VIP (a server needs its own, without NAT)"
+      "\(address) is the address of a core member or a VIP (a server needs its own address, without NAT)"
     case .twin(let address):
-      "the machine at \(address) uses the same key (on the cloned machine, run afloat leave --force and join under another name)"
+      "the machine at \(address) uses the same key as this server, so one is a clone (on the clone, "
+        + "run `afloat leave --force` and join under another name)"
     case .heardElsewhere(let address):
       "another core member has seen this server at \(address) (a server needs one source address towards all core members; "
-        + "on a cloned machine, run afloat leave --force and join under another name)"
+        + "on a cloned machine, run `afloat leave --force` and join under another name)"
     case .unknown:
-      "this server is not in the member's registry (if this persists, run afloat leave --force and join again)"
-    case .forgotten: "this server has left the zone, or was forgotten (afloat join adds it again)"
+      "the core member has no record of this server (if this persists, run `afloat leave --force` and join again)"
+    case .forgotten:
+      "this server has left the zone, or was forgotten with `afloat forget` (run `afloat join` to add it again)"
     case .moved:
-      "the registry has another address for this server; the new address is accepted once the old one is unreachable"
+      "this server is registered under another address; the new address is accepted once the old one is unreachable"
     case .tooFast: "this server asks for too many changes, such as drains (the limit is 20 at once, then one every 5 s)"
     case .tooManyJoins: "this address has joined too often (the limit is a burst of 20, then one join every 10 minutes)"
-    case .unsound: "the details that this server reports about itself are too long or not printable"
+    case .unsound:
+      "this server sent an invalid version, boot ID or key list "
+        + "(the limits are 40 printable ASCII characters per value, and \(ServerFacts.maximumKeyCount) keys)"
     }
   }
 }

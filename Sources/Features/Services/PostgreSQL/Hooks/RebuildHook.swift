@@ -61,7 +61,9 @@ extension DataCopy {
     guard let control = ControlFile(in: cluster.data) else {
       guard !cluster.checkHook.holdsUserData || isTorn || !Files.exists("\(cluster.data)/base") else {
         throw .notHere(
-          "\(cluster.data)/global/pg_control cannot be read; there is user data, so Afloat does not overwrite it")
+          "\(cluster.data)/global/pg_control cannot be read; the data directory holds user data, "
+            + "so Afloat does not overwrite it with a rebuild"
+        )
       }
       return false
     }

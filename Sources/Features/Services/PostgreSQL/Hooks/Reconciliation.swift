@@ -78,7 +78,10 @@ extension CheckHook {
     }.map(\.name)
     guard !names.isEmpty else { return }
     for name in names { try connection.ask("alter system reset \(name)") }
-    cluster.session.notify("removed \(names.joined(separator: ", ")) from \(cluster.settingsFiles.automaticFile)")
+    cluster.session.notify(
+      "removed \(names.joined(separator: ", ")) from \(cluster.settingsFiles.automaticFile), "
+        + "to keep replication and failover working"
+    )
     cluster.settingsFiles.reload()
   }
 
@@ -110,7 +113,8 @@ extension CheckHook {
     guard exists != "t" else { return }
     try connection.ask(
       exists == nil ? "create database postgres template template0" : "alter database postgres allow_connections true")
-    cluster.session.notify("restored the database postgres, which Afloat needs")
+    cluster.session.notify(
+      "\(exists == nil ? "recreated" : "re-enabled connections to") the database postgres, which Afloat needs")
   }
 
   private func reconcileRole(_ connection: Connection) throws(HookEnd) {
@@ -118,7 +122,7 @@ extension CheckHook {
     if try connection.holds("exists(select from pg_roles where rolname = 'postgres' and not rolcanlogin)") {
       try connection.ask("alter role postgres login")
       cluster.session.notify(
-        "restored the login of the role postgres, which Afloat needs; pg_hba.conf can limit it to the local socket")
+        "restored LOGIN on the role postgres, which Afloat needs; to block remote logins, use pg_hba.conf instead")
     }
     guard try connection.holds("current_database() = 'postgres'") else { return try restoreDatabase(connection) }
     let rights = Self.functions.map { "and has_function_privilege(oid, '\($0)', 'execute')" }.joined(separator: " ")

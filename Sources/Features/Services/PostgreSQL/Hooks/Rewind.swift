@@ -139,6 +139,6 @@ extension DataCopy {
     while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
       if (try? cluster.process.waitForAnswer()) != nil { return }
     }
-    throw .tryAgain("the rewound replica does not start")
+    throw .tryAgain("the replica did not start after pg_rewind: see /var/log/postgresql")
   }
 }

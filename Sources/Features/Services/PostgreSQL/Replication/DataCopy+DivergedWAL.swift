@@ -28,7 +28,10 @@ extension DataCopy {
     }
     try cluster.makeDirectory(directory)
     for segment in tail { try keepCopy(of: "\(cluster.wal.path)/\(segment.name)", as: "\(directory)/\(segment.name)") }
-    cluster.session.notify("kept \(tail.count) segment\(tail.count == 1 ? "" : "s") of diverged WAL in \(directory)")
+    cluster.session.notify(
+      "kept \(tail.count) segment\(tail.count == 1 ? "" : "s") of diverged WAL in \(directory), "
+        + "in case you need writes that the leader lacks"
+    )
   }
 
   /// The copy has its name only once it is whole and on the disk.

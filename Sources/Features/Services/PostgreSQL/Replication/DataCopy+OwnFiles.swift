@@ -52,10 +52,10 @@ extension DataCopy {
         Files.entries(of: parent).sorted().dropLast(Self.maximumLogCount - 1).map { "\(parent)/\($0)" })
       try checkRoom(forLogs: "\(cluster.data)/\(name)", in: parent)
       try cluster.runOnFiles("mv", ["--no-target-directory", "--", "\(cluster.data)/\(name)", kept])
-      cluster.session.notify("moved the earlier logs to \(kept)")
+      cluster.session.notify("moved PostgreSQL's old log files to \(kept)")
     } catch {
       try? cluster.remove([kept])
-      cluster.session.notify("could not keep the earlier logs: \(error.reason)")
+      cluster.session.notify("could not save PostgreSQL's old log files before replacing the data: \(error.reason)")
     }
   }
 

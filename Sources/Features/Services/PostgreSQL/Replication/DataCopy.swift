@@ -109,11 +109,13 @@ struct DataCopy {
   private func checkTablespace(_ name: String, at location: String) throws(HookEnd) {
     guard let resolved = try? Files.resolved(location) else {
       throw .notHere(
-        "the tablespace \(name) needs the directory \(location) here: install -d -o postgres -m 700 \(location)")
+        "the tablespace \(name) needs the directory \(location) on this node: run install -d -o postgres -m 700 \(location)"
+      )
     }
     guard !(resolved + "/").hasPrefix(cluster.data + "/") else {
       throw .notHere(
-        "the tablespace \(name) lies inside the data directory, which a rebuild cannot preserve: move it out")
+        "the tablespace \(name) is inside the data directory, where a rebuild cannot preserve it: move the tablespace elsewhere"
+      )
     }
     let isOwn = tablespaceLinks(in: cluster.data).contains { (try? Files.resolved($0.link)) == resolved }
     if let used = versionDirectories(in: location).first(where: { !Files.entries(of: $0).isEmpty }), !isOwn, !isTorn {
@@ -138,7 +140,8 @@ struct DataCopy {
       }
       guard let free = Files.freeBytes(in: directory), free < needed else { continue }
       throw .notHere(
-        "a rebuild needs \(needed >> 20) MiB in \(directory), and \(free >> 20) MiB are free: make room, or remove the old data"
+        "a rebuild needs \(needed >> 20) MiB in \(directory), but only \(free >> 20) MiB are free: free up space, "
+          + "or delete this replica's old data"
       )
     }
   }
@@ -174,7 +177,8 @@ struct DataCopy {
     if !Files.exists(movingMark) {
       guard Files.exists("\(newData)/global/pg_control") else {
         throw .notHere(
-          "\(newData) is an incomplete copy from a rebuild: remove \(swapMark) if the data in \(cluster.data) is good"
+          "\(newData) is an incomplete copy from a rebuild: if the data in \(cluster.data) is intact, "
+            + "remove \(swapMark) to keep using that data"
         )
       }
       try removeOldData()

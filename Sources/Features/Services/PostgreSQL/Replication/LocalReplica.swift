@@ -81,7 +81,8 @@ struct LocalReplica: Sendable {
       // A restored primary has the same marks and other content. A receiver would overwrite the evidence of that.
       let shared = history.applied <= other.end ? sample : WALSample(before: other.end, in: wal)
       if try shared?.matches(remote) == false {
-        throw .tryAgain("\(peer.name) has different WAL, and is not the leader yet")
+        throw .tryAgain(
+          "the WAL on \(peer.name) differs from this node's; waiting for \(peer.name) to become the leader")
       }
       return .canFollow
     }

@@ -17,7 +17,9 @@ final class OpenSegment {
 
   func content(size: UInt64) throws(HookEnd) -> [UInt8] {
     var bytes = [UInt8](repeating: 0, count: Int(size))
-    guard pread(file, &bytes, bytes.count, 0) == bytes.count else { throw .tryAgain("\(segment.name) cannot be read") }
+    guard pread(file, &bytes, bytes.count, 0) == bytes.count else {
+      throw .tryAgain("cannot read the WAL file \(segment.name)")
+    }
     return bytes
   }
 }

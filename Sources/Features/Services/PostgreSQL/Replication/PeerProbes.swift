@@ -119,7 +119,7 @@ final class PeerProbes: Sendable {
   /// One failure may be a restart of the peer, so only the second counts.
   func lastingError(of node: NodeName) -> String? {
     guard let state = states.withLock({ $0[node] }) else { return nil }
-    if let since = state.runsSince, Clock.monotonic > since + Self.timeout { return "its PostgreSQL does not respond" }
+    if let since = state.runsSince, Clock.monotonic > since + Self.timeout { return "PostgreSQL does not respond" }
     return state.failures >= 2 ? state.result?.error : nil
   }
 }

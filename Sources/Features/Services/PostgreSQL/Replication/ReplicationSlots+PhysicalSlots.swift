@@ -64,7 +64,8 @@ extension ReplicationSlots {
     cluster.discard(formerSlotFile)
     for member in cluster.terms.members.keys where member != cluster.terms.node {
       guard let remote = try? cluster.connect(to: cluster.peer(member.text)), drop(slot: name, remote) else { continue }
-      cluster.session.notify("dropped the slot \(name) on \(member), which this standby used before")
+      cluster.session.notify(
+        "dropped the slot \(name) on \(member): this replica now uses Afloat's own replication slot")
     }
   }
 

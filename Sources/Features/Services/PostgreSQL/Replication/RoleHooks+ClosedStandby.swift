@@ -121,7 +121,8 @@ extension RoleHooks {
     guard relation == .canFollow else {
       if position.hasMarks { throw .rebuild(Self.message(for: relation, peer.name)) }
       throw .tryAgain(
-        "it accepts no connections, and cannot follow \(peer.name): afloat service NAME reinit \(cluster.terms.node) replaces it"
+        "the replica accepts no connections, and cannot follow \(peer.name): to rebuild the replica, "
+          + "run afloat service NAME reinit \(cluster.terms.node)"
       )
     }
     try cluster.settingsFiles.setSource(peer)

@@ -153,8 +153,8 @@ struct WALArchive {
     let presumed = cluster.session.archiver.takePresumedDuplicates()
     if let first = presumed.min(), let last = presumed.max() {
       cluster.session.notify(
-        "the archive works but refuses \(first == last ? first : "\(first) to \(last)"), "
-          + "so Afloat assumes that it is already archived"
+        "archive_command works for other WAL files but fails for \(first == last ? first : "\(first) to \(last)"), "
+          + "so Afloat assumes that this WAL is already archived"
       )
     }
     let shell = ArchiveShell(data: cluster.data, postmaster: postmaster)
@@ -175,7 +175,7 @@ struct WALArchive {
     guard !ServerSettings.isSame(cluster.settings["archive_mode"] ?? "off", "off") else { return }
     if cluster.settingsFiles.restoreCommand == nil {
       details.notes.append(
-        "restore_command is not set, so a promotion may reuse a timeline that the archive has already")
+        "restore_command is not set, so a promotion may reuse a timeline ID that is already in the WAL archive")
     }
     let lists = [
       files(marked: ".ready").map { "\(statusDirectory)/\($0).ready" },
@@ -188,7 +188,8 @@ struct WALArchive {
     guard age >= Self.backlogWarningTime || count >= Self.backlogWarningCount else { return }
     let failure = cluster.session.archiver.failures.min { $0.key < $1.key }?.value
     let cause =
-      failure.map { "\($0.reason); remove \($0.marker) if the archive has this file" } ?? "see /var/log/postgresql"
+      failure.map { "\($0.reason); if that WAL file is already archived, remove \($0.marker)" }
+      ?? "see /var/log/postgresql"
     let message = "the archive has a backlog of \(count) WAL file\(count == 1 ? "" : "s") (\(cause))"
     if age >= Self.backlogProblemTime { details.problems.append(message) } else { details.notes.append(message) }
   }

@@ -32,7 +32,7 @@ final class Connection {
     let text = all.map { "\($0.0)='\($0.1.escaping(with: "\\"))'" }.joined(separator: " ")
     if let fault = afloat_pq_load() { throw .notHere("libpq cannot be loaded: \(String(cString: fault))") }
     let opened = user.map { $0.acting { afloat_pq_connect(text) } } ?? afloat_pq_connect(text)
-    guard let raw = opened else { throw .tryAgain("no memory for a connection") }
+    guard let raw = opened else { throw .tryAgain("cannot connect to PostgreSQL: out of memory") }
     guard afloat_pq_is_connected(raw) == 1 else {
       // libpq tries with TLS and without, and reports both attempts.
       let message = Self.lines(afloat_pq_error(raw)).first ?? "no response"
@@ -101,7 +101,9 @@ struct Account: Sendable {
   var group: gid_t
 
   init(_ name: String) throws(HookEnd) {
-    guard let entry = getpwnam(name) else { throw .notHere("there is no user \(name): install postgresql") }
+    guard let entry = getpwnam(name) else {
+      throw .notHere("the system user \(name) does not exist: install the postgresql package")
+    }
     id = entry.pointee.pw_uid
     group = entry.pointee.pw_gid
   }

@@ -24,7 +24,9 @@ struct DebianCluster {
     var settings = ServerSettings()
     guard settings.read("\(configuration)/postgresql.conf") else {
       throw .notHere(
-        "there is no cluster \(terms.version)/\(terms.cluster): pg_createcluster \(terms.version) \(terms.cluster)")
+        "there is no PostgreSQL cluster \(terms.version)/\(terms.cluster) on this node: "
+          + "run pg_createcluster \(terms.version) \(terms.cluster)"
+      )
     }
     let named = settings["data_directory"] ?? "/var/lib/postgresql/\(terms.version)/\(terms.cluster)"
     configuredData = (try? Files.resolved(named)) ?? named
@@ -90,7 +92,9 @@ struct DebianCluster {
     }
     do throws(HookEnd) {
       return try session.connection(to: postmaster) { () throws(HookEnd) in
-        if roles.keepsSessionsWaiting { throw .tryAgain("a replayed lock on a system catalog blocks all new sessions") }
+        if roles.keepsSessionsWaiting {
+          throw .tryAgain("a lock on a system catalog, replicated from the leader, blocks all new sessions")
+        }
         return try connectAnew()
       }
     } catch {

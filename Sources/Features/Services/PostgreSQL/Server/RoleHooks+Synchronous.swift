@@ -91,7 +91,8 @@ extension RoleHooks {
       """)
     if let row = rows.first?.map({ $0 ?? "" }) { return "\(row[0]) sets synchronous_commit = '\(row[1])'" }
     let running = try connection.row("select current_setting('\(Self.listName)')")[0]
-    return running == lists(in: syncFile).last ? nil : "\(Self.listName) is '\(running)', which Afloat has not set"
+    return running == lists(in: syncFile).last
+      ? nil : "\(Self.listName) is '\(running)', which overrides Afloat's list of synchronous replicas"
   }
 
   /// The report of such a receiver stays this long, since it reconnects within seconds.

@@ -57,7 +57,7 @@ extension ServerProcess {
       missingSegment(from: end - 1, to: end, among: cluster.wal.segments) != nil,
       let pid = try connection.values("select pid from pg_stat_wal_receiver").first.flatMap({ Int32($0) }), pid > 1
     else { return }
-    cluster.session.notify("fetching the newest WAL again, because its file was removed")
+    cluster.session.notify("the newest WAL file was removed from pg_wal; fetching it from the leader again")
     kill(pid, SIGTERM)
   }
 
@@ -108,7 +108,7 @@ extension ServerProcess {
     if let last = cluster.session.switchedFor, last == (cluster.postmaster, missing) { return }
     try connection.ask("select pg_switch_wal()")
     cluster.session.switchedFor = (cluster.postmaster, missing)
-    cluster.session.notify("running a checkpoint, because WAL files were removed")
+    cluster.session.notify("running a checkpoint, because WAL files needed for crash recovery were removed")
     // The checkpointer goes on when the statement ends.
     try connection.ask("set statement_timeout = '2s'")
     _ = try? connection.ask("checkpoint")
@@ -124,7 +124,9 @@ extension ServerProcess {
     guard applied < history.end, let number = missingSegment(from: applied, to: history.end, among: present) else {
       return
     }
-    (report.isFit, report.reason) = (false, "the WAL segment …\(number) was removed before its replay")
+    (report.isFit, report.reason) = (
+      false, "the WAL segment …\(number) was removed before this replica could replay it"
+    )
   }
 
   /// After a crash the server replays from its last checkpoint.

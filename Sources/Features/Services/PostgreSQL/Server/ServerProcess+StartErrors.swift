@@ -50,7 +50,8 @@ extension ServerProcess {
   var directoryErrors: [String] {
     guard cluster.data != cluster.configuredData else { return [] }
     return [
-      "data_directory is \(cluster.configuredData), but the server runs in \(cluster.data): pause the service to move the data"
+      "data_directory is \(cluster.configuredData), but the server runs in \(cluster.data): "
+        + "to move the data directory, first run afloat pause NAME"
     ]
   }
 
@@ -64,7 +65,7 @@ extension ServerProcess {
       [cluster.unit, "postgresql@.service"].map { "\(root)/systemd/system/\($0)" }
     }
     return links.contains { Files.linkTarget(of: $0) == "/dev/null" }
-      ? ["\(cluster.unit) is masked: run systemctl unmask"] : []
+      ? ["\(cluster.unit) is masked: run systemctl unmask \(cluster.unit)"] : []
   }
 
   /// The server makes a missing directory only where its user may.
@@ -111,7 +112,7 @@ extension ServerProcess {
     guard cluster.settings["wal_level"]?.lowercased() != "logical",
       let slot = cluster.slots.logicalSlotFiles.first?.name
     else { return [] }
-    return ["the logical slot \(slot) needs wal_level = logical: drop the slot first"]
+    return ["the logical slot \(slot) needs wal_level = logical: drop the slot before lowering wal_level"]
   }
 
   /// A reload keeps the earlier certificate if the new files are unusable.

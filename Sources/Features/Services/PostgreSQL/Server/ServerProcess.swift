@@ -53,7 +53,7 @@ struct ServerProcess {
       guard cluster.postmaster != nil else {
         guard Clock.monotonic >= lookAt else { continue }
         if let failure = startFailure {
-          throw .tryAgain("PostgreSQL does not start: \(failure) (journalctl -u \(cluster.unit))")
+          throw .tryAgain("PostgreSQL does not start: \(failure) (see journalctl -u \(cluster.unit))")
         }
         lookAt = Clock.monotonic + .milliseconds(500)
         continue
@@ -81,7 +81,7 @@ struct ServerProcess {
         && ["FATAL:", "DETAIL:", " in file ", "Error: invalid", "Error: Could not"].contains { line.contains($0) }
     }
     let words = complaints.suffix(2).compactMap { $0.split(separator: ":  ", maxSplits: 1).last }
-    return words.isEmpty ? "its unit has failed" : words.joined(separator: "; ")
+    return words.isEmpty ? "its systemd unit has failed" : words.joined(separator: "; ")
   }
 
   var logFile: String { "/var/log/postgresql/postgresql-\(cluster.terms.version)-\(cluster.terms.cluster).log" }
@@ -100,7 +100,7 @@ struct ServerProcess {
     guard let context = lines.lastIndex(where: { $0.contains("CONTEXT:  WAL redo") }),
       let error = lines[..<context].suffix(3).last(where: { $0.contains("FATAL:  ") || $0.contains("PANIC:  ") })
     else { return nil }
-    return error.split(separator: ":  ", maxSplits: 1).last.map { "its replay has failed: \($0)" }
+    return error.split(separator: ":  ", maxSplits: 1).last.map { "WAL replay has failed: \($0)" }
   }
 
   /// A server that starts between the package's stop and its new files would run the old program with the new libraries.
@@ -110,7 +110,7 @@ struct ServerProcess {
     let state = try? DebianCluster.run(
       "/usr/bin/dpkg-query", ["-W", "-f=${db:Status-Status}", package], within: .seconds(3))
     if ["half-installed", "half-configured", "unpacked"].contains(state) {
-      throw .tryAgain("dpkg is replacing \(package)")
+      throw .tryAgain("waiting for dpkg to finish installing \(package)")
     }
   }
 
@@ -149,7 +149,8 @@ struct ServerProcess {
       if left.isEmpty { return }
       for pid in left { kill(pid, SIGKILL) }
       guard Clock.monotonic < deadline else {
-        throw .tryAgain("process \(left[0]) of PostgreSQL does not exit, even after SIGKILL: its disk hangs")
+        throw .tryAgain(
+          "process \(left[0]) of PostgreSQL does not exit, even after SIGKILL: it is probably stuck in disk I/O")
       }
       Threads.sleep(.milliseconds(5))
     }
@@ -167,7 +168,7 @@ struct ServerProcess {
       Clock.unixNanoseconds / 1_000_000_000 - control.changedAt < Self.archiverGracePeriod
     {
       if waitForEnd(.seconds(2)) { return }
-      throw .tryAgain("PostgreSQL has shut down, and waits for its last archive command")
+      throw .tryAgain("PostgreSQL is shutting down, and is waiting for its last archive_command to finish")
     }
     kill(pid, SIGQUIT)
     // Otherwise it was stopped, or waits for a disk.

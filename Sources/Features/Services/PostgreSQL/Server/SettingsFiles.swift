@@ -152,7 +152,7 @@ struct SettingsFiles {
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
       if cluster.read(path) == before { return try cluster.write(path, wanted, mode: 0o640, isTheirs: true) }
     }
-    throw .tryAgain("\(path) keeps changing")
+    throw .tryAgain("cannot update \(path): another program keeps changing it")
   }
 
   // MARK: The source
@@ -196,10 +196,12 @@ struct SettingsFiles {
     }
     reload()
     if try connection.wait(until: isSet, within: .seconds(2)) { return }
-    let other = cluster.settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) sets it too" }
+    let other = cluster.settings.entry(name).flatMap { $0.isAfloats ? nil : "\($0.file) overrides the setting" }
     let errors = try cluster.process.configurationErrors(connection)
     throw .tryAgain(
-      "PostgreSQL has not applied \(name) from \(directory): \(errors.first ?? other ?? "its reload is slow")")
+      "PostgreSQL has not applied \(name) from \(directory): "
+        + "\(errors.first ?? other ?? "the reload has not taken effect after 2 s")"
+    )
   }
 
   func reload() {

@@ -14,7 +14,8 @@ struct LoggedHooks: ServiceHooks {
     let began = Clock.monotonic
     let result = hooks.run(hook, context)
     logger.debug(
-      "hook of \(service): \(hook.words): \(result.outcome) after \((Clock.monotonic - began).milliseconds) ms")
+      "service \(service): the hook '\(hook.words)' returned '\(result.outcome)' after \((Clock.monotonic - began).milliseconds) ms"
+    )
     return result
   }
 

@@ -99,12 +99,12 @@ package final class ProgramHooks: ServiceHooks {
       // Without data, the exit status says it all.
       if service.hasCopies, end.isGood {
         outcome = .refused
-        reason = "\(path) check must print the replica's state, such as {\"role\":\"follower\",\"position\":0}"
+        reason = "`\(path) check` must print the replica's state, such as {\"role\":\"follower\",\"position\":0}"
       }
       report = CopyReport(role: unsaidRole(isWell: end.isGood), isFit: reason.isEmpty)
     } else {
       do { report = try JSONDecoder().decode(CopyReport.self, from: Data(end.output)) } catch {
-        return HookResult(.retry, reason: "\(path) check printed an invalid report: \(Self.words(error))")
+        return HookResult(.retry, reason: "`\(path) check` printed an invalid report: \(Self.words(error))")
       }
       if !report.reason.isEmpty { reason = report.reason }
       report.isFit = report.isFit && end.isGood

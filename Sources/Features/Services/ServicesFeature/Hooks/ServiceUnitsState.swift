@@ -25,8 +25,8 @@ package struct UnitState: Equatable, Sendable {
   var reasonNotToStart: String? {
     switch load {
     case "loaded", "merged": nil
-    case "not-found": "there is no \(name) here: install it, or correct `units`"
-    case "masked": "\(name) is masked: systemctl unmask \(name)"
+    case "not-found": "the unit \(name) does not exist on this node: install it, or correct the service's `units`"
+    case "masked": "\(name) is masked: run systemctl unmask \(name)"
     default: "\(name) cannot be loaded (\(load)): see systemctl status \(name)"
     }
   }
@@ -91,7 +91,7 @@ struct Systemd: Sendable {
     if end.isGood { return String(decoding: end.output, as: UTF8.self) }
     let said = end.lines.joined(separator: " ")
     switch end.way {
-    case .notStarted(let cause): throw UnitFailure(reason: "\(cause): units need systemd")
+    case .notStarted(let cause): throw UnitFailure(reason: "\(cause); a service with `units` requires systemd")
     case .late: throw UnitFailure(reason: "\(command) took longer than \(limit.milliseconds) ms")
     case .interrupted: throw UnitFailure(reason: "\(command) was killed: this node's leader lease has ended")
     default: throw UnitFailure(reason: said.isEmpty ? "\(command) failed" : said)

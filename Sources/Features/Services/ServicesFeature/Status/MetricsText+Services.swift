@@ -30,11 +30,14 @@ extension MetricsText {
     }
     let known = services.filter { $0.acknowledgements != nil }
     each(
-      "service_acknowledgements", .gauge, "Replicas that have each write before it is acknowledged.", known, labels
+      "service_acknowledgements", .gauge, "Number of replicas that must confirm each write.", known, labels
     ) { $0.acknowledgements ?? 0 }
     each("service_paused", .gauge, "Whether an operator paused the service.", services, labels) { $0.paused ? 1 : 0 }
     let terms = services.compactMap { service in service.term.map { (service, $0) } }
-    each("service_term", .gauge, "Grows with each new leader.", terms, { labels($0.0) }) { $0.1 }
+    each(
+      "service_term", .gauge, "The service's election term, which increases with each new leader.", terms,
+      { labels($0.0) }
+    ) { $0.1 }
     let since = services.compactMap { service in service.since.map { (service, $0) } }
     each("service_since_seconds", .gauge, "When the service last gained or lost its leader.", since, { labels($0.0) }) {
       Double($0.1.unixNanoseconds / 1_000_000) / 1_000

@@ -68,8 +68,8 @@ extension ServiceSurvey {
       return "service \(service.name) has no leader\(span): \(node) is taking over\(aside(node.text, service))"
     }
     var causes = service.members.filter { $0.role != "witness" }.map { "\($0.name): \($0.reason)" }
-    if !configured.isAutomatic { causes.insert("failover is manual: afloat move \(service.name) NODE", at: 0) }
-    if service.paused { causes.insert("paused until afloat resume \(service.name)", at: 0) }
+    if !configured.isAutomatic { causes.insert("failover is manual: run afloat move \(service.name) NODE", at: 0) }
+    if service.paused { causes.insert("paused until you run afloat resume \(service.name)", at: 0) }
     return "service \(service.name) has no leader\(span) (\(causes.joined(separator: "; ")))"
   }
 
@@ -85,7 +85,7 @@ extension ServiceSurvey {
       let connected = view.connected, view.copies.count(where: { connected[$0.text] != nil }) < view.acknowledgements
     else { return nil }
     let missing = view.copies.filter { $0 != leader && connected[$0.text] == nil }.map(\.text).joined(separator: ", ")
-    return "service \(service.name): commits wait for a synchronous replica (not connected: \(missing))"
+    return "service \(service.name): commits are blocked, waiting for a synchronous replica (not connected: \(missing))"
   }
 
   private func copies(of service: APIService, _ configured: ServiceConfiguration)
@@ -95,7 +95,7 @@ extension ServiceSurvey {
     guard configured.hasCopies, let have = service.acknowledgements, have < wanted else { return [] }
     let copies = have == 0 ? "no replica" : have == 1 ? "1 replica" : "\(have) replicas"
     return [
-      "each write reaches \(copies) before it is acknowledged, instead of \(wanted)"
+      "each write reaches \(copies) before it is acknowledged, but the configuration asks for \(wanted)"
         + aside(service.leader, service)
     ]
   }
@@ -153,7 +153,7 @@ extension ServiceSurvey {
     } else if configured.hasCopies {
       let isReady = member.streaming == true && (member.counts == true || !mayLead)
       if !isReady || !member.signInErrors(in: service).isEmpty {
-        found.append("\(member.name) is not ready (\(member.reason))")
+        found.append("\(member.name) is not ready as a replica (\(member.reason))")
       }
       if mayLead { found += settingsLacking(on: member, service) }
     }
@@ -167,7 +167,7 @@ extension ServiceSurvey {
       guard let database = member.database else { continue }
       let pending = database.pendingRestart.map { $0 == "program" ? "the updated PostgreSQL binary" : $0 }
       let restart =
-        "a restart is pending for \(pending.joined(separator: ", ")) (afloat service \(service.name) restart)"
+        "a restart is needed to apply \(pending.joined(separator: ", ")) (run afloat service \(service.name) restart)"
       for note in database.notes + (database.pendingRestart.isEmpty ? [] : [restart]) + otherRules(database, service)
         + otherSettings(database, service)
       {
@@ -190,7 +190,8 @@ extension ServiceSurvey {
       let lacking = leader.database?.alteredSettings?.filter({ !own.contains($0) }), !lacking.isEmpty
     else { return [] }
     return [
-      "ALTER SYSTEM has set \(lacking.shortList) on \(leader.name) and not here (postgresql.settings applies to all nodes)"
+      "ALTER SYSTEM has set \(lacking.shortList) on \(leader.name), but ALTER SYSTEM is not replicated "
+        + "(use `postgresql.settings` to configure all nodes)"
     ]
   }
 
@@ -200,7 +201,8 @@ extension ServiceSurvey {
       own != leader.database?.accessRulesDigest ?? own
     else { return [] }
     return [
-      "pg_hba.conf differs from that of \(leader.name), so a failover may lock clients out (postgresql.hba sets rules on all nodes)"
+      "pg_hba.conf differs from that of \(leader.name), so a failover may lock clients out "
+        + "(use `postgresql.hba` to set rules on all nodes)"
     ]
   }
 }
@@ -230,7 +232,7 @@ extension APIService {
       }
       if database.slots.contains(where: { $0.name == slot.name }) { return nil }
       if let needed = slot.restartPosition, needed >= database.oldestPosition ?? .max { return nil }
-      return "the logical slot \(slot.name) will be lost: \(target) no longer has its WAL"
+      return "the logical slot \(slot.name) will be lost: \(target) no longer has the WAL that the slot needs"
     }
   }
 }

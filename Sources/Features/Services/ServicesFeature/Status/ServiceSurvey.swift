@@ -112,7 +112,7 @@ package struct ServiceSurvey {
       return "it is not streaming from \(leader)"
     }
     if configured.postgresql.neverPromoted.contains(where: { $0.text == member.name }) {
-      return "it is configured with promote: no"
+      return "it is configured with `promote: no`"
     }
     guard service.leader != nil else {
       return member.counts == false

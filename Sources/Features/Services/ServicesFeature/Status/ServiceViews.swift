@@ -72,7 +72,7 @@ package struct ServiceViews: Equatable, Sendable {
     }
     return "service \(service): the data on \(leader) has reverted to an older state"
       + (witnesses.isEmpty ? "" : ", and lacks writes seen by \(witnesses)")
-      + " (afloat resume \(service) --from NODE --accept-loss chooses whose data to keep)"
+      + " (to choose whose data to keep, run afloat resume \(service) --from NODE --accept-loss)"
   }
 
   /// The data that goes when `chosen` counts.
