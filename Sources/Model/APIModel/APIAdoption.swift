@@ -17,13 +17,13 @@ package enum AdoptionPhase: String, CaseIterable, Codable, Sendable {
     switch self {
     case .watching: "keepalived has the VIPs, and Afloat only watches"
     case .pinning: "Afloat is taking over each VIP on the node that holds it"
-    case .stoppingBackups: "keepalived stops on the backups"
-    case .stoppingHolders: "keepalived stops on the holders"
+    case .stoppingBackups: "stopping keepalived on the backup nodes"
+    case .stoppingHolders: "stopping keepalived on the nodes that hold the VIPs"
     case .adopted: "Afloat has the VIPs, and keepalived is stopped"
-    case .returning: "the VIPs move to keepalived's holders"
-    case .fencing: "the VIPs are being blocked on all nodes but their holders"
-    case .startingHolders: "keepalived starts on the holders"
-    case .startingBackups: "keepalived starts on the backups"
+    case .returning: "moving the VIPs to the nodes where keepalived will hold them"
+    case .fencing: "blocking each VIP on the nodes that do not hold it, before keepalived starts"
+    case .startingHolders: "starting keepalived on the nodes that hold the VIPs"
+    case .startingBackups: "starting keepalived on the backup nodes"
     }
   }
 }

@@ -21,10 +21,17 @@ package enum MessageValue: Equatable, Sendable {
 /// One that is ready is taken as it is, by this coding and no other.
 extension MessageValue: Codable {
   package init(from decoder: any Decoder) throws {
-    throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: "not a message"))
+    throw DecodingError.dataCorrupted(
+      .init(
+        codingPath: decoder.codingPath, debugDescription: "this value is valid only in Afloat's internal message format"
+      ))
   }
   package func encode(to encoder: any Encoder) throws {
-    throw EncodingError.invalidValue(self, .init(codingPath: encoder.codingPath, debugDescription: "not a message"))
+    throw EncodingError.invalidValue(
+      self,
+      .init(
+        codingPath: encoder.codingPath, debugDescription: "this value is valid only in Afloat's internal message format"
+      ))
   }
 }
 
@@ -37,11 +44,11 @@ package enum MessageFault: Error, Equatable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .truncated: "message ends in the middle of a value"
-    case .unknownTag(let tag): "message holds a value of unknown kind \(tag)"
-    case .tooDeep: "message nests deeper than \(MessageCoding.maximumDepth) levels"
-    case .notText: "message holds text that is not UTF-8"
-    case .trailingBytes(let count): "message has \(count) bytes after its value"
+    case .truncated: "internal message is truncated"
+    case .unknownTag(let tag): "internal message contains a value of unknown type \(tag)"
+    case .tooDeep: "internal message nests deeper than \(MessageCoding.maximumDepth) levels"
+    case .notText: "internal message contains text that is not UTF-8"
+    case .trailingBytes(let count): "internal message has \(count) unexpected trailing bytes"
     }
   }
 }

@@ -48,26 +48,26 @@ extension PoolConfiguration {
       found.append(
         PoolMisfit(
           fault: "pool \"\(name)\" hashes a part of the HTTP request, which a tcp listener cannot see",
-          remedy: "use balance: {hash: source}, or mode: http"))
+          remedy: "set `balance: {hash: source}` in the pool, or `mode: http` in the listener"))
     }
     if case .cookie = affinity {
       found.append(
         PoolMisfit(
           fault: "pool \"\(name)\" uses cookie affinity, which a tcp listener does not support",
-          remedy: "use affinity: source, or mode: http"))
+          remedy: "set `affinity: source` in the pool, or `mode: http` in the listener"))
     }
     if `protocol` == .h2 {
       found.append(
         PoolMisfit(
           fault: "pool \"\(name)\" has protocol: h2, but a tcp listener passes bytes on as they are",
-          remedy: "remove protocol, or use mode: http"))
+          remedy: "remove `protocol` from the pool, or set `mode: http` in the listener"))
     }
     switch whenAllDown {
     case .respond, .files:
       found.append(
         PoolMisfit(
           fault: "pool \"\(name)\" has an HTTP page in when_all_down, which a tcp listener cannot send",
-          remedy: "use when_all_down: {pool: NAME}, or mode: http"))
+          remedy: "set `when_all_down: {pool: NAME}` in the pool, or `mode: http` in the listener"))
     case .error, .pool: break
     }
     return found

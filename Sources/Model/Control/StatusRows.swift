@@ -57,7 +57,8 @@ extension PoolStatus: Codable {
     let container = try decoder.container(keyedBy: Key.self)
     let rows = try container.decode(MessageValue.self, forKey: .rows)
     func fault() -> DecodingError {
-      .dataCorruptedError(forKey: .rows, in: container, debugDescription: "expected rows of servers")
+      .dataCorruptedError(
+        forKey: .rows, in: container, debugDescription: "the balancer's server status table is malformed")
     }
     guard case .array(let values) = rows else { throw fault() }
     let servers = try values.map { value in

@@ -51,23 +51,28 @@ package struct IntentValue: Hashable, Sendable {
     var words: [String] = []
     for (name, value) in fields.sorted(by: { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) }) {
       guard let value else { continue }
-      guard NodeName.isValid(name) else { throw .invalidValue(key: key.text, why: "not a field: \(name)") }
+      guard NodeName.isValid(name) else { throw .invalidValue(key: key.text, why: "invalid field name: \(name)") }
       words.append("\(name)=\(Self.escape(value))")
     }
     text = words.joined(separator: " ")
     guard !words.isEmpty, text.utf8.count <= Self.maximumByteCount else {
-      throw .invalidValue(key: key.text, why: "a value has 1 to \(Self.maximumByteCount) bytes, not \(text.utf8.count)")
+      throw .invalidValue(
+        key: key.text, why: "the value must be 1 to \(Self.maximumByteCount) bytes long, not \(text.utf8.count)")
     }
   }
 
   /// Reads the text form; only the exact form that `init(_:key:)` writes is accepted.
   init(text: String, key: IntentKey) throws(IntentsFault) {
     guard text.utf8.count <= Self.maximumByteCount else {
-      throw .invalidValue(key: key.text, why: "longer than \(Self.maximumByteCount) bytes")
+      throw .invalidValue(key: key.text, why: "the value is longer than \(Self.maximumByteCount) bytes")
     }
-    guard let fields = Self.parse(text) else { throw .invalidValue(key: key.text, why: "not a list of fields") }
+    guard let fields = Self.parse(text) else {
+      throw .invalidValue(key: key.text, why: "the value is not a list of NAME=VALUE fields")
+    }
     self = try IntentValue(fields, key: key)
-    guard self.text == text else { throw .invalidValue(key: key.text, why: "not in canonical form") }
+    guard self.text == text else {
+      throw .invalidValue(key: key.text, why: "the value's fields are not sorted or escaped the way Afloat writes them")
+    }
   }
 
   package subscript(name: String) -> String? { Self.parse(text)?[name] ?? nil }

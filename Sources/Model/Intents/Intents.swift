@@ -50,12 +50,15 @@ package enum IntentsFault: Error, Equatable, Sendable, CustomStringConvertible {
 
   package var description: String {
     switch self {
-    case .tooManyRegisters(let limit): "the override state has more than \(limit) entries"
+    case .tooManyRegisters(let limit):
+      "there are more than \(limit) stored overrides (drains, server states, weights and route switches)"
     case .invalidKey(let key): "invalid override key: \(key.prefix(80))"
     case .invalidValue(let key, let why): "override \(key.prefix(80)): \(why)"
-    case .counterTooHigh(let key, let counter): "override \(key.prefix(80)): counter \(counter) is out of range"
+    case .counterTooHigh(let key, let counter):
+      "override \(key.prefix(80)): its version counter \(counter) is out of range"
     case .counterJump(let key, let from, let to):
-      "override \(key.prefix(80)): counter jumps from \(from) to \(to), more than \(Intents.maximumCounterStep)"
+      "override \(key.prefix(80)): its version counter jumps from \(from) to \(to), "
+        + "but the largest allowed step is \(Intents.maximumCounterStep)"
     case .malformed(let line, let why): "line \(line) of the override state: \(why)"
     case .damaged(let why): "the override state is corrupt: \(why)"
     }

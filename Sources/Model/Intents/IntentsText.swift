@@ -50,7 +50,7 @@ extension Intents {
     }
     let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
     guard lines.count >= 3, lines[0] + "\n" == Self.header, lines[lines.count - 1].isEmpty else {
-      throw .damaged(why: "it does not start with `\(Self.header.dropLast())` or ends in mid-line")
+      throw .damaged(why: "it is truncated, or its first line is not `\(Self.header.dropLast())`")
     }
     self.init()
     for index in 1..<(lines.count - 2) {
@@ -59,15 +59,17 @@ extension Intents {
       try check(register, at: key)
       try insert(register, at: key)
     }
-    guard self.text == text else { throw .damaged(why: "its digest or count is wrong, or it is not in canonical form") }
+    guard self.text == text else {
+      throw .damaged(why: "its checksum, entry count or formatting is wrong, so it was edited or damaged")
+    }
   }
 
   private static func parse(_ line: Substring, number: Int) throws(IntentsFault) -> (IntentKey, IntentRegister) {
     let words = line.split(separator: " ", maxSplits: 3, omittingEmptySubsequences: false)
-    guard words.count == 4 else { throw .malformed(line: number, why: "four words were expected") }
+    guard words.count == 4 else { throw .malformed(line: number, why: "expected four fields: KEY COUNTER NODE VALUE") }
     let key = try IntentKey(String(words[0]))
     guard let counter = UInt64(words[1]), let author = NodeName(String(words[2])) else {
-      throw .malformed(line: number, why: "the second word must be a number, and the third a node name")
+      throw .malformed(line: number, why: "the second field must be a number, and the third a node name")
     }
     let value = words[3] == "-" ? nil : try IntentValue(text: String(words[3]), key: key)
     return (key, IntentRegister(stamp: IntentStamp(counter: counter, author: author), value: value))

@@ -43,12 +43,14 @@ package struct DrainIntent: Codable, Equatable, Sendable {
   }
 
   func value(key: IntentKey) throws(IntentsFault) -> IntentValue {
-    for text in [reason, by] {
+    for (label, text) in [("reason", reason), ("user name", by)] {
       guard text.utf8.count <= Self.maximumTextByteCount else {
-        throw .invalidValue(key: key.text, why: "a text is longer than \(Self.maximumTextByteCount) bytes")
+        throw .invalidValue(
+          key: key.text, why: "the drain's \(label) is longer than \(Self.maximumTextByteCount) bytes")
       }
       guard text.unicodeScalars.allSatisfy({ $0.value >= 0x20 && !(0x7f...0x9f).contains($0.value) }) else {
-        throw .invalidValue(key: key.text, why: "a text holds control characters")
+        throw .invalidValue(
+          key: key.text, why: "the drain's \(label) must not contain line breaks or other control characters")
       }
     }
     return try IntentValue(

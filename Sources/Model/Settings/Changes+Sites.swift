@@ -5,7 +5,8 @@ package import Control
 extension Configuration {
   func siteChanges(to next: Configuration) -> [String] {
     guard var before = dns, var after = next.dns else {
-      return dns == next.dns ? [] : [dns == nil ? "sites and dns are new" : "sites and dns are removed"]
+      return dns == next.dns
+        ? [] : [dns == nil ? "the sections sites and dns are new" : "the sections sites and dns are removed"]
     }
     // These follow from other keys.
     func plain(_ name: DNSConfiguration.Name) -> DNSConfiguration.Name {
@@ -33,7 +34,7 @@ extension DNSConfiguration {
       guard let new = after.first, Set(before.map(\.fullName)).isDisjoint(with: after.map(\.fullName)) else { continue }
       return
         "pool \(pool) would move from DNS name \(before[0].fullName) to \(new.fullName), and could be active at two sites at once: "
-        + "reload all sites with both names first, or stop the inactive sites and restart this one"
+        + "reload all sites with a configuration that has both names first, or stop the inactive sites and restart this one"
     }
     return nil
   }

@@ -126,7 +126,7 @@ enum Changes {
     if let lines = tls(path, before, after) { return lines }
     if path == "check.uses_t_l_s" {
       let spoken = ["true": "yes", "false": "no"]
-      return ["check.tls \(spoken[left] ?? "as the server") → \(spoken[right] ?? "as the server")"]
+      return ["check.tls \(spoken[left] ?? "same as the server") → \(spoken[right] ?? "same as the server")"]
     }
     let defaults = [
       "reuse": "safe", "on_down": "finish", "protocol": "http1", "http2": "tls",
@@ -139,7 +139,7 @@ enum Changes {
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "local_addresses" { return differences("address", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
-    if path == "proxy_binds" { return ["the addresses with proxy_protocol change"] }
+    if path == "proxy_binds" { return ["the set of bind addresses that use proxy_protocol changes"] }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]
     }

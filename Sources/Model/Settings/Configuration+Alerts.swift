@@ -33,7 +33,9 @@ extension Configuration {
       switch receiver.way {
       case .program(let path): fault(path).map { "alert program \(path): \($0)" }
       case .sendmail(let to, let path):
-        fault(path).map { "alerts to \(to) need \(path): \($0) (install a mail server, or add smtp: HOST)" }
+        fault(path).map {
+          "alerts to \(to) need \(path): \($0) (install a mail server, or add `smtp: HOST` to the receiver)"
+        }
       case .smtp, .webhook, .webhookFile: nil
       }
     }
@@ -53,7 +55,8 @@ extension FileText {
     for receiver in (try? Configuration.parse(bytes, file: "afloat.yaml"))?.alerts ?? [] {
       guard case .webhook(let url) = receiver.way else { continue }
       guard text.contains(url.secret) else {
-        return "# This file is not shown: a webhook's URL is written with escapes, so it cannot be hidden.\n"
+        return
+          "# This file is not shown: a secret webhook URL is written with YAML escapes, so it cannot be redacted.\n"
       }
       urls.append(url)
     }

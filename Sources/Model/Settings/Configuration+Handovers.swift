@@ -13,7 +13,8 @@ extension Configuration {
           let there = own[vip.interface], !vip.keepsConnectionsWithoutHeartbeats(members: cluster.members, own: there)
         else { return nil }
         return
-          "VIP \(vip.name): a move, a drain or a restart drops its connections (add \(vip.interface) to cluster.interface, "
+          "VIP \(vip.name): a move, a drain or a restart drops its connections "
+          + "(to keep them, add \(vip.interface) to cluster.interface, "
           + "and give each member an address on it, all in one subnet)"
       }
   }

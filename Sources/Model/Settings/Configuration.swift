@@ -161,13 +161,15 @@ package struct Configuration: Equatable, Sendable {
     if let root = document.root {
       if case .empty = root.content {
         reader.add(
-          start, "the file is empty", "a minimal file has listeners and pools, and a VIP also needs cluster and vips")
+          start, "the file is empty",
+          "a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`")
       } else {
         reader.read(root, into: &self)
       }
     } else if document.problems.isEmpty {
       reader.add(
-        start, "the file is empty", "a minimal file has listeners and pools, and a VIP also needs cluster and vips")
+        start, "the file is empty",
+        "a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`")
     }
     return TypingFaults.Outcome(
       problems: reader.problems, isSyntax: document.root == nil && !document.problems.isEmpty)

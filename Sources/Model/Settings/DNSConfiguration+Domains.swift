@@ -14,7 +14,8 @@ extension DNSConfiguration {
 
   package var delegationWarning: String? {
     guard isWholeDomain, port != nil, update == nil else { return nil }
-    return "dns.zone \(zone) is a whole domain: once it is delegated, its MX, TXT and other records are gone "
-      + "(use a DNS zone below it, such as ha.\(zone))"
+    return
+      "dns.zone \(zone) is a whole domain: once it is delegated to Afloat, its MX, TXT and other records stop resolving "
+      + "(use a subdomain, such as ha.\(zone))"
   }
 }

@@ -23,13 +23,13 @@ extension DNSConfiguration {
       if let pool = configuration.pools.first(where: { $0.name == wanted }), (1..<atLeast).contains(pool.servers.count)
       {
         found.append(
-          "DNS name \(name.name) requires \(atLeast) servers of pool \(wanted), which has \(pool.servers.count)")
+          "DNS name \(name.name) requires \(atLeast) servers of pool \(wanted), which has only \(pool.servers.count)")
       }
       if let vip = self.vip, configuration.cluster?.members.count != 1, !ofVIP.contains(requirement.kind) {
         found.append(
           "DNS name \(name.name) requires pool \(wanted), but VIP \(vip) does not, "
-            + "so a failure on one node moves the name to another site "
-            + "(add the same requires: entry to the VIP)")
+            + "so a failure on one node moves the name to another site instead of moving the VIP "
+            + "(add the same `requires:` entry to the VIP)")
       }
     }
     return found

@@ -32,11 +32,13 @@ struct Defaults {
         let result = pool(own, skipping: misfits + (fallbacks.contains(name) ? ["when_all_down"] : []))
         if ofHTTP.contains(name) {
           remarks += misfits.filter { own[$0] == nil }.map {
-            "pool \"\(name)\" does not inherit \($0), because a tcp listener uses it too (give that listener its own pool)"
+            "pool \"\(name)\" does not inherit \($0) from defaults: that setting needs HTTP, "
+              + "and a tcp listener also uses the pool (give that listener its own pool)"
           }
         } else if ofTCP.contains(name), !listeners.isTCP, own["check"] == nil, result["check"]?.pairs["http"] != nil {
           remarks.append(
-            "pool \"\(name)\" serves tcp and inherits an http check (write check: tcp, or check: {} to keep it)")
+            "pool \"\(name)\" is used by a tcp listener but inherits an http check from defaults "
+              + "(set `check: tcp` in the pool, or `check: {}` to keep the http check)")
         }
         return result
       }

@@ -135,7 +135,8 @@ enum Document {
     }
     guard expansion > maximumExpansion else { return nil }
     return Problem(
-      lastAlias, "the file has too many YAML aliases", "\(aliases) aliases of \(anchors) anchors; write values out")
+      lastAlias, "the file has too many YAML aliases",
+      "\(aliases) aliases of \(anchors) anchors; replace some aliases with their values")
   }
 
   private static func problem(of error: any Error, text: String) -> Problem {
@@ -215,7 +216,7 @@ private struct TreeBuilder {
     switch node {
     case .scalar(let scalar):
       if scalar.tag.description == "tag:yaml.org,2002:binary" {
-        stop(position, "!!binary is not supported", "bytes of a TCP check are written as {hex: \"00d2 ff\"}")
+        stop(position, "!!binary is not supported", "write the bytes of a TCP check as {hex: \"00d2 ff\"}")
       }
       let isPlain = scalar.style == .plain || scalar.style == .any
       if !isPlain || !["", "~", "null", "Null", "NULL"].contains(scalar.string) {

@@ -28,7 +28,7 @@ package enum FileText {
       text = decoded
     } else {
       guard let decoded = String(validating: bytes, as: UTF8.self) else {
-        throw Problem(firstInvalidByte(bytes), "the file is not UTF-8 here", "save it as UTF-8")
+        throw Problem(firstInvalidByte(bytes), "the file is not valid UTF-8 at this position", "save it as UTF-8")
       }
       text = decoded
     }

@@ -9,7 +9,8 @@ extension ListenerConfiguration {
       let other = routes[..<place].first { $0.exception.isEmpty && $0.match.covers(route.match) }
       guard let other else { return nil }
       return
-        "route \(route.name) is never reached: the earlier route \(other.name) matches all of its requests (put it first)"
+        "route \(route.name) is never reached: the earlier route \(other.name) matches all of its requests "
+        + "(move \(route.name) above \(other.name))"
     }
   }
 }

@@ -138,7 +138,8 @@ package struct LoadedConfiguration: Sendable {
           absentKeys.append(keyPath)
         } else {
           let remedy =
-            error.isAbsent ? "make one: (umask 077; afloat keygen > \(keyPath)), the same on every node" : nil
+            error.isAbsent
+            ? "copy it from another member, or for a new cluster run `(umask 077; afloat keygen > \(keyPath))`" : nil
           problems.append(Problem(keyFile.position, "cannot read the key \(keyPath): \(error.cause)", remedy))
         }
       }

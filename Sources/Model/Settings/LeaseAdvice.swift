@@ -21,7 +21,8 @@ package enum LeaseAdvice {
     return Condition(
       .warning, .leaseTooShort, subject,
       "the lease of \(name) is \(Quantities.text(lease)), and this machine stalled for \(stall.milliseconds) ms: "
-        + "the stall plus \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) is longer than the lease "
-        + "(set lease: \(Quantities.text(better)), or another profile)")
+        + "the stall plus \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) is longer than the lease, "
+        + "so such a stall can cause a failover "
+        + "(set `lease: \(Quantities.text(better))`, or choose a slower cluster.profile)")
   }
 }

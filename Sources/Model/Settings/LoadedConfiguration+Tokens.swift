@@ -19,14 +19,16 @@ extension LoadedConfiguration {
         let words = ((try? FileText.decode(contents.bytes)) ?? "").utf8.split { $0 <= 32 }.map { Array($0) }
         if let fault = fault(ofToken: words) {
           // The file may hold another secret, so the remedy never overwrites it.
-          let remedy = "name a new file in api.token: (umask 077; afloat keygen > NEW_FILE)"
+          let remedy = "create a token with `(umask 077; afloat keygen > NEW_FILE)`, and use that file here"
           problems.append(Problem(named.position, "the token \(path) \(fault)", remedy))
         }
         if index < configuration.api.token.count {
           apiTokens += words
         } else if words.contains(where: apiTokens.contains) {
           problems.append(
-            Problem(named.position, "the token \(path) equals api.token, so it is not read-only", "use another one"))
+            Problem(
+              named.position, "the token \(path) equals api.token, so it is not read-only",
+              "give api.read_token a different token"))
         } else {
           apiReadTokens += words
         }
@@ -34,7 +36,7 @@ extension LoadedConfiguration {
         if error.isAbsent, mayLack {
           absentKeys.append(path)
         } else {
-          let remedy = error.isAbsent ? "make one: \(making)" : nil
+          let remedy = error.isAbsent ? "create it with `\(making)`" : nil
           problems.append(Problem(named.position, "cannot read the token \(path): \(error.cause)", remedy))
         }
       }
@@ -47,6 +49,6 @@ extension LoadedConfiguration {
       return "is not one word of \(Self.tokenLengths.lowerBound) to \(Self.tokenLengths.upperBound) ASCII characters"
     }
     guard let key = ClusterKey.parse(words[0]), keys.contains(key) else { return nil }
-    return "is the cluster's key, which must stay on the members"
+    return "is the cluster's key, which must not be given to API clients"
   }
 }

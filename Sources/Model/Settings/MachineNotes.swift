@@ -23,12 +23,15 @@ extension Configuration {
   ) -> [String] {
     let ofAlerts = alertWarnings(program) + alertFileWarnings(exists)
     return programWarnings(program) + ofAlerts + folderWarnings(folder)
-      + groupProblems(group).map { "\($0.message): only root may use the API" }
+      + groupProblems(group).map { "\($0.message), so only root may use the API" }
   }
 
   private func groupProblems(_ fault: (String) -> String?) -> [Problem] {
     guard let group = api.group, let position = apiGroupPosition, let fault = fault(group) else { return [] }
-    return [Problem(position, "api.group, \(group): \(fault)", "groupadd --system \(group), or name another group")]
+    return [
+      Problem(
+        position, "api.group is \(group), but \(fault)", "run `groupadd --system \(group)`, or name another group")
+    ]
   }
 
   /// Faults of the scripts that check pools, on this machine: without one all servers of its pool would be down.
@@ -65,7 +68,9 @@ extension Configuration {
   }
 
   private func programWarnings(of vip: VIPConfiguration, _ fault: (String) -> String?) -> [String] {
-    let hook = vip.onChange.flatMap { path in fault(path).map { "on_change of VIP \(vip.name), \(path): \($0)" } }
+    let hook = vip.onChange.flatMap { path in
+      fault(path).map { "VIP \(vip.name) cannot run its on_change hook \(path): \($0)" }
+    }
     return vip.requires.compactMap { requirement -> String? in
       guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
       return "VIP \(vip.name) requires the script \(check.path): \(fault)"
@@ -74,7 +79,7 @@ extension Configuration {
 
   private func programWarnings(of service: ServiceConfiguration, _ fault: (String) -> String?) -> [String] {
     (service.programs?.all ?? []).compactMap { program in
-      fault(program.path).map { "\(program.name) of service \(service.name), \(program.path): \($0)" }
+      fault(program.path).map { "service \(service.name) cannot run its \(program.name) hook \(program.path): \($0)" }
     }
   }
 
@@ -85,10 +90,10 @@ extension Configuration {
       if case .files(let root, _) = pool.whenAllDown { folders.append(("when_all_down of pool \(pool.name)", root)) }
     }
     for route in listeners.flatMap(\.routes) {
-      if case .files(let root, _) = route.action { folders.append(("static directory of route \(route.name)", root)) }
+      if case .files(let root, _) = route.action { folders.append(("route \(route.name)", root)) }
     }
     return folders.compactMap { folder in
-      fault(folder.path).map { "\(folder.owner), \(folder.path): \($0)" }
+      fault(folder.path).map { "\(folder.owner) cannot serve files from \(folder.path): \($0)" }
     }
   }
 

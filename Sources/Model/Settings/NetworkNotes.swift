@@ -25,6 +25,6 @@ extension Configuration {
         + "write \(around.with(hostOf: vip.address)), or some hosts will be unreachable"
     }
     return "is outside the subnets of INTERFACE (\(networks.map(\.network.description).joined(separator: ", "))): "
-      + "clients reach it only if a router sends them here; did you mean \(first.with(hostOf: vip.address))?"
+      + "clients reach it only if a router forwards that address to this network; did you mean \(first.with(hostOf: vip.address))?"
   }
 }

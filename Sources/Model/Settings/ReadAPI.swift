@@ -57,7 +57,8 @@ extension Reader {
       if parts[0] == "member" {
         if hasCluster { return .member(port: port) }
         add(
-          field.position, "\(field.path): \"member\" needs a cluster", "write this machine's address, or \"*:\(port)\"")
+          field.position, "\(field.path): the address \"member\" needs a cluster section in this file",
+          "write this machine's address, or \"*:\(port)\"")
         return nil
       }
     }
@@ -82,7 +83,8 @@ extension Reader {
       let member = members.first(where: { $0.addresses.contains(endpoint.address) })
     {
       remarks.append(
-        "api.listen: only \(member.name) can listen on \(endpoint) (write member:\(endpoint.port) to use each node's own address)"
+        "api.listen: only \(member.name) can listen on \(endpoint) "
+          + "(write `member:\(endpoint.port)` to use each node's own address)"
       )
     }
   }

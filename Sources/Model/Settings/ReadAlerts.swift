@@ -22,7 +22,7 @@ extension Reader {
         if all.contains(where: { $0.id == receiver.id }) {
           add(
             entry.position, "\(entry.path): \(receiver.name) is listed twice",
-            "keep one entry, and list all its alert kinds under on:")
+            "keep one entry, and list all its alert kinds under `on:`")
         }
         if all.contains(where: { $0.name == receiver.name }) { receiver.name += "#\(all.count + 1)" }
         all.append(receiver)
@@ -39,8 +39,8 @@ extension Reader {
     guard let fields, ways.count == 1 else {
       if problems.count == problemCount {
         add(
-          entry.position, "\(entry.path) needs exactly one of mail, webhook and run",
-          "write one entry for each, as \(Self.alertShape)")
+          entry.position, "\(entry.path) needs exactly one of the keys mail, webhook and run",
+          "write one entry per receiver, for instance \(Self.alertShape)")
       }
       return []
     }
@@ -86,7 +86,9 @@ extension Reader {
 
   private func alertKinds(_ field: Field) -> [AlertKind] {
     guard let items = list(field, orOne: true, item: "critical, vip_moved") else { return [] }
-    if items.isEmpty { add(field.position, "\(field.path) is empty", "list kinds of alerts, or remove on: to get all") }
+    if items.isEmpty {
+      add(field.position, "\(field.path) is empty", "list the alert kinds to send, or remove `on:` to send all kinds")
+    }
     let words = AlertKind.allCases.map(\.rawValue)
     for item in items where !words.contains(item.text ?? "") {
       let nearest = Spelling.nearest(to: item.text ?? "", among: words).map { "did you mean \"\($0)\"?" }
@@ -107,7 +109,7 @@ extension Reader {
     if format == .pagerDuty, keyFile == nil {
       add(
         (fields["key"] ?? field).position, "\(fields.path) needs PagerDuty's integration key in a file",
-        "add key: file:pagerduty.key")
+        "add `key: file:pagerduty.key`")
     } else if format != .pagerDuty, let key = fields["key"], fields["format"] != nil {
       add(key.keyPosition, "\(key.path) has no effect without format: pagerduty", "remove it")
     }
@@ -157,7 +159,7 @@ extension Reader {
     else {
       add(
         field.position, "\(field.path) is not a mail address",
-        "write ops@example.org without a name, and several as a list")
+        "write a bare address such as ops@example.org; use a YAML list for several recipients")
       return nil
     }
     return text

@@ -48,7 +48,9 @@ extension Reader {
       for key in Self.ofHTTP {
         guard let option = fields[key] else { continue }
         let remedy =
-          named.isEmpty ? "add http: /healthz" : named[0] == "tcp" ? "remove it; tcp has {send, expect}" : "remove it"
+          named.isEmpty
+          ? "add http: /healthz"
+          : named[0] == "tcp" ? "remove it; a tcp check is written as `tcp: {send: TEXT, expect: TEXT}`" : "remove it"
         add(option.keyPosition, "\"\(key)\" is valid only in an http check", remedy)
       }
     }
@@ -58,7 +60,7 @@ extension Reader {
     // With `tls` alone, the check is the connection and its handshake.
     guard let name = named.first ?? fields["tls"].map({ _ in "tcp" }) else {
       let isExplained = Self.ofHTTP.contains { fields[$0] != nil }
-      if !isExplained { add(field.position, "\(field.path) does not say what to check", Self.checkShape) }
+      if !isExplained { add(field.position, "\(field.path) does not say what to check", "write \(Self.checkShape)") }
       return nil
     }
     var laterSteps: [HealthCheckConfiguration.Step]?
@@ -85,7 +87,7 @@ extension Reader {
     // As with `tcp: yes`, the word only turns the check on.
     if field.isEmpty || ["yes", "true", "on"].contains(field.word?.lowercased()) { return .grpc(service: "") }
     guard let name = field.text, name.isEmpty || HTTPWords.isVisible(name), name.utf8.count <= 255 else {
-      wrongType(field, "the name of a service, or \"\" for the whole server", example: "shop.Orders")
+      wrongType(field, "the name of a gRPC service, or \"\" for the whole server", example: "shop.Orders")
       return nil
     }
     return .grpc(service: name)
@@ -111,7 +113,9 @@ extension Reader {
   private func steps(_ field: Field) -> [HealthCheckConfiguration.Step] {
     let shape = "{send: TEXT} or {expect: TEXT}"
     let items = list(field, item: shape) ?? []
-    if !(1...32).contains(items.count) { add(field.position, "\(field.path) has \(items.count) steps", "from 1 to 32") }
+    if !(1...32).contains(items.count) {
+      add(field.position, "\(field.path) has \(items.count) steps", "list from 1 to 32")
+    }
     var steps = [HealthCheckConfiguration.Step()]
     for item in items {
       guard let fields = self.fields(item, Keys(["send", "expect"]), shape: shape) else { continue }
@@ -134,7 +138,8 @@ extension Reader {
     if let word = field.word?.lowercased(), ["yes", "true", "on"].contains(word) { return .tcp(send: [], expect: []) }
     guard
       let fields = self.fields(
-        field, Keys(["send", "expect"]), shape: "{tcp: {send: PING, expect: PONG}}, or only tcp")
+        field, Keys(["send", "expect"]),
+        shape: "{tcp: {send: PING, expect: PONG}}, or `check: tcp` to test only the connection")
     else {
       return nil
     }
@@ -179,7 +184,7 @@ extension Reader {
         method = text
       } else {
         add(
-          field.position, "\(field.path): \"\(text.abbreviated)\" is not a method for checks",
+          field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid HTTP method for a check",
           "for instance GET, HEAD or OPTIONS")
       }
     }
@@ -199,7 +204,9 @@ extension Reader {
   func hostName(_ field: Field) -> String? {
     guard let text = self.text(field, "a host name", example: "www.example.org") else { return nil }
     guard HTTPWords.isVisible(text), !text.contains("/"), !text.contains("@"), text.utf8.count <= 255 else {
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a host", "for instance www.example.org")
+      add(
+        field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid host name",
+        "for instance www.example.org")
       return nil
     }
     return text
@@ -260,7 +267,7 @@ extension Reader {
       let last = numbers.last,
       first <= last, (100...599).contains(first), (100...599).contains(last)
     else {
-      wrongType(field, "a status or a range of them", example: "200-399")
+      wrongType(field, "an HTTP status code or a range of codes", example: "200-399")
       return nil
     }
     return first...last

@@ -16,11 +16,14 @@ extension Reader {
 
   func cluster(_ field: Field, _ references: inout References) -> Configuration.Cluster? {
     guard let fields = self.fields(field, Self.clusterKeys, shape: Self.clusterShape) else { return nil }
-    let name = required(fields, "name", "the name that its members share") { self.name($0, "cluster") }
+    let name = required(fields, "name", "the cluster's name, which is the same on all members") {
+      self.name($0, "cluster")
+    }
     let interfaces = required(fields, "interface", "the network interface of the heartbeats, for instance eth0") {
       self.interfaces($0)
     }
-    let keys = required(fields, "key", "make one with `afloat keygen > cluster.key` and write key: file:cluster.key") {
+    let keys = required(fields, "key", "make one with `afloat keygen > cluster.key` and write `key: file:cluster.key`")
+    {
       keyFiles($0)
     }
     let transport = choice(fields["transport"], ["multicast": Transport.multicast, "unicast": .unicast]) ?? .multicast
@@ -62,7 +65,7 @@ extension Reader {
   func interfaces(_ field: Field) -> [String]? {
     guard let items = list(field, orOne: true, item: "eth0, eth1") else { return nil }
     guard (1...Self.maximumInterfaces).contains(items.count) else {
-      add(field.position, "\(field.path) names \(items.count) interfaces", "from 1 to \(Self.maximumInterfaces)")
+      add(field.position, "\(field.path) names \(items.count) interfaces", "list from 1 to \(Self.maximumInterfaces)")
       return nil
     }
     var names: [String] = []
@@ -137,14 +140,15 @@ extension Reader {
       add(
         field.position, "\(field.path): \(group.address) is not a multicast address",
         group.address.family == .v4
-          ? "from 224.0.0.0 to 239.255.255.255" : "for instance \(Endpoint.heartbeats(of: .v6))")
+          ? "use one from 224.0.0.0 to 239.255.255.255" : "for instance \(Endpoint.heartbeats(of: .v6))")
       return nil
     }
     // ff00::/16 is reserved, ff01::/16 does not leave the host.
     if group.address.family == .v6, group.address.high >> 48 & 0xf <= 1 {
       add(
-        field.position, "\(field.path): \(group.address) is a host-local multicast group",
-        "for instance \(Endpoint.heartbeats(of: .v6))")
+        field.position,
+        "\(field.path): \(group.address) is a host-local multicast group, so heartbeats would not reach other members",
+        "use another group, for instance \(Endpoint.heartbeats(of: .v6))")
       return nil
     }
     return group
@@ -156,7 +160,7 @@ extension Reader {
     guard !families.contains(group.address.family), let other = families.first else { return }
     add(
       field.position,
-      "\(field.path): \(group.address) is \(group.address.family.words), the members' addresses are not",
+      "\(field.path): \(group.address) is \(group.address.family.words), but the members' addresses are not",
       "for instance \(Endpoint.heartbeats(of: other))")
   }
 }

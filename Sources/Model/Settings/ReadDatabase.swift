@@ -36,7 +36,7 @@ extension Reader {
     guard count > DatabaseOptions.maximumLineCount else { return true }
     add(
       field.position, "\(field.path) has \(count) entries",
-      "at most \(DatabaseOptions.maximumLineCount); put more into PostgreSQL's own files")
+      "at most \(DatabaseOptions.maximumLineCount) are supported; put the rest in PostgreSQL's own configuration files")
     return false
   }
 
@@ -46,7 +46,7 @@ extension Reader {
     }
     add(
       field.position, "\(field.path) is too long, or has a line break",
-      "one line of at most \(DatabaseOptions.maximumLineLength) bytes")
+      "write one line of at most \(DatabaseOptions.maximumLineLength) bytes")
     return false
   }
 
@@ -64,7 +64,7 @@ extension Reader {
       else {
         add(
           pair.keyPosition, "\(entry.path) is not a valid setting name",
-          "letters, digits, _ and ., as in max_connections")
+          "use letters, digits, underscores and dots, as in max_connections")
         return nil
       }
       guard !Self.reservedSettings.contains(name), !name.hasPrefix("recovery_target") else {
@@ -125,13 +125,14 @@ extension Reader {
       guard let node = databases.first(where: { $0.text == name }) else {
         add(
           entry.keyPosition, "\(entry.path) is not a member with a database",
-          "one of \(databases.map(\.text).joined(separator: ", "))")
+          "choose one of \(databases.map(\.text).joined(separator: ", "))")
         return nil
       }
       return flag(fields(entry, Keys(["promote"]), shape: "{promote: no}")?["promote"]) == false ? node : nil
     }
     if !nodes.isEmpty, nodes.count == databases.count {
-      add(field.position, "\(field.path) leaves no member that may lead", "remove promote: no from at least one member")
+      add(
+        field.position, "\(field.path) leaves no member that may lead", "remove `promote: no` from at least one member")
     }
     return nodes.sorted()
   }
@@ -176,14 +177,15 @@ extension Reader {
         continue
       }
       guard let port = service.ports.first else {
-        refuse("service \"\(service.name)\" has no ports", "add ports: to it; the pool uses the first")
+        refuse("service \"\(service.name)\" has no ports", "add `ports:` to the service; the pool uses the first port")
         continue
       }
       var servers: [ServerConfiguration] = []
       if wanted.role == .leader {
         guard let address = configuration.vips.first(where: { $0.name == service.vip })?.addresses.first?.address else {
           refuse(
-            "service \"\(service.name)\" has no VIP", "add vip: to it; the pool reaches the leader through the VIP")
+            "service \"\(service.name)\" has no VIP",
+            "add `vip:` to the service; the pool reaches the leader through the VIP")
           continue
         }
         servers = [ServerConfiguration(name: "leader", endpoint: Endpoint(address: address, port: port))]

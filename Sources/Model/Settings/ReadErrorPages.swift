@@ -36,7 +36,7 @@ extension Configuration {
           for (place, page) in (listeners[index].errorPages ?? []).enumerated() where page.path == path {
             byteCount += bytes.count
             guard byteCount <= Self.maximumErrorPageByteCount else {
-              throw FileFault(cause: "the pages of all listeners take more than 8 MiB", isAbsent: false)
+              throw FileFault(cause: "the error pages of all listeners total more than 8 MiB", isAbsent: false)
             }
             try listeners[index].errorPages?[place].take(bytes)
           }
@@ -95,7 +95,8 @@ extension ErrorPage {
       let value = String(line.dropFirst(name.count + 1).drop { $0 == " " || $0 == "\t" })
       guard HTTPWords.isToken(name), HTTPWords.isFieldValue(value) else {
         throw FileFault(
-          cause: "its line \(number) is not NAME: VALUE, and no empty line has ended the headers", isAbsent: false)
+          cause: "its line \(number) is not a NAME: VALUE header (put an empty line between the headers and the body)",
+          isAbsent: false)
       }
       if !HTTPWords.ofOneHop.union(["date", "x-request-id"]).contains(name.lowercased()) { kept.append((name, value)) }
     }

@@ -45,7 +45,7 @@ extension Reader {
       if references.hasCluster {
         configuration.vips = vips(field, configuration.cluster, references)
       } else {
-        add(field.keyPosition, "vips need a cluster", "add cluster: with the members, or remove vips")
+        add(field.keyPosition, "vips need a cluster", "add a `cluster:` section with the members, or remove `vips:`")
       }
     }
     fillServicePools(&configuration, references)
@@ -86,7 +86,8 @@ extension Reader {
       for pool in configuration.pools where listener.mode == .http && listener.pools.contains(pool.name) {
         guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == nil else { continue }
         configuration.warnings.append(
-          "pool \"\(pool.name)\" is checked by gRPC, but listener \"\(listener.name)\" sends it HTTP/1.1 (add protocol: h2)"
+          "pool \"\(pool.name)\" is checked by gRPC, but listener \"\(listener.name)\" sends it HTTP/1.1 "
+            + "(add `protocol: h2` to the pool)"
         )
       }
     }
@@ -114,7 +115,8 @@ extension Reader {
       guard let other else { continue }
       return [
         "pools \"\(other.pool)\" and \"\(use.pool)\" of listener \"\(listener.name)\" share the affinity cookie \(name): "
-          + "a client that uses both loses its server each time (give one of them affinity: {cookie: {name: OTHER}})"
+          + "each pool overwrites the other's cookie, so clients lose their sticky server "
+          + "(set `affinity: {cookie: {name: OTHER}}` in one pool)"
       ]
     }
     return []
@@ -202,7 +204,7 @@ extension Reader {
     let format = choice(fields["format"], formats) ?? .combined
     guard let to = fields["to"] else {
       if !fields.isEmpty {
-        add(field.keyPosition, "\(field.path) has no destination", "add to: FILE, stdout, syslog or none")
+        add(field.keyPosition, "\(field.path) has no destination", "set `to:` to a file path, stdout, syslog or none")
       }
       return nil
     }

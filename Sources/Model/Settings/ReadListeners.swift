@@ -84,7 +84,8 @@ extension Reader {
   ) -> [Endpoint]? {
     guard let items = list(field, orOne: true, item: "\"*:80\"") else { return nil }
     guard (1...Self.maximumBindsPerListener).contains(items.count) else {
-      add(field.position, "\(field.path) has \(items.count) addresses", "from 1 to \(Self.maximumBindsPerListener)")
+      add(
+        field.position, "\(field.path) has \(items.count) addresses", "list from 1 to \(Self.maximumBindsPerListener)")
       return nil
     }
     var endpoints: [Endpoint] = []
@@ -95,7 +96,9 @@ extension Reader {
         let keys = Keys(["address", "proxy_protocol", "tls"])
         guard let fields = self.fields(item, keys, shape: "{address: \"*:80\"}") else { continue }
         if let tls = fields["tls"] {
-          add(tls.keyPosition, "\"tls\" belongs to the listener", "write it beside bind; tls.ports chooses the ports")
+          add(
+            tls.keyPosition, "\"tls\" belongs to the listener, not to a bind address",
+            "move `tls:` to the same level as `bind:`, and list the TLS ports in `tls.ports`")
         }
         found = required(fields, "address", "for instance \"*:80\"") {
           ports($0)
@@ -115,7 +118,7 @@ extension Reader {
       }
       if let taken = found.first(where: { owners[$0] != nil }), let owner = owners[taken] {
         let place = owner == name ? "listed twice" : "bound by listener \"\(owner)\" too"
-        add(item.position, "\(item.path): \(taken) is \(place)", "an address and port belong to one listener")
+        add(item.position, "\(item.path): \(taken) is \(place)", "each address and port can be bound only once")
       }
       for endpoint in found { owners[endpoint] = name }
       endpoints += found
@@ -158,12 +161,14 @@ extension Reader {
     let isYes = field.word.map { ["yes", "true", "on"].contains($0.lowercased()) } ?? false
     guard let text = field.text, text.utf8.count <= 64, HTTPWords.isToken(text), !isYes else {
       add(
-        field.position, "\(field.path) must be no or the name of a header, not \(isYes ? "yes" : field.value.kind)",
+        field.position, "\(field.path) must be `no` or the name of a header, not \(isYes ? "yes" : field.value.kind)",
         "for instance X-Served-By")
       return nil
     }
     if HTTPWords.reserved.contains(text.lowercased()) {
-      add(field.position, "\(field.path): \(text) is a reserved HTTP header", "for instance X-Served-By")
+      add(
+        field.position, "\(field.path): \(text) is a reserved HTTP header",
+        "choose another name, for instance X-Served-By")
     }
     return text
   }

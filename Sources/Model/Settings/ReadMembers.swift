@@ -29,8 +29,8 @@ extension Reader {
       }
       if let model = members.first, model.addresses.map(\.family) != addresses.map(\.family) {
         add(
-          entry.position, "\(entry.path): its addresses are not of the same families as those of \(model.name)",
-          "on each interface all members use IPv4, or all use IPv6")
+          entry.position, "\(entry.path): its addresses do not use the same IP versions as those of \(model.name)",
+          "on each interface, the members must all use IPv4 or all use IPv6")
       }
       if let twin = members.first(where: { $0.name.text.lowercased() == text.lowercased() }) {
         remarks.append(
@@ -39,7 +39,8 @@ extension Reader {
       members.append(MemberConfiguration(name: name, addresses: addresses, role: role))
     }
     if !members.isEmpty, members.count == entries.count, members.allSatisfy({ $0.role != .voter }) {
-      add(field.keyPosition, "\(field.path) has no voter", "give one of them role: voter, or no role")
+      add(
+        field.keyPosition, "\(field.path) has no voter", "give at least one member `role: voter`, which is the default")
     }
     return members
   }
@@ -109,8 +110,9 @@ extension Reader {
     add(
       field.position, "\(field.path) has \(have) for \(need)",
       interfaces.count == 1
-        ? "write one"
-        : "one for each of \(interfaces.joined(separator: ", ")), for instance {address: [192.0.2.11, 198.51.100.11]}")
+        ? "write exactly one address"
+        : "write one for each of \(interfaces.joined(separator: ", ")), for instance {address: [192.0.2.11, 198.51.100.11]}"
+    )
     return []
   }
 

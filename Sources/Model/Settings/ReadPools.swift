@@ -85,7 +85,8 @@ extension Reader {
     }
     add(
       field.position, "\(field.path) cannot be \(field.value.kind)",
-      "write same, or an offset such as +1000; set a fixed port under servers:")
+      "write `same` for the port that the client connected to, or an offset such as +1000; set a fixed port under `servers:`"
+    )
     return nil
   }
 
@@ -247,7 +248,7 @@ extension Reader {
       if HTTPWords.isToken(text), text.utf8.count <= 64 {
         name = text
       } else {
-        let remedy = "1 to 64 letters, digits and - _ . are fine"
+        let remedy = "use 1 to 64 letters, digits and - _ ."
         add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid cookie name", remedy)
       }
     }
@@ -269,12 +270,14 @@ extension Reader {
     ]
     let sameSite = choice(options["same_site"], sites)
     if sameSite == "None", !secure, let field = options["same_site"] {
-      add(field.position, "\(field.path): browsers refuse same_site: none without secure", "add secure: yes")
+      add(
+        field.position, "\(field.path): browsers refuse a cookie with `same_site: none` unless it is marked Secure",
+        "add secure: yes")
     }
     let prefix = ["__host-", "__secure-"].first { name.lowercased().hasPrefix($0) }
     if let prefix, !secure, let field = options["name"] {
       let what = "\(field.path): browsers refuse a cookie whose name begins with \(name.prefix(prefix.utf8.count))"
-      add(field.position, "\(what) without secure", "add secure: yes")
+      add(field.position, "\(what) unless it is marked Secure", "add secure: yes")
     }
     return .cookie(name: name, maxAge: maxAge, secure: secure, sameSite: sameSite)
   }
@@ -304,7 +307,7 @@ extension Reader {
   ) -> [ServerConfiguration]? {
     let shape = "s1: 192.0.2.21:8080, one line for each server, or {members: yes, port: 8080}"
     guard case .mapping(let pairs) = field.value.content else {
-      add(field.position, "\(field.path) must be a map of names, not \(field.value.kind)", shape)
+      add(field.position, "\(field.path) must be a map of server names to addresses, not \(field.value.kind)", shape)
       return nil
     }
     func isScalar(_ key: String) -> Bool {
@@ -338,8 +341,8 @@ extension Reader {
   private func discovery(_ field: Field) -> PoolConfiguration.Discovery? {
     let shape = "{dns: app.example, port: 8080}"
     guard let fields = self.fields(field, Keys(["dns", "port", "refresh"]), shape: shape) else { return nil }
-    let port = required(fields, "port", "the port of the application at every address") { integer($0, 1...65_535) }
-    let name = required(fields, "dns", "the name whose addresses are the servers") { field -> String? in
+    let port = required(fields, "port", "the port that the servers listen on") { integer($0, 1...65_535) }
+    let name = required(fields, "dns", "the DNS name that resolves to the servers' addresses") { field -> String? in
       guard let text = self.text(field, "the name of a host", example: "app.example") else { return nil }
       if HostName.isValid(text) { return text.lowercased() }
       let remedy = "for instance app.example"
@@ -360,12 +363,14 @@ extension Reader {
     let port = required(fields, "port", "the port of the application on every member") { integer($0, 1...65_535) }
     guard let members = fields["members"], let isOn = flag(members) else { return nil }
     guard isOn else {
-      add(members.position, "\(field.path): members: no leaves no server", "write members: yes, or NAME: ADDRESS:PORT")
+      add(
+        members.position, "\(field.path): `members: no` leaves the pool without servers",
+        "write `members: yes`, or NAME: ADDRESS:PORT for each server")
       return nil
     }
     guard references.hasCluster else {
       add(
-        members.keyPosition, "\(field.path): there are no members without a cluster",
+        members.keyPosition, "\(field.path): `members:` cannot be used without a cluster",
         "write NAME: ADDRESS:PORT for each server")
       return nil
     }

@@ -26,7 +26,8 @@ package struct Serial: Codable, Hashable, Comparable, Sendable, CustomStringConv
 
   package init(from decoder: any Decoder) throws {
     guard let serial = Serial(try String(from: decoder)) else {
-      throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: "not a serial"))
+      throw DecodingError.dataCorrupted(
+        .init(codingPath: decoder.codingPath, debugDescription: "not a valid server serial number"))
     }
     self = serial
   }

@@ -51,7 +51,10 @@ enum ZoneRoutes: AgentPart {
     case .core(let orders, let rolling): return (orders, rolling)
     case .server(let membership):
       guard let names = await membership.shown?.core.map(\.name) else {
-        throw Refusal(.conflict, "this node has no cluster, so it has no servers (add cluster: to its configuration)")
+        throw Refusal(
+          .conflict,
+          "this node has no cluster, so it cannot manage joined servers (add a `cluster:` section to its configuration)"
+        )
       }
       throw Refusal(.conflict, "a server can only manage itself: run this on a core member (\(names.shortList))")
     }
@@ -63,7 +66,8 @@ enum ZoneRoutes: AgentPart {
     case .core(let orders, _):
       throw Refusal(
         .notFound,
-        "\(orders.core.plan.node) is a core member: add or remove it in cluster.members of the configuration")
+        "\(orders.core.plan.node) is a core member, and this request is only for joined servers "
+          + "(edit cluster.members to change the members)")
     }
   }
 
@@ -81,7 +85,7 @@ enum ZoneRoutes: AgentPart {
     }
     if let text = call.parameter("limit") {
       guard let limit = Int(text), limit >= 0 else {
-        throw Refusal(.invalid, "the parameter 'limit' is not a number: \(text)")
+        throw Refusal(.invalid, "the parameter 'limit' is not a number of 0 or more: \(text)")
       }
       filter.limit = limit
     }

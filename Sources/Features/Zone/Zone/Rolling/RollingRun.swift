@@ -178,7 +178,7 @@ package struct RollingRun: Sendable {
     case .absent: enter(.failed, index, now, cause: "the node was undrained outside this run")
     case .foreign(let author): skip(index, drainedBy: author, now)
     case .ours:
-      if let blocker = sight.blocker { return wait(index, "it was not drained", blocker, now) }
+      if let blocker = sight.blocker { return wait(index, "its drain did not finish", blocker, now) }
       if record.reboots {
         // The boot id of a silent machine may be that of its former life.
         guard sight.heardAt != nil, let boot = sight.boot else {
@@ -194,7 +194,7 @@ package struct RollingRun: Sendable {
 
   private mutating func awaitHealth(_ index: Int, _ sight: RollingSight, _ now: Instant) {
     if sight.drain == .absent {
-      return enter(.failed, index, now, cause: "the node was undrained outside this run before it was back")
+      return enter(.failed, index, now, cause: "the node was undrained outside this run before it was healthy again")
     }
     let isInOldLife = record.targets[index].action != .succeeded
     let unchanged = sight.heardAt == nil ? "its agent is unreachable" : "it has not rebooted"
@@ -233,7 +233,7 @@ package struct RollingRun: Sendable {
   /// Repeats a refused job until the phase's time is over.
   private mutating func insist(on job: Job, _ index: Int, _ now: Instant) {
     if let retryAt = watches[index].retryAt {
-      let failure = job == .drain ? "its drain was not accepted" : "it was not undrained"
+      let failure = job == .drain ? "its drain was not accepted" : "it could not be undrained"
       wait(index, failure, watches[index].obstacle ?? "the request had no effect", now)
       guard now >= retryAt, record.targets[index].phase != .failed else { return }
     }

@@ -30,7 +30,7 @@ struct ServerAdmission {
         ofDrain: name,
         "\(drained.count) of \(group.count) servers \(label.map { "with label \($0)" } ?? "without labels") "
           + "\(drained.count == 1 ? "is" : "are") draining or drained already\(isOwnRequest ? "" : " (\(drained.shortList))"), and "
-          + "cluster.max_draining allows \(share)", advice: "wait for an undrain, or \(remedy)")
+          + "cluster.max_draining allows \(share)", advice: "wait until one of them is undrained, or \(remedy)")
     }
     return PoolLoss.refusal(ofDrain: name, losses(), remedy: remedy)
   }

@@ -63,7 +63,7 @@ extension ZoneCore {
     if let older = membersWithoutZone.first, let entry = writtenEntries(of: [node]).first {
       return Refusal(
         ofDrain: node, "\(older) runs a version without zone support, and would keep sending clients to \(node)",
-        advice: "upgrade \(older), or use afloat server \(entry.pool)/\(entry.server) drain")
+        advice: "upgrade \(older), or run `afloat server \(entry.pool)/\(entry.server) drain`")
     }
     let core = zone.plan.reserved.names
     let servers = zone.register.servers.filter {

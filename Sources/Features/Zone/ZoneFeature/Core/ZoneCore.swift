@@ -58,9 +58,12 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     return try Set(names).sorted().map { name in
       if let record = NodeName(name).flatMap({ register[$0] }) { return record }
       guard plan.cluster.members.contains(where: { $0.name.text == name }) else {
-        throw Refusal(.notFound, "there is no server \(name) (afloat members --all lists them)")
+        throw Refusal(.notFound, "there is no server \(name) (run `afloat members --all` to list the servers)")
       }
-      throw Refusal(.conflict, "\(name) is a core member: it is listed in cluster.members of the configuration")
+      throw Refusal(
+        .conflict,
+        "\(name) is a core member, and this command is only for joined servers "
+          + "(edit cluster.members to change the members)")
     }
   }
 

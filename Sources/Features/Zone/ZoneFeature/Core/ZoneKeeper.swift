@@ -144,7 +144,8 @@ final class ZoneKeeper: Sendable {
       .sorted()
     return names.isEmpty
       ? nil
-      : "these servers still need an earlier cluster key: \(names.shortList) (list it in cluster.key until they have connected)"
+      : "these servers still need an earlier cluster key: \(names.shortList) "
+        + "(keep the old key in cluster.key until they have connected and received the new one)"
   }
 
   // MARK: Changing
@@ -215,18 +216,19 @@ final class ZoneKeeper: Sendable {
     case .joined:
       let labels = record?.labels.value.joined(separator: ", ") ?? ""
       return
-        "at \(record?.address.value?.description ?? "no address"), \(labels.isEmpty ? "without labels" : "labelled \(labels)")"
+        "joined at \(record?.address.value?.description ?? "no address"), "
+        + "\(labels.isEmpty ? "without labels" : "labelled \(labels)")"
     case .moved: return "its address is now \(record?.address.value?.description ?? "unknown")"
-    case .left: return "its key is revoked"
+    case .left: return "it has left the zone, and its key is revoked"
     case .silent: return "it has stopped reporting"
     case .back: return "it is reporting again"
     }
   }
 
   private static func twinWords(_ name: NodeName, _ address: IPAddress) -> String {
-    "a second machine, at \(address), presents the key of \(name) and is refused (run afloat leave --force there; "
-      + "if the key was stolen, afloat forget \(name); "
-      + "if both are one machine, give it one source address towards all core members)"
+    "a second machine, at \(address), presents the key of \(name) and is refused (run `afloat leave --force` on it; "
+      + "if the key was stolen, run `afloat forget \(name)`; "
+      + "if this is one machine with two addresses, make it use the same source address for all core members)"
   }
 
   // MARK: The thread

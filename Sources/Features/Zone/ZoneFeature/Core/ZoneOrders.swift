@@ -47,7 +47,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
     controls.record(
       "zone_invited", subject: labels.isEmpty ? "zone" : labels.joined(separator: ","),
       cause:
-        "until \(ends), by \(request.by ?? "an operator")\(request.revoke == true ? "; earlier invitations are revoked" : "")"
+        "invitation valid until \(ends), created by \(request.by ?? "an operator")"
+        + "\(request.revoke == true ? "; earlier invitations are revoked" : "")"
     )
     // This member is known to be up, so it comes first.
     let core = zone.plan.core.sorted { $0.name == plan.node && $1.name != plan.node }.map(\.endpoint)
@@ -73,7 +74,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
     var warnings = order.remove.filter { !before.contains($0) }.map { "none of these servers had the label \($0)" }
     warnings += emptiedPools(by: before) + Self.words(missing)
     if missing.contains(where: { $0.fault == nil }) {
-      warnings.append("a label change made for these servers on an unreachable member would overwrite this change")
+      warnings.append(
+        "if the labels of these servers are also changed on an unreachable member, this change may be overwritten")
     }
     return APIZoneAnswer(names: records.map(\.name.text), warnings: warnings)
   }
@@ -124,7 +126,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
       controls.record(
         "server_ordered", subject: name, cause: "set to maint, because its machine left the zone while drained")
       return
-        "\(name) is listed in the configuration file, and stays out of its pool until you run afloat server \(name) ready"
+        "\(name) is listed in the configuration file, and stays out of its pool "
+        + "until you run `afloat server \(name) ready`"
     }
   }
 
@@ -143,7 +146,9 @@ actor ZoneOrders: AgentPart, ClusterReading {
       case .drain(var request):
         guard request.node == nil, request.force != true else {
           throw Refusal(
-            .conflict, "a server can only drain itself, and not with --force (run this on a core member)")
+            .conflict,
+            "a server can only drain itself, without --force (to force a drain or drain another node, run this on a core member)"
+          )
         }
         request.node = name.text
         request.by = Self.user(request.by)
@@ -152,7 +157,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
         var answer = try await drains.undrain(APIUndrainRequest(node: name.text, by: Self.user(by)), from: name)
         if core.isolation != nil {
           let unheard = core.unheardMembers.map(\.name.text).shortList
-          answer.unwritten.append("warning: \(plan.node) cannot reach \(unheard), where \(name) may still be drained")
+          answer.unwritten.append(
+            "warning: \(plan.node) cannot reach \(unheard), which may still treat \(name) as drained")
         }
         return .undrained(answer: answer)
       case .leave:
@@ -190,7 +196,8 @@ actor ZoneOrders: AgentPart, ClusterReading {
     else {
       throw Refusal(
         .invalid,
-        "a server has at most \(ServerRecord.maximumLabelCount) labels, of \(ServerRecord.maximumLabelByteCount) characters in all"
+        "a server can have at most \(ServerRecord.maximumLabelCount) labels, "
+          + "with a combined length of at most \(ServerRecord.maximumLabelByteCount) characters"
       )
     }
     return labels
@@ -198,7 +205,7 @@ actor ZoneOrders: AgentPart, ClusterReading {
 
   private static func words(_ missing: [Unconfirmed]) -> [String] {
     missing.map { one in
-      one.fault.map { "\(one.node) has the change in memory only: \($0)" }
+      one.fault.map { "\(one.node) could not save to disk, and has the change in memory only: \($0)" }
         ?? "\(one.node) is unreachable, and gets the change when it reconnects"
     }
   }

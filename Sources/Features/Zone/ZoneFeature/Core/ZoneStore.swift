@@ -50,7 +50,7 @@ final class ZoneStore: Sendable {
     } catch { damage = error }
     mayWrite = damage?.renameError == nil
     readFault = damage.map {
-      "the server registry could not be read (\($0)); it is kept as "
+      "the server registry could not be read (\($0)); the file is kept as "
         + "\($0.renameError == nil ? file.asidePath : file.path), and this member restores the registry from the other members"
     }
     self.file = file
@@ -59,7 +59,9 @@ final class ZoneStore: Sendable {
   }
 
   var warnings: [String] {
-    let unwritten = state.withLock { $0.fault }.map { "the server registry is in memory only: \($0)" }
+    let unwritten = state.withLock { $0.fault }.map {
+      "the server registry could not be saved, and is in memory only: \($0)"
+    }
     return [readFault, unwritten].compactMap { $0 }
   }
 

@@ -33,7 +33,9 @@ final class HealthyDrains: AgentPart, ClusterReading {
   func contribute(to sources: inout APISources) {
     let known = reasons.withLock { $0 }
     for name in known.isEmpty ? [] : waiting.keys.sorted() {
-      sources.warn(.zoneWarning, .node(name.text), known[name].map { "\(name) has rebooted, and stays drained: \($0)" })
+      sources.warn(
+        .zoneWarning, .node(name.text),
+        known[name].map { "\(name) has rebooted, and stays drained until it is healthy: \($0)" })
     }
   }
 

@@ -19,11 +19,11 @@ extension RollingCluster {
   ) {
     let reboots = request.reboot == true
     guard reboots == (request.command == nil) else {
-      throw Refusal(.invalid, "a rolling run needs either reboot or a command, but not both")
+      throw Refusal(.invalid, "a rolling run needs either --reboot or a command, but not both")
     }
     let parallel = request.parallel ?? 1
     guard (1...Self.maximumParallel).contains(parallel) else {
-      throw Refusal(.invalid, "parallel must be from 1 to \(Self.maximumParallel)")
+      throw Refusal(.invalid, "--parallel must be from 1 to \(Self.maximumParallel)")
     }
     let timeout = request.timeoutMilliseconds ?? Self.usualRollingTimeout.milliseconds
     // Every drain of a server in a pool takes `DrainProgress.quietFor`, and a report on top.
@@ -47,14 +47,14 @@ extension RollingCluster {
   private func targets(of request: APIRollingRequest) throws -> [RollingTarget] {
     let names = request.nodes ?? []
     guard names.isEmpty != (request.label == nil) else {
-      throw Refusal(.invalid, "a rolling run needs either a label or nodes, but not both")
+      throw Refusal(.invalid, "a rolling run needs either --label or --node, but not both")
     }
     let members = plan.cluster.members.map { RollingTarget(name: $0.name, serial: nil) }
     if request.label == ZoneTerms.coreLabel { return members }
     if let label = request.label {
       let found = zone.register.servers.filter { $0.labels.value.contains(label) && core.isServer($0.name) }
       guard !found.isEmpty else {
-        throw Refusal(.notFound, "no server has the label \(label) (afloat members --all lists them)")
+        throw Refusal(.notFound, "no server has the label \(label) (run `afloat members --all` to see the labels)")
       }
       return found.sorted { $0.name < $1.name }.map { RollingTarget(name: $0.name, serial: $0.serial) }
     }
@@ -73,7 +73,7 @@ extension RollingCluster {
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
       throw Refusal(
-        .conflict, "every node of the run is already drained: \(taken.shortList) (run afloat undrain NODE first)")
+        .conflict, "every node of the run is already drained: \(taken.shortList) (run `afloat undrain NODE` first)")
     }
     if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
       throw Refusal(.conflict, "\(older) runs a version that ignores the drains of servers (upgrade it first)")
@@ -90,7 +90,8 @@ extension RollingCluster {
         .conflict, "the agent of \(target.name) is unreachable (start it, or drain the node so that the run skips it)")
     }
     if record.reboots, let target = free.first(where: { life(of: $0)?.boot == nil }) {
-      throw Refusal(.conflict, "\(target.name) reports no boot id, so its reboot cannot be detected (upgrade it first)")
+      throw Refusal(
+        .conflict, "\(target.name) reports no boot id, so its reboot cannot be detected (upgrade Afloat on that node)")
     }
     var warnings = poolWarnings(Set(free.map(\.name)))
     warnings += core.unheardMembers.map {
@@ -101,7 +102,7 @@ extension RollingCluster {
       warnings.append("the run will stop at these nodes if they stay unreachable: \(silent.map(\.name.text).shortList)")
     }
     do { _ = try await control.drain(APIDrainRequest(node: first.name.text, check: true), from: plan.node) } catch {
-      warnings.append("the run has to wait: \(Self.withoutOverride(error))")
+      warnings.append("the run has to wait before its first drain: \(Self.withoutOverride(error))")
     }
     return warnings
   }

@@ -100,7 +100,7 @@ extension RollingCluster {
       return "its heartbeats are not arriving"
     }
     if let voters = elector.voters, voters.missing > 0 || (voters.silent + voters.uncounted).contains(node) {
-      return "it is not voting"
+      return "it is not voting in the quorum yet"
     }
     for (service, view) in parts(of: node) where service.hasCopies && view?.phase != .leading {
       guard view?.role == .follower, view?.isStreaming == true else {

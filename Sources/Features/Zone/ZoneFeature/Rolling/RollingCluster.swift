@@ -88,7 +88,9 @@ struct RollingCluster: ClusterReading, Sendable {
   /// Restarts this machine, unless that has happened since `boot`.
   func reboot(from boot: String, for member: NodeName) async -> ChannelAnswer {
     guard boot == bootID else { return .recorded(digest: 0) }
-    guard allDrains[plan.node] != nil else { return .refusal(Refusal(.conflict, "the node is not drained")) }
+    guard allDrains[plan.node] != nil else {
+      return .refusal(Refusal(.conflict, "the node is not drained, so it refuses to reboot"))
+    }
     controls.record("rebooting", subject: plan.node.text, cause: "asked by \(member)")
     return await MachineReboot.begin().map { .refusal(Refusal(.unavailable, $0)) } ?? .recorded(digest: 0)
   }

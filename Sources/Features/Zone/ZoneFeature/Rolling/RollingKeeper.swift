@@ -47,13 +47,14 @@ actor RollingKeeper: AgentPart {
     do {
       guard let stored = try store.read() else { return }
       guard stored.record.node == core.plan.node else {
-        throw Refusal(.conflict, "it belongs to \(stored.record.node)")
+        throw Refusal(.conflict, "it was started on another member, \(stored.record.node)")
       }
       written = stored
       current = Current(stored)
     } catch {
       warning =
-        "the rolling run in \(store.path) cannot continue: \(error) (undrain its nodes; a new run replaces the file)"
+        "the rolling run in \(store.path) cannot continue: \(error) "
+        + "(run `afloat undrain` for any node that it left drained; a new run replaces the file)"
     }
   }
 
@@ -88,7 +89,9 @@ actor RollingKeeper: AgentPart {
     let (stored, warnings) = try await core.planRolling(request, drains)
     guard !isStarting, current?.run.state.isOver ?? true else {
       throw Refusal(
-        .conflict, "this member already has a rolling run (afloat rolling shows it, afloat rolling --cancel ends it)")
+        .conflict,
+        "this member already has a rolling run (watch it with `afloat rolling`, or end it with `afloat rolling --cancel`)"
+      )
     }
     let next = Current(stored)
     var answer = APIRolling(stored, next.run, drained: [], isBrief: false)
@@ -118,9 +121,11 @@ actor RollingKeeper: AgentPart {
 
   func cancel(_ order: APIRollingOrder, isRoot: Bool) async throws -> APIRolling {
     let run = try existing().run
-    guard !run.state.isOver else { throw Refusal(.conflict, "the last run is \(run.state) already") }
+    guard !run.state.isOver else { throw Refusal(.conflict, "nothing to cancel: the last run is \(run.state) already") }
     guard isRoot || run.record.wish == .proceed else {
-      throw Refusal(.forbidden, "the run is cancelled already, and only root may kill its commands")
+      throw Refusal(
+        .forbidden,
+        "the run is already being cancelled; a second cancel kills its running commands, which only root may do")
     }
     note("cancelling", "by \(order.by ?? "an operator")")
     if run.record.wish != .proceed { for job in jobs.values { job.cancel() } }
@@ -244,7 +249,9 @@ actor RollingKeeper: AgentPart {
           return "the node was undrained outside this run"
         }
         if head.record.reboots { return await core.reboot(target).map { "it could not be rebooted: \($0)" } }
-        guard let command = head.command else { return "\(store.path) has no command" }
+        guard let command = head.command else {
+          return "the saved run in \(store.path) has no command (cancel the run and start a new one)"
+        }
         guard let address = core.address(of: target) else { return "the node's address is unknown" }
         let variables = ["AFLOAT_NODE": target.name.text, "AFLOAT_ADDRESS": address.description]
         return await command.run(

@@ -21,14 +21,14 @@ struct RollingProgram: Codable, Equatable, Sendable {
     let texts = words + [folder] + environment.map { $0.key + $0.value }
     if texts.contains(where: { $0.utf8.contains(0) }) { return "the command or its environment contains a NUL byte" }
     guard folder.hasPrefix("/"), Files.exists(folder + "/.") else {
-      return "the agent cannot find the directory \(folder)"
+      return "the agent cannot find the command's working directory \(folder)"
     }
     let places =
       program.contains("/")
       ? [program] : environment["PATH", default: ""].split(separator: ":").map { "\($0)/\(program)" }
     let paths = places.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }
     if paths.contains(where: { Files.isExecutable($0) && !Files.exists($0 + "/.") }) { return nil }
-    return "there is no executable program \(program) (a shell command line needs -- sh -c '…')"
+    return "there is no executable program \(program) (to run a shell command line, write `-- sh -c 'COMMAND'`)"
   }
 
   /// Returns the cause of a failure. Cancelling the task kills the command with its descendants.
@@ -78,6 +78,7 @@ struct RollingProgram: Codable, Equatable, Sendable {
     }
     unit?.kill()
     run.kill(within: .seconds(5))
-    return "the command was killed " + (outcome == .left ? "on request" : "after \(timeout.milliseconds / 1_000) s")
+    return "the command was killed "
+      + (outcome == .left ? "on request" : "after \(timeout.milliseconds / 1_000) s (see --timeout)")
   }
 }

@@ -145,7 +145,8 @@ final class CoreDialer {
       line.keyTurn += 1
       close(
         line,
-        "it does not accept this server's key (\(error)); a server that has missed a key rotation must join again")
+        "the member does not accept this server's key (\(error)); a server that has missed a key rotation must join again"
+      )
     } catch {
       if line.connection === connection { close(line, "\(error)") }
     }
@@ -190,7 +191,7 @@ final class CoreDialer {
 
   private func send(frame: [UInt8], on line: Line) {
     guard let connection = line.connection else { return }
-    guard connection.enqueue(frame) else { return close(line, "it is not reading from the connection") }
+    guard connection.enqueue(frame) else { return close(line, "the member is not reading from the connection") }
     do { try connection.flush(now: Clock.monotonic, poller) } catch { close(line, "\(error)") }
   }
 

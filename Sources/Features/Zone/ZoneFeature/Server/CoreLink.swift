@@ -93,7 +93,7 @@ final class CoreLink: Sendable {
       case .drained, .undrained, .left, .shown: return answer
       }
     }
-    throw Refusal(.unavailable, ending ?? "no core member responds (afloat status says why)")
+    throw Refusal(.unavailable, ending ?? "no core member responds (run `afloat status` to see why)")
   }
 
   private func askOnce(_ request: ServerRequest, isolated: Set<CoreAddress>, patience: Duration) async -> (
@@ -160,7 +160,7 @@ final class CoreLink: Sendable {
     where (member.fault == nil) != before.contains(where: { $0.address == member.address && $0.fault == nil }) {
       controls.record(
         member.fault == nil ? "core_reached" : "core_lost", subject: member.name,
-        cause: member.fault ?? "it receives this server's reports")
+        cause: member.fault ?? "the member receives this server's reports")
     }
   }
 
@@ -234,7 +234,9 @@ final class CoreLink: Sendable {
       }
       return true
     } catch {
-      shared.withLock { $0.diskFault = "updates from the core members are kept in memory only: \(error)" }
+      shared.withLock {
+        $0.diskFault = "updates from the core members could not be saved, and are kept in memory only: \(error)"
+      }
       return false
     }
   }

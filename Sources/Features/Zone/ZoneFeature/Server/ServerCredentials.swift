@@ -38,7 +38,7 @@ struct ServerCredentials: Codable, Equatable, Sendable {
   static func load(from directory: String) throws -> ServerCredentials? {
     let path = path(in: directory)
     let damage = StartFailure(
-      "\(path) is damaged (run afloat leave --force here and afloat forget on a core member, then join again)")
+      "\(path) is damaged (run `afloat leave --force` here and `afloat forget NAME` on a core member, then join again)")
     let stored: Self?
     do { stored = try file(in: directory).read().value } catch { throw error.systemError ?? damage as any Error }
     guard let credentials = stored else { return nil }
@@ -48,7 +48,7 @@ struct ServerCredentials: Codable, Equatable, Sendable {
       try Files.remove(path)
       throw StartFailure(
         "the key of \(credentials.name) was issued to a machine with another /etc/machine-id, and is discarded "
-          + "(afloat join adds this machine under a name of its own)")
+          + "(if this machine is a clone, run `afloat join` to add it under its own name)")
     }
     return credentials
   }

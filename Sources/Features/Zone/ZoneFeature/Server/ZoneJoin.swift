@@ -19,7 +19,7 @@ enum ZoneJoin {
     guard let (identity, key) = ZoneIdentity.read(token: order.invitation),
       case .invited(let invitation) = identity.holder
     else {
-      throw StartFailure("the invitation is invalid or incomplete (copy the whole line that afloat invite prints)")
+      throw StartFailure("the invitation is invalid or incomplete (copy the whole line that `afloat invite` prints)")
     }
     if let known = try? ServerCredentials.load(from: order.stateDirectory), known.name == order.name,
       Set(known.labels) == Set(invitation.labels),
@@ -81,7 +81,7 @@ enum ZoneJoin {
             "has joined \($0.cluster) as \($0.name) already, with the labels [\($0.labels.joined(separator: ", "))]"
           } ?? "has a damaged key from an earlier join"
         throw StartFailure(
-          "this machine \(words) (run afloat leave first, or afloat leave --force if the core is unreachable)")
+          "this machine \(words) (run `afloat leave` first, or `afloat leave --force` if no core member is reachable)")
       }
       if let bytes = try Files.readIfThere(claimPath(directory), limit: 32), bytes.count == 32 {
         return Hexadecimal.text(bytes)
@@ -120,7 +120,8 @@ enum ZoneJoin {
       } catch  where connection.phase == .handshaking && connection.session?.hasGotAlert == true {
         throw Rejected(
           description:
-            "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error))")
+            "the invitation is not accepted: it is for another cluster, or older than the cluster's key (\(error)); "
+            + "run `afloat invite` on a core member to get a new one")
       } catch  where connection.phase == .handshaking {
         throw StartFailure(
           "the member closed the connection: it is busy, or this is not the port that servers join on "

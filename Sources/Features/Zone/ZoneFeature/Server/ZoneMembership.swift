@@ -126,15 +126,19 @@ actor ZoneMembership: AgentPart, DrainControl {
     let warnings =
       request.force == true
       ? [
-        "the core members were not notified: they keep listing \(name) until you run afloat forget \(name) "
-          + "(do not run it if this machine is a clone: it would remove the original)"
+        "the core members were not notified: they keep listing \(name) until you run `afloat forget \(name)` "
+          + "on one of them (skip that if this machine is a clone, or you would remove the original server)"
       ]
       : try await link.leave(patience: Self.orderPatience)
-    link.end(because: "this server has left the zone (afloat join adds it again)")
+    link.end(because: "this server has left the zone (run `afloat join` to rejoin)")
     return APIZoneAnswer(names: [name], warnings: warnings)
   }
 }
 
 extension Refusal {
-  static var misunderstood: Refusal { Refusal(.unavailable, "the core member's response does not match the request") }
+  static var misunderstood: Refusal {
+    Refusal(
+      .unavailable,
+      "the core member's response does not match the request (check that both nodes run the same Afloat version)")
+  }
 }
