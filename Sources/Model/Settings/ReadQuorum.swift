@@ -31,7 +31,9 @@ extension Reader {
     let asked = leaseLength(fields["lease"])
     guard needsMajority, let quorum = fields["quorum"] else {
       if let field = fields["lease"], fields["quorum"]?.text != "majority" {
-        add(field.keyPosition, "\(field.path) has no effect without a quorum", "write quorum: majority, or remove it")
+        add(
+          field.keyPosition, "\(field.path) has no effect unless the VIP needs a majority",
+          "write `quorum: majority`, or remove `lease`")
       }
       return nil
     }
@@ -42,7 +44,7 @@ extension Reader {
       add(
         quorum.position,
         "\(quorum.path): with two voters a majority needs both, so any failure leaves the VIP without a holder",
-        "add a third member with role: witness, which votes and holds no VIP")
+        "add a third member with `role: witness`, which votes and holds no VIP")
     }
     return lease
   }
@@ -51,13 +53,15 @@ extension Reader {
   func followersLease(_ service: ServiceConfiguration, _ fields: Fields) -> TimeSpan {
     let follows = "the VIP follows service \"\(service.name)\""
     if let field = fields["quorum"], choice(field, ["none": false, "majority": true]) == false {
-      add(field.position, "\(field.path) cannot be none: \(follows), which a majority elects", "remove it")
+      add(
+        field.position, "\(field.path) cannot be none: \(follows), whose leader is elected by a majority",
+        "remove `quorum`")
     }
     if let field = fields["lease"], let lease = leaseLength(field), lease != service.lease {
       add(
         field.position,
         "\(field.path) is \(Quantities.text(lease)), but \(follows), whose lease is \(Quantities.text(service.lease))",
-        "set lease on the service only")
+        "set `lease` on the service only")
     }
     if let field = fields["requires"] {
       add(field.keyPosition, "\(field.path) has no effect: \(follows) to its leader", "remove it")
@@ -79,7 +83,8 @@ extension Reader {
       place.position,
       "\(place.path): a lease of \(Quantities.text(lease)) is too short for a heartbeat every "
         + Quantities.text(cluster.heartbeat),
-      "set it to at least \(Quantities.text(shortest)), which is \(Self.heartbeatsPerLease) heartbeats, or choose a profile"
+      "set `lease` to at least \(Quantities.text(shortest)), which is \(Self.heartbeatsPerLease) heartbeats, "
+        + "or take both values from a `cluster.profile`"
     )
   }
 
@@ -90,8 +95,8 @@ extension Reader {
       services.keyPosition,
       cluster.voters == 2
         ? "services need three voters: with two, a majority needs both, so any failure leaves them without a leader"
-        : "services need three voters, and there is one: no other node could take over",
-      cluster.voters == 2 ? "add a third member with role: witness, which votes and has no data" : "add members")
+        : "services need three voters, but the cluster has only one: no other node could take over",
+      cluster.voters == 2 ? "add a third member with `role: witness`, which votes and has no data" : "add members")
   }
 }
 

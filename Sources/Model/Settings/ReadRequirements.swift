@@ -7,7 +7,7 @@ extension Reader {
   static let maximumRequirementsPerVIP = 16
   private static let kinds = ["balancer", "pool", "interface", "script", "process", "file"]
   private static let ofScripts = ["every", "timeout", "rise", "fall"]
-  private static let shape = "for instance balancer, or {script: /usr/local/bin/uplink-works, every: 2s}"
+  private static let shape = "for instance `balancer`, or {script: /usr/local/bin/uplink-works, every: 2s}"
 
   /// The balancer where there are listeners, unless the file says otherwise.
   func requires(_ field: Field?, _ references: References) -> [Requirement] {
@@ -52,13 +52,13 @@ extension Reader {
       return nil
     }
     if named.count > 1, let other = fields[named[1]] {
-      add(other.keyPosition, "\(item.path) is both \(kind) and \(named[1])", "write two entries, one for each")
+      add(other.keyPosition, "\(item.path) has both `\(kind)` and `\(named[1])`", "write two entries, one for each")
     }
     for key in Self.ofScripts + ["at_least"] where kind != (key == "at_least" ? "pool" : "script") {
       guard let option = fields[key] else { continue }
       add(
-        option.keyPosition, "\"\(key)\" has no meaning with \(kind)",
-        "remove it; it belongs to \(key == "at_least" ? "pool" : "script")")
+        option.keyPosition, "\"\(key)\" does not apply to \(kind) requirements",
+        "remove it; it is valid only together with `\(key == "at_least" ? "pool" : "script")`")
     }
     let strict = flag(fields["strict"]) ?? false
     return self.kind(kind, value, fields, references).map { Requirement($0, strict: strict) }
@@ -93,7 +93,7 @@ extension Reader {
     guard references.hasListeners else {
       add(
         value.position, "\(value.path): pools are not health-checked without listeners",
-        "add listeners, or use a script")
+        "add listeners, or require a `script` instead of the pool")
       return nil
     }
     return .pool(name, atLeast: atLeast)
@@ -120,7 +120,7 @@ extension Reader {
     guard !name.contains("/"), !name.utf8.contains(where: { $0 < 32 }), name.utf8.count <= 255 else {
       add(
         field.position, "\(field.path): \"\(name.abbreviated)\" is not the name of a process",
-        "the name of its executable without a directory, for instance \(Self.example("process"))")
+        "write the name of its executable without a directory, for instance \(Self.example("process"))")
       return nil
     }
     return name

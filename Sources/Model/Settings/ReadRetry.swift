@@ -66,7 +66,7 @@ extension Reader {
     return items.compactMap { item in
       guard let text = item.text, PoolConfiguration.Retry.idempotent.contains(text) else {
         let remedy =
-          "idempotent, safe, none, or a list of \(PoolConfiguration.Retry.idempotent.joined(separator: ", "))"
+          "write `idempotent`, `safe`, `none`, or a list of \(PoolConfiguration.Retry.idempotent.joined(separator: ", "))"
         add(
           item.position, "\(item.path): \(item.value.kind) is not an idempotent method, so it cannot be retried", remedy
         )

@@ -36,7 +36,9 @@ extension Reader {
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     match.sources = alternatives(fields["source"], item: "198.51.100.0/24") { matchedSource($0) }
     if let sni = fields["sni"] {
-      if !isTCP { add(sni.keyPosition, "\"sni\" is valid only in a tcp listener", "match by host here") }
+      if !isTCP {
+        add(sni.keyPosition, "\"sni\" is valid only in a tcp listener", "in an http listener, use `host` instead")
+      }
       match.serverNames = alternatives(sni, item: "www.example.org") { matchedServerName($0) }
     }
     if let header = fields["header"] { match.fields = matchedFields(header) }
@@ -60,7 +62,7 @@ extension Reader {
   private func matchedServerName(_ field: Field) -> String? {
     guard let name = matchedHost(field) else { return nil }
     guard name.hasPrefix("[") || IPAddress(name) != nil else { return name }
-    add(field.position, "\(field.path): clients never send an address as SNI", "write a host name")
+    add(field.position, "\(field.path): clients never send an IP address as SNI", "write a host name")
     return nil
   }
 
@@ -80,8 +82,8 @@ extension Reader {
     if isAddress || isName && !bare.hasSuffix(".") && text.utf8.count <= 255 { return text.lowercased() }
     let remedy =
       bare.hasSuffix(".")
-      ? "hosts are compared without a dot at their end"
-      : bare.contains(":") ? "hosts are compared without their port" : "for instance \(example)"
+      ? "remove the trailing dot; matching ignores it"
+      : bare.contains(":") ? "remove the port; matching ignores it" : "for instance \(example)"
     add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a host name", remedy)
     return nil
   }
@@ -97,14 +99,14 @@ extension Reader {
       return refuse("is not a path", "it must start with /, for instance /api")
     }
     if path.contains("?") || path.contains("#") {
-      return refuse("has a query or a fragment", "the query of a request is not compared")
+      return refuse("has a query or a fragment", "routes use only the path: remove everything from the ? or # on")
     }
     if path.contains("%") {
       return refuse("is percent-encoded", "paths are compared decoded: write the character itself")
     }
     let segments = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
     if path.contains("//") || segments.contains(".") || segments.contains("..") {
-      return refuse("has empty or dot segments", "paths are compared without them, for instance /api")
+      return refuse("contains // or a . or .. segment", "write the normalized path, for instance /api")
     }
     return path
   }
@@ -163,7 +165,8 @@ extension Reader {
         guard let text = text(item, "the value of a header", example: "\"2\"") else { return nil }
         if HTTPWords.isFieldValue(text) { return text }
         add(
-          item.position, "\(item.path): this is not a valid header value", "printable ASCII without spaces at its ends")
+          item.position, "\(item.path): this is not a valid header value",
+          "use printable ASCII without leading or trailing spaces")
         return nil
       }
       return .init(name: pair.key, values: values.contains("*") ? [] : values)

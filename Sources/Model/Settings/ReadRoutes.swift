@@ -28,7 +28,7 @@ extension Reader {
       guard let fields = self.fields(item, Self.routeKeys, shape: Self.routeShape) else { continue }
       if let catchAll {
         let remedy =
-          "the route at line \(catchAll.line) has no match: and takes every request; the first matching route wins"
+          "the route at line \(catchAll.line) has no `match`, so it takes every request; move that route to the end"
         add(item.position, "\(item.path) is never reached", remedy)
       }
       let isTCP = listener.mode == .tcp
@@ -57,7 +57,9 @@ extension Reader {
   private func routeName(_ field: Field?, default usual: String, _ references: inout References) -> String {
     guard let field, let name = self.name(field, "route") else { return usual }
     if !references.routes.insert(name).inserted {
-      add(field.position, "\(field.path): another route is called \"\(name)\" too", "names of routes are unique")
+      add(
+        field.position, "\(field.path): another route is called \"\(name)\" too",
+        "route names must be unique across all listeners")
     }
     return name
   }
@@ -70,8 +72,8 @@ extension Reader {
   ) -> RouteConfiguration.Action? {
     let found = Self.actions.filter { fields[$0] != nil }
     guard found.count == 1, let key = found.first, let field = fields[key] else {
-      let words = found.isEmpty ? "does not say what to do" : "has \(found.joined(separator: " and "))"
-      add(item.position, "\(item.path) \(words)", "one of \(Self.actions.joined(separator: ", "))")
+      let words = found.isEmpty ? "has no action" : "has more than one action: \(found.joined(separator: " and "))"
+      add(item.position, "\(item.path) \(words)", "set exactly one of \(Self.actions.joined(separator: ", "))")
       return nil
     }
     switch key {
@@ -148,7 +150,7 @@ extension Reader {
         add(field.position, "\(field.path) has \(body.utf8.count) bytes", "at most \(Self.largestBody) are supported")
       }
       if !body.isEmpty, [204, 205, 304].contains(status) {
-        add(field.position, "\(field.path): a response with status \(status) has no body", "remove it")
+        add(field.position, "\(field.path): a response with status \(status) cannot have a body", "remove `body`")
       }
     }
     let lines = fields["headers"].map { headerFields($0, isRequest: false) } ?? []
@@ -175,7 +177,8 @@ extension Reader {
     if let field = fields["index"], let name = text(field, "the name of a file", example: "index.html") {
       if name.contains("/") || name.hasPrefix(".") || name.utf8.contains(0) || name.utf8.count > 255 {
         add(
-          field.position, "\(field.path): \"\(name.abbreviated)\" is not the name of a file", "for instance index.html")
+          field.position, "\(field.path): \"\(name.abbreviated)\" is not a valid index file name",
+          "use a name without a slash or a leading dot, for instance index.html")
       }
       index = name
     }
@@ -208,7 +211,7 @@ extension Reader {
         }
         if case .files = route.action, HTTPWords.ofFiles.contains(name.lowercased()) {
           add(
-            response.position, "\(response.path): \(name) describes the file that is served",
+            response.position, "\(response.path): \(name) cannot be changed",
             "a static route sets this header itself; remove it")
         }
       }
@@ -251,7 +254,8 @@ extension Reader {
       for item in list(values, orOne: true, item: "DENY") ?? [] {
         guard let text = text(item, "the value of a header", example: "DENY") else { continue }
         guard HTTPWords.isFieldValue(text), text.utf8.count <= Self.largestValue else {
-          let remedy = "printable ASCII in one line, at most \(Self.largestValue) bytes"
+          let remedy =
+            "use one line of printable ASCII without leading or trailing spaces, at most \(Self.largestValue) bytes"
           add(item.position, "\(item.path): this is not a valid header value", remedy)
           continue
         }
@@ -277,7 +281,7 @@ extension Reader {
     } else if isRequest, lower == "forwarded" || lower.hasPrefix("x-forwarded-"), !mayForward {
       add(
         position, "\(path): \(name) is set by the balancer",
-        "configure it with forwarded: in the listener; with {style: none}, routes may set it")
+        "to change this header in a route, set `forwarded: {style: none}` in the listener")
     } else if !isRequest, lower == "date" {
       add(position, "\(path): a route cannot change the Date header", "remove it")
     } else {
@@ -311,7 +315,7 @@ extension Reader {
     }
     add(
       field.position, "\(field.path) cannot be \(field.value.kind)",
-      "write source or header NAME, for instance header X-Api-Key")
+      "write `source` or `header NAME`, for instance `header X-Api-Key`")
     return nil
   }
 
@@ -330,7 +334,7 @@ extension Reader {
     let isMet =
       known.contains { Self.isBelow($0, from) } || match.pathPrefixes.contains { Self.isBelow(from, $0) }
     if !known.isEmpty, !isMet, let field = parts["from"] {
-      let remedy = "it matches \(known.joined(separator: ", "))"
+      let remedy = "the route matches \(known.joined(separator: ", "))"
       add(field.position, "\(field.path): no path that the route matches begins with \(from)", remedy)
     }
     return RouteConfiguration.PrefixRewrite(from: from, to: to)
@@ -345,7 +349,9 @@ extension Reader {
   private func rewrittenPath(_ field: Field) -> String? {
     guard let path = matchedPath(field) else { return nil }
     guard HTTPWords.isVisible(path) else {
-      add(field.position, "\(field.path): \"\(path.abbreviated)\" is not ASCII without spaces", "for instance /v2")
+      add(
+        field.position, "\(field.path): \"\(path.abbreviated)\" may contain only printable ASCII, without spaces",
+        "for instance /v2")
       return nil
     }
     return path

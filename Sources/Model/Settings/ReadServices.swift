@@ -11,7 +11,8 @@ extension Reader {
   private static let maximumPorts = 16
   private static let times = ["every", "timeout", "demote_timeout"]
   private static let serviceShape = "db: {kind: postgresql, vip: db, ports: [5432]}"
-  private static let noKind = "kind: postgresql, or kind: unit with units, or programs of your own under run"
+  private static let noKind =
+    "write `kind: postgresql`, or `kind: unit` with `units`, or list your own programs under `run`"
 
   func services(_ field: Field, _ configuration: inout Configuration, _ references: inout References) {
     guard
@@ -19,7 +20,9 @@ extension Reader {
       !entries.isEmpty
     else { return }
     guard references.hasCluster else {
-      add(field.keyPosition, "services need a cluster", "add cluster: with three members, or remove services")
+      add(
+        field.keyPosition, "services need a cluster", "add a `cluster` section with three members, or remove `services`"
+      )
       return
     }
     if let cluster = configuration.cluster { checkVoters(cluster, field) }
@@ -95,8 +98,8 @@ extension Reader {
     if copying.count == 1 || copying.count == 2 {
       add(
         field.position,
-        "\(field.path) has \(copying.joined(separator: " and ")), and a service that replicates its data needs all of "
-          + "follow, sync and rebuild", "add the others, or remove \(copying.count == 1 ? "it" : "them")")
+        "\(field.path) has only `\(copying.joined(separator: "` and `"))`, but a service that replicates its data "
+          + "needs `follow`, `sync` and `rebuild`", "set all three programs, or none of them")
     }
     guard let check = needed[0], let promote = needed[1], let demote = needed[2] else { return nil }
     return ServiceConfiguration.Programs(
@@ -121,7 +124,9 @@ extension Reader {
   private func units(_ field: Field) -> [String]? {
     guard let items = list(field, orOne: true, item: "nfs-server") else { return nil }
     if !(1...ServiceConfiguration.limit).contains(items.count) {
-      add(field.position, "\(field.path) has \(items.count) units", "from 1 to \(ServiceConfiguration.limit)")
+      add(
+        field.position, "\(field.path) has \(items.count) units", "it must have from 1 to \(ServiceConfiguration.limit)"
+      )
     }
     return items.compactMap { item in
       guard let text = text(item, "the name of a unit", example: "nfs-server.service") else { return nil }
@@ -149,13 +154,14 @@ extension Reader {
           "allow at least two members to lead, and set synchronous: 1 or more")
       }
     }
-    if let field = fields["cluster"], let text = text(field, "VERSION/NAME of a cluster", example: "15/main") {
+    if let field = fields["cluster"], let text = text(field, "a PostgreSQL cluster as VERSION/NAME", example: "15/main")
+    {
       let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
       if parts.count == 2, (1...3).contains(parts[0].utf8.count), UInt8(parts[0]) != nil, NodeName.isValid(parts[1]) {
         service.cluster = text
       } else {
         add(
-          field.position, "\(field.path): \"\(text.abbreviated)\" is not VERSION/NAME of a cluster",
+          field.position, "\(field.path): \"\(text.abbreviated)\" does not name a PostgreSQL cluster as VERSION/NAME",
           "for instance 15/main; pg_lsclusters lists them")
       }
     }
@@ -167,7 +173,8 @@ extension Reader {
       field.position,
       "\(field.path) is \(copies), but only \(databases - 1) of the \(databases) members that may lead can be replicas",
       databases > 1
-        ? "at most \(databases - 1); with fewer, writes continue when a replica fails" : "write 0, or add members")
+        ? "set it to at most \(databases - 1); with a lower value, writes continue when a replica fails"
+        : "write 0, or add members")
   }
 
   // MARK: What clients reach
@@ -186,7 +193,7 @@ extension Reader {
       add(
         field.position, "\(field.path): there is no VIP \"\(name)\"",
         Spelling.nearest(to: name, among: references.vips).map { "did you mean \"\($0)\"?" }
-          ?? "add it under vips: \(name): {addresses: [192.0.2.100/24]}")
+          ?? "add it under `vips`, for instance `\(name): {addresses: [192.0.2.100/24]}`")
       return nil
     }
     if let other = references.followed[name] {
@@ -231,23 +238,25 @@ extension Reader {
     var warnings: [String] = []
     if service.synchronous == 0, databases > 1 {
       warnings.append(
-        "service \"\(service.name)\" has synchronous: 0: writes that were acknowledged are lost with its leader, "
-          + "so no node takes over until you run afloat resume \(service.name) --from NODE --accept-loss "
-          + "(remove that key, so that \(databases / 2) of the replicas \(databases / 2 == 1 ? "confirms" : "confirm") each write)"
+        "service \"\(service.name)\" has `synchronous: 0`: acknowledged writes can be lost if its leader fails, "
+          + "so no node takes over until you run `afloat resume \(service.name) --from NODE --accept-loss` "
+          + "(remove `synchronous`, so that \(databases / 2) of the replicas "
+          + "\(databases / 2 == 1 ? "confirms" : "confirm") each write)"
       )
     }
     if let copies = service.synchronous, copies > 0, copies < databases / 2 {
       warnings.append(
-        "service \"\(service.name)\" has synchronous: \(copies): a new leader must reach \(databases - copies) of the \(databases) "
-          + "members with data, so failover can be blocked even with quorum (remove it for the default, \(databases / 2))"
+        "service \"\(service.name)\" has `synchronous: \(copies)`: a new leader must reach \(databases - copies) "
+          + "of the \(databases) members with data, so failover can be blocked even with quorum "
+          + "(remove `synchronous` to use the default, \(databases / 2))"
       )
     }
     if databases == 1, members > 1 {
-      warnings.append("service \"\(service.name)\" has promote: no on all members but one, so no node can take over")
+      warnings.append("service \"\(service.name)\" has `promote: no` on all members but one, so no node can take over")
     }
     if service.ports.isEmpty {
       warnings.append(
-        "service \"\(service.name)\" has no ports: clients can still reach a former leader (add ports; "
+        "service \"\(service.name)\" has no `ports`, so clients are not blocked from a former leader (add `ports`; "
           + "pg_lsclusters shows the port)"
       )
     }

@@ -36,7 +36,7 @@ extension Reader {
         add(
           entry.keyPosition,
           "\(entry.path) shares a pool with \(other.name), but only one of them forwards clients to the active site",
-          "give both the same forward setting")
+          "give both the same `forward` setting")
       }
       dns.names.append(name)
       guard let way else { continue }
@@ -47,7 +47,8 @@ extension Reader {
     remarks += dns.doubts(in: configuration)
     if dns.names.contains(where: { !$0.bare.isEmpty }), !configuration.listeners.contains(where: { $0.mode == .http }) {
       add(
-        field.keyPosition, "bare domains need a listener in mode http, which redirects them", "add one, or remove bare")
+        field.keyPosition, "the domains under `bare` need an http listener to redirect them",
+        "add a listener with `mode: http`, or remove `bare`")
     }
   }
 
@@ -64,7 +65,7 @@ extension Reader {
     add(
       entry.keyPosition,
       "\(entry.path) shares a pool with \(leader.name), so the pool would be active at two sites if only one name failed over",
-      "give both the same prefer, requires and failback, or make each require its own pool")
+      "give both the same `prefer`, `requires` and `failback`, or make each require its own pool")
   }
 
   private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
@@ -74,7 +75,7 @@ extension Reader {
     let isBelowParent = label != "@" && dns.update == nil && !dns.isWholeDomain
     if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
       add(
-        entry.keyPosition, "\(entry.path) would be \(fullName)",
+        entry.keyPosition, "\(entry.path) would expand to \(fullName)",
         "write only the part before the DNS zone, or \"@\" for the DNS zone itself")
     } else if !HostName.isValid(fullName) {
       add(
@@ -97,10 +98,11 @@ extension Reader {
     name.requires = requires(keys["requires"], references)
     if name.requires.isEmpty, keys["requires"] == nil {
       remarks.append(
-        "DNS name \(name.name) requires nothing, so it moves only when a whole site is unreachable (add requires)")
+        "DNS name \(name.name) has no requirements, so it fails over only when a whole site is unreachable "
+          + "(add `requires`)")
     }
     if let field = keys["requires"], name.requires.contains(where: \.strict) {
-      add(field.position, "\(field.path): strict cannot be used for a DNS name", "remove it")
+      add(field.position, "\(field.path): `strict` cannot be used for a DNS name", "remove it")
     }
     if let field = keys["ttl"], let ttl = duration(field, .seconds(1) ... .seconds(86_400), example: "30s") {
       if ttl.milliseconds % 1_000 != 0 { wrongType(field, "whole seconds", example: "30s") }
@@ -118,13 +120,14 @@ extension Reader {
       guard let bare = domain(item, example: "example.com") else { continue }
       if bare == name.alias {
         add(
-          item.position, "\(item.path): \(bare) would redirect to itself", "write alias: with the name to redirect to")
+          item.position, "\(item.path): \(bare) would redirect to itself",
+          "set `alias` to the name that it should redirect to")
       } else if name.lastResort == .host(bare) {
         add(
           item.position, "\(item.path): \(bare) is served by the sites, so it cannot also be last_resort",
-          "name a host outside the sites")
+          "set `last_resort` to a host outside the sites")
       } else if (dns.names.flatMap(\.bare) + name.bare).contains(bare) {
-        add(item.position, "\(item.path): \(bare) is redirected already", "keep one")
+        add(item.position, "\(item.path): \(bare) is listed under `bare` more than once", "keep one")
       }
       name.bare.append(bare)
     }
@@ -133,7 +136,7 @@ extension Reader {
   private func preferredSites(_ field: Field, _ dns: DNSConfiguration) -> [String]? {
     let known = dns.sites.map(\.name)
     guard let items = list(field, orOne: true, item: known.joined(separator: ", ")) else { return nil }
-    if items.isEmpty { add(field.position, "\(field.path) is empty", "name sites, or remove it") }
+    if items.isEmpty { add(field.position, "\(field.path) is empty", "list at least one site, or remove `prefer`") }
     var sites: [String] = []
     for item in items {
       guard let site = name(item, "site") else { continue }
@@ -163,7 +166,7 @@ extension Reader {
     } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
       add(
         field.position, "\(field.path): \(host) points back into this DNS zone",
-        "name a host elsewhere, or its addresses")
+        "use a host name outside this DNS zone, or IP addresses")
     }
     return .host(host)
   }
@@ -176,7 +179,9 @@ extension Reader {
     guard case .mapping = field.value.content else { return flag(field) == true ? tls : nil }
     guard let own = self.fields(field, Keys(["tls"]), shape: "yes, no or {tls: {ca: FILE}}")?["tls"] else { return tls }
     guard case .mapping = own.value.content else {
-      wrongType(own, "a map, since the listener decides whether TLS is used", example: "{ca: /etc/afloat/ca.pem}")
+      wrongType(
+        own, "a map of TLS settings (forwarding uses TLS whenever the listener does)",
+        example: "{ca: /etc/afloat/ca.pem}")
       return nil
     }
     return serverTLS(own, inherited: tls)
@@ -195,7 +200,8 @@ extension Reader {
     guard secure > 0, let first, expected != first else { return }
     remarks.append(
       "DNS name \(name.name) shares a pool with \(other.name), so its clients are forwarded with the TLS settings of "
-        + "\(other.name), which verify \(first.name ?? other.alias) (give both the same forward.tls, or a pool each)")
+        + "\(other.name), which expect a certificate for \(first.name ?? other.alias) "
+        + "(give both the same forward.tls, or separate pools)")
   }
 
   /// The other site is expected to have the same listener on its public address.

@@ -14,21 +14,28 @@ extension Reader {
   /// Needs the cluster, the VIPs, the listeners and the pools.
   func sitesAndDNS(_ top: Fields, _ configuration: inout Configuration, _ references: References) {
     guard let field = top["dns"], let sitesField = top["sites"] else {
-      if let field = top["dns"] { add(field.keyPosition, "dns needs sites", "add \(Self.sitesShape)") }
-      if let field = top["sites"] { add(field.keyPosition, "sites need dns", "add dns: with zone, key and names") }
+      if let field = top["dns"] {
+        add(field.keyPosition, "`dns` needs a `sites` section", "for instance \(Self.sitesShape)")
+      }
+      if let field = top["sites"] {
+        add(field.keyPosition, "`sites` needs a `dns` section", "add one with `zone`, `key` and `names`")
+      }
       return
     }
     let sites = self.sites(sitesField)
-    guard let fields = self.fields(field, Self.dnsKeys, shape: "zone, key and names") else { return }
+    guard let fields = self.fields(field, Self.dnsKeys, shape: "it needs `zone`, `key` and `names`") else { return }
     let zone = required(fields, "zone", "the delegated DNS zone, for instance ha.example.com") {
       domain($0, example: "ha.example.com")
     }
-    let making = "make one with `afloat keygen > sites.key` and write key: file:sites.key"
+    let making = "make one with `afloat keygen > sites.key` and write `key: file:sites.key`"
     configuration.siteKeyFiles = required(fields, "key", making) { keyFiles($0, example: "file:sites.key") } ?? []
     guard let sites, let zone, let site = ownSite(fields, sites, configuration.cluster, references) else { return }
     var dns = DNSConfiguration(site: site, zone: zone, sites: sites)
     if let long = sites.first(where: { !HostName.isValid(dns.nameServer(of: $0.name)) }) {
-      add(field.position, "dns.zone is too long for the name \(dns.nameServer(of: long.name).abbreviated)")
+      add(
+        field.position,
+        "dns.zone is too long: the name server's host name \(dns.nameServer(of: long.name).abbreviated) "
+          + "would exceed 253 characters")
     }
     voting(fields, &dns)
     dns.update = fields["update"].flatMap { update($0, zone: zone) }
@@ -45,7 +52,9 @@ extension Reader {
       if dns.localAddresses.contains(where: { $0.family == .v6 }) { addIPv6(to: &configuration.listeners) }
       let binds = configuration.listeners.flatMap(\.bind)
       for address in dns.localAddresses where !binds.isEmpty && !binds.contains(where: { $0.takes(address) }) {
-        remarks.append("no listener binds \(address), to which DNS sends the clients of \(site)")
+        remarks.append(
+          "no listener binds \(address), but DNS sends the clients of site \(site) to that address "
+            + "(add it to a listener's `bind`)")
       }
       siteNames(fields, &dns, &configuration, references)
     }
@@ -69,12 +78,12 @@ extension Reader {
       }
       guard let addresses = hostAddresses(entry) else { continue }
       if let other = sites.first(where: { $0.addresses.contains(where: addresses.contains) }) {
-        add(entry.position, "\(entry.path) has an address of site \(other.name)", "each site needs its own")
+        add(entry.position, "\(entry.path) shares an address with site \(other.name)", "each site needs its own")
       } else if let first = sites.first, first.addresses[0].family != addresses[0].family {
         add(
           entry.position,
           "\(entry.path) begins with an \(addresses[0].family.words) address, and \(first.name) does not",
-          "the sites talk over their first addresses, so put the same family first")
+          "the sites connect to each other at their first addresses, so these must be all IPv4 or all IPv6")
       }
       sites.append(.init(name: name, addresses: addresses))
     }
@@ -82,7 +91,7 @@ extension Reader {
       let lacking = sites.filter { !$0.addresses.contains { $0.family == family } }
       guard let site = lacking.first, lacking.count < sites.count else { continue }
       remarks.append(
-        "site \(site.name) has no \(family.words) address, so clients with only that family cannot reach it")
+        "site \(site.name) has no \(family.words) address, so \(family.words)-only clients cannot reach it")
     }
     if sites.count < 2, problems.count == before {
       add(
@@ -96,7 +105,9 @@ extension Reader {
   func hostAddresses(_ field: Field) -> [IPAddress]? {
     guard let items = list(field, orOne: true, item: "203.0.113.10, 2001:db8::10") else { return nil }
     guard (1...Self.maximumSiteAddresses).contains(items.count) else {
-      add(field.position, "\(field.path) names \(items.count) addresses", "from 1 to \(Self.maximumSiteAddresses)")
+      add(
+        field.position, "\(field.path) has \(items.count) addresses",
+        "it must have from 1 to \(Self.maximumSiteAddresses)")
       return nil
     }
     let addresses = items.compactMap { address($0, "an address without prefix or port", example: "203.0.113.10") }
@@ -124,13 +135,16 @@ extension Reader {
       if let cluster, known.contains(cluster.name) { return cluster.name }
       if references.hasCluster, cluster == nil { return nil }
       let why =
-        cluster.map { ", since cluster.name \"\($0.name)\" is not one of the sites" } ?? ", the site of this server"
+        cluster.map { ", since cluster.name \"\($0.name)\" is not one of the sites" }
+        ?? ", the name of the site that this node belongs to"
       add(fields.position, "dns needs \"site\"\(why)", choices)
       return nil
     }
     guard let site = name(field, "site") else { return nil }
     if known.contains(site) { return site }
-    let remedy = site == DNSConfiguration.witnessName ? "add witness: ADDRESS, as on the sites" : choices
+    let remedy =
+      site == DNSConfiguration.witnessName
+      ? "to run the witness here, set `dns.witness` as in the sites' files" : choices
     add(field.position, "\(field.path): \"\(site)\" is not one of the sites", remedy)
     return nil
   }
@@ -144,16 +158,19 @@ extension Reader {
     if dns.whenSplit == .majority, voters != 3, let field = fields["when_split"] {
       add(
         field.position, "\(field.path): majority needs three voters, and there are \(voters)",
-        "use three sites, or two sites and witness: ADDRESS at a third location")
+        "use three sites, or two sites and a witness at a third location, set in `dns.witness`")
     }
     guard let field = fields["witness"], let witness = dns.witness else { return }
     if dns.whenSplit == .serve {
       add(
-        field.keyPosition, "a witness has no meaning with when_split: serve", "add when_split: majority, or remove it")
+        field.keyPosition, "dns.witness has no effect with `when_split: serve`",
+        "set `when_split: majority`, or remove `witness`")
     } else if let site = dns.sites.first(where: { $0.addresses.contains(witness) }) {
       add(field.position, "\(field.path) is an address of site \(site.name)", "run the witness at a third location")
     } else if witness.family != dns.sites[0].addresses[0].family {
-      add(field.position, "\(field.path) is \(witness.family.words), and the sites' first addresses are not")
+      add(
+        field.position, "\(field.path) is \(witness.family.words), but the first address of each site is not",
+        "use the same IP version for the witness and the sites")
     }
   }
 
@@ -177,7 +194,7 @@ extension Reader {
     guard let first = dns.localAddresses.first else { return }
     let position = fields["address"]?.position ?? fields.position
     if let family = outside.first?.family, family != first.family {
-      add(position, "dns.address must begin with an \(family.words) address, as the sites do")
+      add(position, "dns.address must begin with an \(family.words) address, because the entries under `sites` do")
     }
     for endpoint in dns.endpoints {
       let rival = configuration.listeners.first {
@@ -192,18 +209,18 @@ extension Reader {
     if vip == nil, problems.isEmpty {
       add(
         position, "\(first), the address of \(dns.site), is not a VIP of this cluster",
-        "add it under vips; behind NAT, write dns.address with the VIP's address")
+        "add it under vips; behind NAT, set dns.address to the VIP's address")
     }
     let takeover = max(cluster.heartbeat * Int64(cluster.deadAfter), (vip?.lease ?? .zero) * 5 / 4)
     if cluster.members.count > 1, takeover * 2 > dns.deadAfter {
       remarks.append(
         "a VIP takes up to \(Quantities.text(takeover)) to move, so a failure of its holder may move DNS names to another site "
-          + "(raise dns.dead_after to twice that)")
+          + "(raise dns.dead_after to at least \(Quantities.text(takeover * 2)))")
     }
     if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
       remarks.append(
         "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site two votes "
-          + "(add quorum: majority to the VIP)")
+          + "(add `quorum: majority` to the VIP)")
     }
   }
 
@@ -216,7 +233,7 @@ extension Reader {
           ? endpoint(field, wildcard: false, example: "192.0.2.53:53")
           : address(field, "an address", example: "192.0.2.53").map { Endpoint(address: $0, port: 53) })
     }
-    let keys = required(fields, "key", "the output of tsig-keygen, as in key: file:tsig.key") {
+    let keys = required(fields, "key", "save the output of tsig-keygen and write `key: file:tsig.key`") {
       keyFiles($0, example: "file:tsig.key")
     }
     if let second = keys?.dropFirst().first { add(second.position, "\(field.path).key names two files", "keep one") }
@@ -224,7 +241,7 @@ extension Reader {
     if !".\(zone)".hasSuffix(".\(holder)"), let field = fields["zone"] {
       add(
         field.position, "\(field.path): \(holder) does not contain \(zone)",
-        "name the DNS zone on that server that contains the names")
+        "it must be dns.zone or a parent domain of dns.zone")
     }
     guard let server, let key = keys?.first else { return nil }
     return .init(server: server, zone: holder, keyFile: LoadedConfiguration.resolve(key.path, besides: file))

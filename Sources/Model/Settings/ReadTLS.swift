@@ -37,7 +37,7 @@ extension Reader {
       let effect = listener.mode == .tcp ? "resets every connection" : "responds with 403"
       remarks.append(
         "listener \"\(listener.name)\" requires client certificates, so its plain port \(plain.port) \(effect) "
-          + "(add it to tls.ports, or remove it from bind)")
+          + "(add the port to `tls.ports`, or remove it from `bind`)")
     }
     return source == nil ? nil : tls
   }
@@ -56,7 +56,8 @@ extension Reader {
         field.keyPosition,
         "\(field.path): the ACME CA verifies \(name) over plain HTTP, but this listener has no plain HTTP port",
         listener.mode == .http
-          ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use files")
+          ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use certificate files"
+      )
     }
   }
 
@@ -68,7 +69,7 @@ extension Reader {
         guard common != nil || pool.servers.contains(where: { $0.tls != nil }) else { continue }
         remarks.append(
           "listener \"\(listener.name)\" passes TLS through to pool \"\(pool.name)\", which wraps it in TLS again "
-            + "(remove tls from the pool; check: tls still tests the handshake)")
+            + "(remove `tls` from the pool; to test the servers' TLS handshake, use `check: tls`)")
       }
     }
   }
@@ -80,7 +81,8 @@ extension Reader {
     let paths = certificatePaths(field)
     if paths != nil, let acme = fields["acme"] {
       add(
-        acme.keyPosition, "\(acme.path) has no meaning with certificate files", "write certificates: acme, or remove it"
+        acme.keyPosition, "\(acme.path) has no meaning with certificate files",
+        "write `certificates: acme`, or remove the `acme` section"
       )
     }
     return paths.map { .paths($0) }
@@ -95,8 +97,8 @@ extension Reader {
     let name = text.split(separator: "/").last ?? ""
     if text.lowercased() == "acme" {
       add(
-        field.position, "\(field.path): acme must stand alone and in lower case",
-        "write certificates: acme, or ./\(text) for a directory")
+        field.position, "\(field.path): the keyword `acme` must be in lower case and cannot be part of a list",
+        "write `certificates: acme`, or ./\(text) for a directory of that name")
       return nil
     }
     // Tools name the files and folders of wildcard certificates like `*.example.org`.
@@ -115,7 +117,7 @@ extension Reader {
       return nil
     }
     guard !text.hasPrefix("file:") else {
-      add(field.position, "\(field.path) must be a plain path", "remove file: before it")
+      add(field.position, "\(field.path) must be a plain path", "remove the `file:` prefix")
       return nil
     }
     var path = LoadedConfiguration.resolve(text, besides: file)
@@ -130,7 +132,9 @@ extension Reader {
   ) -> [Value]? {
     guard let items = list(field, orOne: true, item: item) else { return nil }
     guard (1...limit).contains(items.count) else {
-      add(field.position, "\(field.path) has \(items.count) entries", "from 1 to \(limit), for instance [\(item)]")
+      add(
+        field.position, "\(field.path) has \(items.count) entries",
+        "it must have from 1 to \(limit), for instance [\(item)]")
       return nil
     }
     let values = items.compactMap(read)
@@ -143,8 +147,8 @@ extension Reader {
     guard let field = fields["ports"] else {
       if let last = bound.last, !usual.allSatisfy(bound.contains) {
         add(
-          fields.position, "\(fields.path): TLS uses port 443, which is not in bind",
-          "add \"*:443\" to bind" + (last == 80 ? "" : ", or write ports: [\(last)] under tls"))
+          fields.position, "\(fields.path): TLS uses port 443 by default, but the listener does not bind that port",
+          "add \"*:443\" to `bind`" + (last == 80 ? "" : ", or write `ports: [\(last)]` under `tls`"))
       }
       return usual
     }
@@ -153,8 +157,8 @@ extension Reader {
       if !bound.isEmpty, !bound.contains(port) {
         let known = Set(bound).sorted().map(String.init).joined(separator: ", ")
         add(
-          item.position, "\(field.path): port \(port) is not in bind",
-          "add \"*:\(port)\" there, or choose from \(known)")
+          item.position, "\(field.path): the listener does not bind port \(port)",
+          "add \"*:\(port)\" to `bind`, or choose from \(known)")
       }
       return port
     }
@@ -166,8 +170,8 @@ extension Reader {
     guard let seconds = field.text.flatMap(Quantities.longSeconds), seconds <= Self.longestHSTSDays * 86_400 else {
       add(
         field.position,
-        "\(field.path) must be no or a duration up to \(Self.longestHSTSDays)d, not \(field.value.kind)",
-        "browsers insist on https for that long, for instance 365d; units are s, m, h, d")
+        "\(field.path) must be `no` or a duration up to \(Self.longestHSTSDays)d, not \(field.value.kind)",
+        "this is how long browsers will use only HTTPS, for instance 365d; units are s, m, h, d")
       return nil
     }
     return .seconds(seconds)
@@ -236,7 +240,10 @@ extension Reader {
     guard let text = self.text(field, "a host name", example: "www.example.org") else { return nil }
     let subject = "\(field.path): \"\(text.abbreviated)\""
     if text.hasPrefix("*") {
-      add(field.position, "\(subject) is a wildcard, which needs a DNS challenge", "use files, or list each name")
+      add(
+        field.position,
+        "\(subject) is a wildcard, which needs the ACME DNS challenge; Afloat supports only the HTTP challenge",
+        "use certificate files, or list each name")
     } else if !text.allSatisfy(\.isASCII) {
       add(field.position, "\(subject) is not ASCII", "write its xn-- form, which the program idn2 prints")
     } else if !HostName.isValid(text) || text.contains("_") {

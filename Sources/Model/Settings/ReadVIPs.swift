@@ -40,7 +40,9 @@ extension Reader {
   ) -> [AddressPrefix]? {
     guard let items = list(field, item: "192.0.2.100/24") else { return nil }
     guard (1...Self.maximumAddressesPerVIP).contains(items.count) else {
-      add(field.position, "\(field.path) has \(items.count) addresses", "from 1 to \(Self.maximumAddressesPerVIP)")
+      add(
+        field.position, "\(field.path) has \(items.count) addresses",
+        "it must have from 1 to \(Self.maximumAddressesPerVIP)")
       return nil
     }
     var prefixes: [AddressPrefix] = []
@@ -49,7 +51,7 @@ extension Reader {
       let address = prefix.address
       if let owner = owners[address] {
         let place = owner == name ? "listed twice" : "an address of VIP \"\(owner)\" too"
-        add(item.position, "\(item.path): \(address) is \(place)", "an address belongs to one VIP")
+        add(item.position, "\(item.path): \(address) is \(place)", "list each address once, in one VIP only")
       }
       owners[address] = name
       if let member = references.memberAddresses[address] {
@@ -66,7 +68,9 @@ extension Reader {
     guard let text = field.text, let prefix = AddressPrefix(text) else {
       if let bare = field.text.flatMap({ IPAddress($0) }) {
         let own = interface.flatMap { name in
-          networks(name).first { $0.contains(bare) }.map { "\(name) has \($0) here: write \(bare)/\($0.length)" }
+          networks(name).first { $0.contains(bare) }.map {
+            "\(name) has \($0) on this node: write \(bare)/\($0.length)"
+          }
         }
         add(
           field.position, "\(field.path): \(bare) has no prefix length",
@@ -85,7 +89,7 @@ extension Reader {
   /// Why a prefix cannot be put on an interface.
   private func fault(of prefix: AddressPrefix) -> String? {
     let address = prefix.address
-    guard address.isHost, !address.isLoopback, prefix.length > 0 else { return "not an address for a VIP" }
+    guard address.isHost, !address.isLoopback, prefix.length > 0 else { return "not usable as a VIP" }
     // Point-to-point prefixes (RFC 3021, RFC 6164) have neither.
     guard prefix.length < address.bitCount - 1 else { return nil }
     if prefix.isNetwork { return "the address of the network itself" }
@@ -97,7 +101,7 @@ extension Reader {
     if field.text == "spread" { return nil }
     guard case .sequence = field.value.content, let items = list(field, item: "n1, n2") else {
       add(
-        field.position, "\(field.path) must be spread or a list of members, not \(field.value.kind)",
+        field.position, "\(field.path) must be `spread` or a list of members, not \(field.value.kind)",
         "for instance [n1, n2]")
       return nil
     }
@@ -117,7 +121,9 @@ extension Reader {
       }
       nodes.append(node)
     }
-    if items.isEmpty { add(field.position, "\(field.path) is empty", "name members, or write spread") }
+    if items.isEmpty {
+      add(field.position, "\(field.path) is empty", "list at least one member, or write `prefer: spread`")
+    }
     return nodes
   }
 
@@ -133,7 +139,8 @@ extension Reader {
     default: break
     }
     add(
-      field.position, "\(field.path) cannot be \(field.value.kind)", "choose never, at_once, or a duration such as 5m")
+      field.position, "\(field.path) cannot be \(field.value.kind)",
+      "choose never, at_once, or a duration such as 5m, up to 168h")
     return .never
   }
 }

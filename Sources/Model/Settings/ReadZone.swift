@@ -33,7 +33,7 @@ extension Reader {
     let shape = "{app: 10%, db: 2, core: 1}"
     guard case .mapping = field.value.content else {
       guard field.text?.hasSuffix("%") != true else {
-        add(field.position, "\(field.path): a percentage needs a label", "for instance \(shape)")
+        add(field.position, "\(field.path): a percentage can be set only per label", "for instance \(shape)")
         return [:]
       }
       return integer(field, Self.drainCounts).map { [ZoneTerms.coreLabel: .count($0)] } ?? [:]
@@ -71,13 +71,14 @@ extension Reader {
     let label = required(choice, "label", "the label given to afloat invite --label") { field -> String? in
       guard field.text == ZoneTerms.coreLabel else { return name(field, "label") }
       add(
-        field.position, "\(field.path): no server has the label core", "write members: yes for the core members")
+        field.position, "\(field.path): the label `core` is reserved for the cluster's members",
+        "for a pool of the members, write `members: yes`")
       return nil
     }
     guard references.hasCluster else {
       add(
-        members.keyPosition, "\(field.path): no server can join without a cluster",
-        "add cluster:, or write NAME: ADDRESS:PORT for each server")
+        members.keyPosition, "\(field.path): selecting servers by label needs a cluster for them to join",
+        "add a `cluster` section, or write NAME: ADDRESS:PORT for each server")
       return nil
     }
     let takesMembers = flag(choice["core"]) ?? false

@@ -101,7 +101,7 @@ final class Reader {
     } else if let nearest = Spelling.nearest(to: pair.key, among: keys.known + keys.unsupported) {
       add(pair.keyPosition, message, "did you mean \"\(nearest)\"?")
     } else {
-      add(pair.keyPosition, message, "known here: \(keys.known.joined(separator: ", "))")
+      add(pair.keyPosition, message, "valid keys: \(keys.known.joined(separator: ", "))")
     }
   }
 
@@ -122,7 +122,7 @@ final class Reader {
       guard NodeName.isValid(pair.key) else {
         add(
           pair.keyPosition, "\"\(pair.key.abbreviated)\" is not a valid \(what) name",
-          "1 to 63 letters, digits, - _ . are allowed, a letter or digit first")
+          "use 1 to 63 letters, digits, hyphens, underscores or dots, starting with a letter or digit")
         return nil
       }
       return (pair.key, Field(path: join(field.path, pair.key), keyPosition: pair.keyPosition, value: pair.value))
@@ -166,7 +166,7 @@ final class Reader {
     guard NodeName.isValid(text) else {
       add(
         field.position, "\(field.path): \"\(text.abbreviated)\" is not a valid \(what) name",
-        "1 to 63 letters, digits, - _ . are allowed, a letter or digit first")
+        "use 1 to 63 letters, digits, hyphens, underscores or dots, starting with a letter or digit")
       return nil
     }
     return text
@@ -280,7 +280,7 @@ final class Reader {
       return nil
     }
     guard address.isHost else {
-      add(field.position, "\(field.path): \(address) is not the address of a host", "for instance \(example)")
+      add(field.position, "\(field.path): \(address) is not a usable unicast address", "for instance \(example)")
       return nil
     }
     return address
@@ -295,7 +295,9 @@ final class Reader {
     }
     if wildcard, text.hasPrefix("*:") { text = "0.0.0.0" + text.dropFirst() }
     if IPAddress(text)?.family == .v6 {
-      add(field.position, "\(field.path): an IPv6 address and its port need brackets", "for instance [2001:db8::1]:80")
+      add(
+        field.position, "\(field.path): an IPv6 address must be in brackets, followed by a port",
+        "for instance [2001:db8::1]:80")
       return nil
     }
     guard let colon = text.lastIndex(of: ":") else {
@@ -314,14 +316,15 @@ final class Reader {
     }
     guard let endpoint = Endpoint(text) else {
       let host = String(text[..<colon])
-      let what = wildcard ? "an address" : "an address or the name of a host"
+      let what = wildcard ? "an IP address" : "an IP address or a host name"
       add(field.position, "\(field.path): \"\(host.abbreviated)\" is not \(what)", "for instance \(example)")
       return nil
     }
     let address = endpoint.address
     let isUsable = address.isHost && !(address.family == .v6 && address.isLinkLocal)
     guard isUsable || wildcard && address.isUnspecified else {
-      add(field.position, "\(field.path): \(endpoint.address) is not the address of a host", "for instance \(example)")
+      add(
+        field.position, "\(field.path): \(endpoint.address) is not a usable unicast address", "for instance \(example)")
       return nil
     }
     return endpoint

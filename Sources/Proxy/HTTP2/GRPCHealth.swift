@@ -28,7 +28,7 @@ package enum GRPCHealth {
     }
     switch String(decoding: answer[(start + mark.count)...].prefix(3).prefix { $0 &- 48 < 10 }, as: UTF8.self) {
     case "0": break
-    case "5": return "the server does not know this service (NOT_FOUND)"
+    case "5": return "the server does not know the gRPC service that the check names (NOT_FOUND)"
     case "12": return "the server has no grpc.health.v1 service (UNIMPLEMENTED)"
     case let status: return "gRPC status \(status)"
     }

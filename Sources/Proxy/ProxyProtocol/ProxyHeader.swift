@@ -20,7 +20,7 @@ package enum ProxyHeaderFault: UInt8, Error, Sendable {
     case .malformedLine: "the PROXY line is malformed"
     case .unknownVersion: "the PROXY header has an unsupported version or command"
     case .unknownFamily: "the PROXY header has an unknown address family or protocol"
-    case .tooShort: "the PROXY header is shorter than its addresses"
+    case .tooShort: "the PROXY header is too short to contain its addresses"
     case .tooLong: "the PROXY header is too long"
     case .malformedExtension: "an extension of the PROXY header is malformed"
     case .wrongChecksum: "the checksum of the PROXY header is wrong"

@@ -86,7 +86,8 @@ struct DataPlane {
     return (
       seeds,
       possible < wanted
-        ? "the open file limit allows \(possible) connections per thread, fewer than the listeners' limits (raise LimitNOFILE)"
+        ? "the open file limit allows \(possible) connections per thread, fewer than the listeners are configured for "
+          + "(raise LimitNOFILE in the systemd unit)"
         : nil
     )
   }
@@ -99,7 +100,8 @@ struct DataPlane {
     do throws(BalancerFault) {
       guard owners.count <= Self.maximumOutstanding else {
         throw BalancerFault(
-          "a thread of the balancer has not applied the last \(Self.maximumOutstanding) configurations")
+          "a thread of the balancer has not applied the last \(Self.maximumOutstanding) configurations "
+            + "and may be stuck (try again; if this persists, restart the agent)")
       }
       let (swaps, changes) = try prepare(next, opened: opened, sockets: sockets, registry: &registry, now: now)
       for (mailbox, swap) in zip(mailboxes, swaps) { mailbox.post(.swap(swap)) }
@@ -153,11 +155,13 @@ struct DataPlane {
     let threads = mailboxes.count
     guard max(1, next.threads) == threads else { throw BalancerFault("changing the thread count needs a restart") }
     guard sockets.count == opened.count * threads else {
-      throw BalancerFault("\(opened.count * threads) listening sockets were expected, but \(sockets.count) arrived")
+      throw BalancerFault(
+        "internal error: the balancer expected \(opened.count * threads) listening sockets from the agent, "
+          + "but received \(sockets.count)")
     }
     let known = Set(binds.compactMap { $0 } + opened)
     for endpoint in next.listeners.flatMap(\.bind) where !known.contains(endpoint) {
-      throw BalancerFault("there is no listening socket for \(endpoint)")
+      throw BalancerFault("internal error: the agent gave the balancer no listening socket for \(endpoint)")
     }
     if owners.count <= 1 { for slot in maker.releaseRoutes() where slot < preparedRouteCount { zero(route: slot) } }
     let owner = try maker.make(next)

@@ -68,8 +68,9 @@ struct SnapshotMaker {
       let routeList = routeSlots.assign(routes)
     else {
       throw BalancerFault(
-        "there are more than \(Self.listenerCapacity) listeners, \(Self.poolCapacity) pools, \(Self.routeCapacity)"
-          + " routes or \(Self.serverCapacity) servers (including removed ones that still have connections)")
+        "the configuration exceeds one of the balancer's limits: \(Self.listenerCapacity) listeners, "
+          + "\(Self.poolCapacity) pools, \(Self.routeCapacity) routes or \(Self.serverCapacity) servers "
+          + "(including removed ones that still have connections)")
     }
     listeners.append(contentsOf: repeatElement(nil, count: listenerSlots.holders.count - listeners.count))
     pools.append(contentsOf: repeatElement(nil, count: poolSlots.holders.count - pools.count))

@@ -38,7 +38,9 @@ final class PoolPart {
     var cookieName: CookieName?
     if case .cookie(let name, _, _, _) = pool.affinity {
       guard !name.isEmpty else { throw BalancerFault("the affinity cookie of pool \(pool.name) has no name") }
-      guard !keys.isEmpty else { throw BalancerFault("pool \(pool.name) uses cookies, but there is no cookie key") }
+      guard !keys.isEmpty else {
+        throw BalancerFault("pool \(pool.name) uses cookie affinity, but the agent gave the balancer no cookie key")
+      }
       cookieName = CookieName(memory.text(name))
     }
     let hashes = pool.affinity == .source || pool.balance == .hash(.source)
@@ -58,7 +60,7 @@ final class PoolPart {
       retryBudgetPercent: Int32(clamping: pool.retry.budgetPercent),
       terms: PoolTerms(pool, standIn: source.standIn, memory),
       noneUp: memory.text("no server of pool \(pool.name) is up"),
-      noneLeft: memory.text("every server of pool \(pool.name) that is up has been tried"),
+      noneLeft: memory.text("the request failed on every available server of pool \(pool.name)"),
       cookieFull: memory.text("this client's sticky server in pool \(pool.name) has reached max_connections"),
       allFull: memory.text("every server of pool \(pool.name) has reached max_connections"),
       name: memory.text(pool.name))

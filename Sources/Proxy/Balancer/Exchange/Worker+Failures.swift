@@ -27,10 +27,10 @@ enum ServerFailure: UInt8 {
   /// For people, of live traffic.
   var words: String {
     switch self {
-    case .connect: "no connection"
+    case .connect: "a failed connection attempt"
     case .refused: "connection refused"
     case .handshake: "a failed TLS handshake"
-    case .preface: "no HTTP/2"
+    case .preface: "the server does not speak HTTP/2"
     case .closed: "connection lost"
     case .malformed: "a malformed response"
     case .timedOut: "no response in time"

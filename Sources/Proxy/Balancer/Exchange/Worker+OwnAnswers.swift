@@ -7,7 +7,8 @@ extension Worker {
   @inline(never)
   mutating func noServer(_ place: ClientIndex, _ client: Client, _ cause: ChoiceCause) {
     if cause == .notActive {
-      return answer(place, client, status: 503, "this site is not active", retryAfterSeconds: 1)
+      return answer(
+        place, client, status: 503, "this site is not currently the active failover site", retryAfterSeconds: 1)
     }
     let pool = snapshot.pools[client.pointee.exchange.pool]
     let reason =

@@ -29,7 +29,10 @@ final class CheckSession {
   var isEstablished: Bool { session.isEstablished }
   var hasEnded: Bool { session.status == .ended }
   var hasFailed: Bool { session.status == .failed || byteCount > Self.largestByteCount }
-  var failure: String { byteCount > Self.largestByteCount ? "the response is too long" : "TLS: \(session.failure)" }
+  var failure: String {
+    byteCount > Self.largestByteCount
+      ? "the response exceeds \(Self.largestByteCount / 1024) KiB" : "TLS: \(session.failure)"
+  }
 
   /// The content of received bytes, valid until the next call. `records` gets those that are to be sent.
   func open(_ ciphertext: Text, records: inout [UInt8]) -> Text {

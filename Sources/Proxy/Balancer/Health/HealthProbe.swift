@@ -177,7 +177,7 @@ struct HealthProbe {
     killed = nil
     if scripts.isStuck {
       let count = ScriptRuns.largestHangingCount
-      return .notMade("\(count) scripts were killed but have not exited: they hang in the kernel")
+      return .notMade("\(count) check scripts were killed but have not exited: they hang in the kernel")
     }
     do throws(SystemError) {
       run = try scripts.start(path, environment: environment)
@@ -334,7 +334,7 @@ struct HealthProbe {
       }
       if hasEnded || received.count >= Self.largestAnswerByteCount { break }
     }
-    return .failure("the response is incomplete or too long")
+    return .failure("the response ended early or exceeds \(Self.largestAnswerByteCount / 1024) KiB")
   }
 
   private var expected: [UInt8] {

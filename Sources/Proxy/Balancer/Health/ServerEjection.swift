@@ -47,7 +47,7 @@ extension ServerRegistry {
     guard settings.mayEject(ejectedCount: ejected, serverCount: others.count) else { return nil }
     servers[index]?.passive?.eject(now: now)
     let cause =
-      "live traffic had \(settings.failures) failures within \(settings.within.milliseconds) ms, last: \(last)"
+      "live traffic had \(settings.failures) failures within \(settings.within.milliseconds) ms, the latest: \(last)"
     servers[index]?.ejectionCause = cause
     nextReturn = min(nextReturn, now + settings.eject)
     return ServerChange(index: index, cause: cause)

@@ -93,7 +93,10 @@ struct ServerRegistry {
         if known.availability != before {
           // An ejected or unchecked one may have become the last resort, or have ceased to be.
           let isTold = !known.isEjected && known.state != stateBefore
-          changes.append(ServerChange(index: slot, cause: "it is no longer checked", isTold: isTold))
+          changes.append(
+            ServerChange(
+              index: slot, cause: "a configuration change removed the server's health check or ended its ejection",
+              isTold: isTold))
         }
       }
     }
@@ -284,7 +287,7 @@ struct ServerRegistry {
       servers[index]?.lookUpFailure = entries[name]?.failure ?? ""
       guard var words = news[name] else { continue }
       if let server = servers[index], !server.succession.isEmpty {
-        words += "; \(server.configuration.endpoint.address) is used until a check of the new one succeeds"
+        words += "; \(server.configuration.endpoint.address) is used until the new address passes its health check"
       }
       changes.append(ServerChange(index: index, cause: words))
     }

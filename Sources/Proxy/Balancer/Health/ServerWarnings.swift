@@ -24,7 +24,7 @@ extension ServerRegistry {
   /// The way to another site has no check and is never ejected, so only a warning tells of its failures.
   mutating func noteForwarding(_ server: RegisteredServer, _ failure: String, _ now: Instant) {
     guard server.pool.isDetour else { return }
-    brokenWay = ("forwarding to site \(server.configuration.name) fails (\(server.pool.name)): \(failure)", now)
+    brokenWay = ("forwarding to site \(server.configuration.name) fails (pool \(server.pool.name)): \(failure)", now)
   }
 
   /// Pools that keep addresses which their names have no more.

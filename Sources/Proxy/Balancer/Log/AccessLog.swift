@@ -227,7 +227,7 @@ final class AccessLog: Sendable {
         close()
         sink = .syslog(raw)
       } else {
-        fail("there is no syslog socket at \(log.syslogPath)")
+        fail("cannot connect to the syslog socket \(log.syslogPath)")
       }
     }
 

@@ -136,7 +136,7 @@ extension ServerRegistry {
     guard let (slot, trial) = trials[key].map({ ($0.slot, $0.server) }) else { return }
     let last = trial.health.lastCheck.isEmpty ? "not checked yet" : trial.health.lastCheck
     servers[slot]?.succession =
-      "\(trial.configuration.hostName ?? key.server) now resolves to \(trial.configuration.endpoint.address): \(last)"
+      "\(trial.configuration.hostName ?? key.server) now resolves to \(trial.configuration.endpoint.address); health check: \(last)"
   }
 
   /// Nobody has looked at the trials for that long.

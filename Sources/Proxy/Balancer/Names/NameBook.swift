@@ -98,7 +98,7 @@ struct NameBook {
       if address == before.address { return nil }
       return "\(name) resolves to \(address)" + (before.address.map { " now, instead of \($0)" } ?? "")
     case .failure(let fault):
-      entries[name]?.failure = "\(name): no address: \(fault.words)"
+      entries[name]?.failure = "cannot resolve \(name): \(fault.words)"
       return before.address == nil && before.failure.isEmpty ? entries[name]?.failure : nil
     }
   }
@@ -110,7 +110,8 @@ struct NameBook {
   var warnings: [String] {
     discovered.compactMap { pool, name in
       guard let entry = entries[name], !entry.failure.isEmpty else { return nil }
-      return "pool \(pool) " + (entry.all.isEmpty ? "has no servers: " : "keeps its servers: ") + entry.failure
+      return "pool \(pool) " + (entry.all.isEmpty ? "has no servers: " : "keeps its last known servers: ")
+        + entry.failure
     }
       + entries.sorted { $0.key < $1.key }.compactMap { name, entry in
         entry.failure.isEmpty ? entry.refused.map { "\(name): \($0)" } : nil

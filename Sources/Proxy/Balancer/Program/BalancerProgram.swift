@@ -20,7 +20,7 @@ package enum BalancerProgram {
       return 2
     }
     guard FileDescriptor.isOpen(3) else {
-      Console.error("afloat-balancer: the channel to the agent (descriptor 3) is missing")
+      Console.error("afloat-balancer: the channel to the agent (descriptor 3) is missing; run `afloat agent` instead")
       return 2
     }
     let control = ControlSocket(owning: FileDescriptor(owning: 3))
@@ -73,10 +73,10 @@ package enum BalancerProgram {
       case .names(let orders): adjustments.names = orders
       case .start(let configuration):
         return (configuration, adjustments, sockets)
-      default: throw BalancerFault("the agent's first message is not a start command")
+      default: throw BalancerFault("internal error: the agent's first message is not a start command")
       }
     }
-    throw BalancerFault("the control socket is unexpectedly non-blocking")
+    throw BalancerFault("internal error: the control socket is unexpectedly non-blocking")
   }
 
   private static func startWorker(_ seed: WorkerSeed) throws(SystemError) {

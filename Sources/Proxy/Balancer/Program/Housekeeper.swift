@@ -181,7 +181,7 @@ struct Housekeeper: ~Copyable {
           serveNames(on: sockets, now)
         } else if case .accessLog = command {
           guard let descriptor = packet.descriptors.takeFirst() else {
-            report(.failed("the access log's descriptor is missing"))
+            report(.failed("internal error: the agent sent the balancer no file descriptor for the access log"))
             continue
           }
           plane.accessLog.use(descriptor)
@@ -197,14 +197,15 @@ struct Housekeeper: ~Copyable {
         sites.server?.use(sockets: [])
         stop(now + Self.drainWithoutAgent)
       } catch {
-        report(.failed("cannot read a command: \(error)"))
+        report(.failed("cannot read a command from the agent: \(error)"))
       }
     }
   }
 
   private mutating func handle(_ command: BalancerCommand, _ now: Instant) {
     switch command {
-    case .start, .reconfigure, .sockets, .accessLog, .nameServer: report(.failed("already started"))
+    case .start, .reconfigure, .sockets, .accessLog, .nameServer:
+      report(.failed("internal error: the balancer got a start command while already running"))
     case .names(let orders): take(orders, now)
     case .tls(let update): if plane.shared.vault.apply(update) { post(.trustChanged) }
     case .figures(let token):
@@ -300,7 +301,7 @@ struct Housekeeper: ~Copyable {
     if let worker = watch.stuckWorker(
       now: now, turns: { ended.contains($0) ? nil : counters[$0].turns.pointee.current })
     {
-      throw BalancerFault("worker \(worker) has been stalled for ten seconds")
+      throw BalancerFault("worker thread \(worker) has been stalled for ten seconds")
     }
   }
 

@@ -93,7 +93,7 @@ extension Worker {
     let upstream = upstreams[client.pointee.upstream]
     if upstream.pointee.phase == .answered { return endAnswered(client.pointee.upstream, upstream, .complete) }
     guard upstream.pointee.outgoing.isChunked else { return cutOff(index, client) }
-    let end = Text("0\r\ngrpc-status: 14\r\ngrpc-message: the balancer has lost the server\r\n\r\n")
+    let end = Text("0\r\ngrpc-status: 14\r\ngrpc-message: the balancer lost its connection to the server\r\n\r\n")
     if !client.pointee.stream.write(end.baseAddress!, end.count, &buffers) { return clientIsGone(index, client) }
     noteEnd(client, client.pointee.exchange.notes.ending)
     releaseServer(client.pointee.upstream, upstream, reuse: false, abortively: true)
