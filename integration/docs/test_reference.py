@@ -1,6 +1,6 @@
 """docs/reference/configuration.md against the parser: its keys, ranges, choices and defaults.
 
-The parser shows its own tables in its errors ("known here: …", "from 1 to 100"), so the tests plant a wrong value under each key.
+The parser shows its own tables in its errors ("valid keys: …", "from 1 to 100"), so the tests plant a wrong value under each key.
 A default is right if a running agent sees no change when the file spells it out.
 """
 
@@ -85,7 +85,7 @@ def test_every_map_has_the_documented_keys(complaints):
     faults = []
     for path in PATHS:
         said = "".join(complaints(f"{path}.{WRONG}", 1))
-        known = {key for keys in re.findall(rf'"{WRONG}" .*known here: (.*)\)', said) for key in keys.split(", ")}
+        known = {key for keys in re.findall(rf'"{WRONG}" .*valid keys: (.*)\)', said) for key in keys.split(", ")}
         alias = re.search(r"keys of `(.+?)`", ROWS.get(path, {}).get("values", ""))
         documented = children(alias[1]) - {"not"} if alias else children(path) | MISPLACED.get(path, set())
         # With a map as its value, a key such as `servers.port` is the name of a server.

@@ -170,7 +170,7 @@ def test_servers_that_only_seem_to_work_are_replaced_or_healed(stage):
     system.wait(lambda: system.sql(leader, "select 1", check=False) == "1", "the login of postgres")
     for replica in system.others(leader):
         system.shell(replica, f"rm {DATA}/pg_wal/????????????????????????")
-    system.wait(lambda: all("fetching the newest WAL again" in one.run("afloat", "events").stdout for one in system.others(leader)),
+    system.wait(lambda: all("newest WAL file was removed" in one.run("afloat", "events").stdout for one in system.others(leader)),
                 "new receivers")
     system.write(1)
     system.wait_for_rows(3)

@@ -70,7 +70,7 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     # The only replica streams, and no client would reach it after a failover.
     copy.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
                          "add rule inet own in tcp dport 5432 reject with tcp reset")
-    words = f"{copy.name} is not ready ({leader.name} cannot log in to the database on {copy.name}"
+    words = f"{copy.name} is not ready as a replica ({leader.name} cannot log in to the database on {copy.name}"
     wait_until(lambda: words in system.explain(leader), 30, "the closed port", every=0.2)
     copy.host.run("nft", "delete table inet own")
 
@@ -105,7 +105,7 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     system.sql(leader, "insert into judged values (2)")
     leader.cut_power()
     copy.boot()
-    wait_until(lambda: f"{leader.name} stopped waiting for it" in system.explain(copy), 60, "a reason", every=0.2)
+    wait_until(lambda: f"may lack writes that {leader.name} acknowledged" in system.explain(copy), 60, "a reason", every=0.2)
     assert system.holder() is None
 
     assert copy.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False).returncode != 0

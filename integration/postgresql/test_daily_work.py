@@ -16,7 +16,7 @@ def test_settings_restarts_and_strict_mode(stage):
     leader = system.ready_for_work()
     for connections, moves in ((150, True), (40, False)):
         system.configure(f"settings: {{max_connections: {connections}, work_mem: 9MB}}, hba: [host all nobody {NETWORK} reject]")
-        system.wait_for_status(leader, "on n1, n2, n3: a restart is pending for max_connections")
+        system.wait_for_status(leader, "on n1, n2, n3: a restart is needed to apply max_connections")
         leader.run("afloat", "service", "db", "restart", timeout=180)
         assert shown(system, "max_connections") == {str(connections)} and shown(system, "work_mem") == {"9MB"}
         before, leader = leader, system.wait_until_ok()
@@ -33,7 +33,7 @@ def test_settings_restarts_and_strict_mode(stage):
     system.wait_until_ok()
     assert "cannot lead" in leader.run("afloat", "move", "db", spare.name, check=False).stderr
     assert "move the service first" in spare.run("afloat", "service", "db", "reinit", leader.name, check=False).stderr
-    assert "service db is strict" in leader.run("afloat", "drain", synchronous.name, check=False).stderr
+    assert "service db has `strict: yes`" in leader.run("afloat", "drain", synchronous.name, check=False).stderr
     stray = spare.path(f"{DATA}/stray")
     stray.touch()
     leader.run("afloat", "service", "db", "reinit", spare.name, timeout=180)
@@ -52,7 +52,7 @@ def test_settings_restarts_and_strict_mode(stage):
     (synchronous,) = system.others(leader, spare)
 
     synchronous.cut_power()
-    system.wait_for_status(spare, "^CRITICAL.*commits wait")
+    system.wait_for_status(spare, "^CRITICAL.*commits are blocked")
     assert system.ask("insert into judged (number) values (1)").returncode == 124
     synchronous.boot()
     system.wait_until_ok()

@@ -25,7 +25,7 @@ def test_databases_with_data_of_their_own_are_left_alone(stage):
     assert tables(system, two) == "of_n2"
 
     # It joins once its own data has been removed by hand.
-    wait_until(lambda: "a different origin" in system.explain(one), 20, "the reason why it does not follow")
+    wait_until(lambda: "data is unrelated" in system.explain(one), 20, "the reason why it does not follow")
     one.run("systemctl", "stop", "afloat", "postgresql@15-main")
     one.run("rm", "-r", "/var/lib/postgresql/15/main")
     one.run("systemctl", "start", "afloat")

@@ -37,7 +37,8 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
     # A firewall lets the old stream go on, and would stop the next one.
     leader.host.run("nft", "add table inet own; add chain inet own in { type filter hook input priority 0; }; "
                            f"add rule inet own in ip saddr {prompt.host.address} tcp dport 5432 tcp flags syn reject with tcp reset")
-    system.wait_for_status(delayed, f"^DEGRADED.*{prompt.name} is not ready .it cannot log in to the database on {leader.name}: .*refused")
+    system.wait_for_status(delayed, f"^DEGRADED.*{prompt.name} is not ready as a replica "
+                           f".it cannot log in to the database on {leader.name}: .*refused")
     leader.host.run("nft", "delete table inet own")
 
     stranger = f"runuser -u postgres -- timeout 20 pg_receivewal -D /tmp --synchronous -d application_name={prompt.name} >/dev/null 2>&1 &"

@@ -57,7 +57,7 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
 
     write_after_a_snapshot(system, leader)
     set_back(system, leader)
-    assert "has different WAL" in follow_by_hand(system, leader, system.others(leader)[0])
+    assert "differs from this node's; waiting for" in follow_by_hand(system, leader, system.others(leader)[0])
     leader.run("afloat", "resume", "db", "--from", system.others(leader)[0].name)
     system.wait_for_rows(2000)
 

@@ -99,12 +99,12 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
 
     replay = system.shell(replica, f"pgrep -P $(head -1 {DATA}/postmaster.pid) -f startup").strip()
     system.shell(replica, f"kill -STOP {replay}")
-    system.wait_for_status(other, f"^DEGRADED.*{replica.name}: its replay has stalled")
+    system.wait_for_status(other, f"^DEGRADED.*{replica.name}: WAL replay has stalled")
     system.shell(replica, f"kill -CONT {replay}")
 
     system.configure("settings: {synchronous_commit: remote_apply, recovery_min_apply_delay: 1h}")
     system.wait_for_status(other, f"on {', '.join(sorted([replica.name, other.name]))}: recovery_min_apply_delay is 1h")
     system.wait(lambda: system.sql(leader, "show synchronous_commit") == "remote_apply", "the setting on the leader")
     client = system.lan.client.start("psql", f"host={VIP} user=judge dbname=postgres", "-c", "insert into judged values (1)", log="psql")
-    system.wait_for_status(other, "^DEGRADED.*commits wait for the replicas")
+    system.wait_for_status(other, "^DEGRADED.*commits are stalled waiting for the synchronous replicas")
     client.kill()

@@ -38,7 +38,7 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     leader = system.ready_for_work()
     system.write(100)
     system.shell(leader, f"rm {DATA}/pg_wal/0000*")
-    system.wait(lambda: "WAL files were removed" in leader.run("afloat", "events").stdout, "the event")
+    system.wait(lambda: "WAL files needed for crash recovery were removed" in leader.run("afloat", "events").stdout, "the event")
     system.wait(lambda: system.ask("insert into judged (number) values (0)").returncode == 0, "a write")
     position = system.sql(leader, "select pg_current_wal_lsn()")
     reached = f"select count(*) from pg_stat_replication where flush_lsn >= '{position}'"

@@ -43,7 +43,7 @@ import Testing
     // The elector's own words say that.
     #expect(advice(draining: true) == "web cannot be moved to n2: a handover is under way")
     #expect(advice(role: .witness).contains("n2 is not eligible, as its role is witness"))
-    #expect(advice().hasSuffix("it fails a requirement of web (run afloat vips on n2 to see which)"))
+    #expect(advice().hasSuffix("it fails a requirement of web (run afloat vips on n2 to see which requirement)"))
     #expect(advice(digest: 2).contains("its configuration file differs"))
   }
 }

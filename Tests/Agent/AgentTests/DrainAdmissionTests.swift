@@ -26,7 +26,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     #expect(
       admission.refusal(of: n1)?.description
         == "cannot drain n1: n2 is draining or drained already, and cluster.max_draining is 1 (undrain n2 first, or override "
-        + "with --force --yes: then only n3 would be left to hold the VIPs, pool app would have 1 of 3 servers)"
+        + "with --force --yes, but then only n3 would be left to hold the VIPs, pool app would have 1 of 3 servers)"
     )
     #expect(admission.refusal(of: n2) == nil)
     #expect(DrainAdmission(members: members(), drains: [n2: drain], maximumDraining: 2).refusal(of: n1) == nil)
@@ -61,7 +61,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     #expect(
       refusal(outage)
         == "cannot drain n1: pool app has no other working server: n2 is down (status 500) (restore a server first, or override "
-        + "with --force --yes: the clients of pool app will not be served)")
+        + "with --force --yes, but then the clients of pool app will not be served)")
     #expect(refusal(PoolLoss(pool: "app", total: 2, left: 0, missing: ["n2 is down"], standIn: "sorry")) == nil)
     #expect(refusal(PoolLoss(pool: "app", total: 2, left: 1, missing: [], standIn: nil)) == nil)
     let single = PoolLoss(pool: "app", total: 1, left: 0, missing: [], standIn: nil)

@@ -211,7 +211,7 @@ private func eventually(_ what: Comment, _ condition: () async -> Bool) async {
     await cluster.connected()
     cluster.nodes[1].play(connections: 2)
     let check = try await cluster.requests[1].drain(APIDrainRequest(node: "n1", check: true))
-    #expect(!check.recorded && check.steps == ["app/n1 takes no new clients, on every node"])
+    #expect(!check.recorded && check.steps == ["every node stops sending new clients to app/n1"])
     #expect(cluster.nodes[0].isDraining == false)
 
     let answer = try await cluster.requests[1].drain(APIDrainRequest(node: "n1", reason: "kernel", by: "root"))

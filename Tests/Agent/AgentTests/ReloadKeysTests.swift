@@ -40,7 +40,8 @@ import Testing
     let (old, new) = (Self.old, Self.new)
     let words = try #require(obstacle([old], [new], [member(0), member(1), member(2)]))
     #expect(words.hasPrefix("cluster.key: n2 and n3 do not accept the new key"))
-    #expect(words.contains("key: [file:new, file:old] everywhere, and after that key: file:new"))
+    #expect(words.contains("first set `key: [file:new, file:old]` and run `afloat reload` on every node; then"))
+    #expect(words.contains("then do the same with `key: file:new`"))
     let one = obstacle([old], [new], [member(0), member(1, other: new), member(2)])
     #expect(one?.hasPrefix("cluster.key: n3 does not accept") == true)
   }

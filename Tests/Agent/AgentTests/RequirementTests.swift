@@ -134,7 +134,7 @@ private func result(_ tally: inout RiseAndFall, _ good: Bool) -> String { tally.
     #expect(tally.met == nil)
     #expect(result(&tally, false) == "")
     #expect(tally.met == false)
-    #expect(result(&tally, true) == " (1 of 2 passes needed to change the state)")
+    #expect(result(&tally, true) == " (counts as met after 2 passes in a row; 1 so far)")
     #expect(tally.met == false)
     #expect(result(&tally, false) == "")
     #expect(tally.met == false)
@@ -142,7 +142,7 @@ private func result(_ tally: inout RiseAndFall, _ good: Bool) -> String { tally.
     #expect(result(&tally, true) == "")
     #expect(tally.met == true)
     _ = tally.take(false)
-    #expect(result(&tally, false) == " (2 of 3 failures needed to change the state)")
+    #expect(result(&tally, false) == " (counts as failed after 3 failures in a row; 2 so far)")
     #expect(tally.met == true)
     #expect(result(&tally, true) == "")
     for met in [true, true, false] {

@@ -84,7 +84,7 @@ struct SwitchTests {
     let other = try configuration([a("/a"), a("/x", pool: "blue")], pools: ["app", "green", "blue"])
     #expect(
       SwitchNotes.changes(switches, [], before, other) == [
-        "route web/1 stays with pool green, because of an earlier afloat switch"
+        "route web/1 stays with pool green, because of an earlier `afloat switch`"
       ])
   }
 

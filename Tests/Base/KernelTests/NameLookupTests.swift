@@ -20,7 +20,7 @@ import Testing
     ])
   func unusable(_ text: String, _ kind: String) throws {
     let address = try #require(IPAddress(text))
-    let words = "\(address) is refused: it is \(kind)"
+    let words = "the lookup result \(address) is ignored: it is \(kind)"
     #expect(NameLookup.judge("app.example", [address]) == .failure(NameFault(words: words)))
     #expect(NameLookup.judge("not-localhost", [address]) == .failure(NameFault(words: words)))
     let other = IPAddress("192.0.2.1")!

@@ -47,6 +47,6 @@ import Testing
   }
 
   @Test("an unknown name lists the known ones") func unknown() {
-    #expect(throws: APIError(error: "there is no VIP wbe (this node knows web)")) { try explainer().vip("wbe") }
+    #expect(throws: APIError(error: "there is no VIP wbe (known VIPs: web)")) { try explainer().vip("wbe") }
   }
 }

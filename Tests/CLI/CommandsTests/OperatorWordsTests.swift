@@ -31,7 +31,8 @@ import Testing
     }
     #expect(
       text(true).contains(
-        "this node has handed over VIP web, but keeps the address (fenced) until its connections close"))
+        "this node has handed over VIP web, "
+          + "but keeps the address, without answering ARP or NDP for it, until the open connections close"))
     #expect(text(false) == text(nil) && !text(nil).contains("fenced"))
   }
 

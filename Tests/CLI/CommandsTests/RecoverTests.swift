@@ -40,7 +40,7 @@ private final class Folder: Sendable {
   @Test func wantsItTypedThatTheLostDisksNeverStartAgain() {
     let done = run(["n2", "n3"], answer: "n2 and n3 never start again")
     #expect(done.votes == [names[0]])
-    #expect(done.question.contains("The votes of n2 and n3 are lost, and n1 decides from now on."))
+    #expect(done.question.contains("This removes n2 and n3 from the voters: only n1 will vote from now on."))
     for answer in ["yes", "", nil] {
       let refused = run(["n2", "n3"], answer: answer)
       #expect(refused.votes == nil && refused.question == "not confirmed: nothing was changed")
@@ -55,8 +55,12 @@ private final class Folder: Sendable {
   @Test(arguments: [
     ([], "name the members whose disks are lost for good (voters are n1, n2 and n3)"),
     (["n4"], "n4 is not a voter (voters are n1, n2 and n3)"),
-    (["n1", "n2"], "n1 is this node, so its disk is not lost"),
-    (["n3"], "n1 and n2 are a majority without n3: start them, and edit cluster.members instead"),
+    (["n1", "n2"], "n1 is this node, so its disk is not lost (name only the lost members)"),
+    (
+      ["n3"],
+      "n1 and n2 are a majority without n3, so no recovery is needed: "
+        + "start the surviving members, and remove n3 from cluster.members"
+    ),
   ])
   func refusesWhatIsNoLossOfAMajority(_ lost: [String], words: String) {
     let refused = run(lost, isPromised: true)

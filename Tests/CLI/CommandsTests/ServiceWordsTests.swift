@@ -49,7 +49,7 @@ import Testing
     service.paused = true
     let text = views.services([service])
     #expect(text.hasPrefix("db: no leader for 3 h, term 17"))
-    #expect(text.contains("paused: nothing is started, stopped or promoted until afloat resume db\n"))
+    #expect(text.contains("paused: nothing is started, stopped or promoted until you run afloat resume db\n"))
     let status = APIStatus(verdict: .critical, reasons: [], cluster: "z", node: "n1", version: "1", services: [service])
     #expect(views.status(status).contains("db       nobody  3 h ago  no leader, paused  n1, n2\n"))
   }

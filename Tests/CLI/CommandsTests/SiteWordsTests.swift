@@ -64,11 +64,11 @@ import Testing
     dns.updates = APIDNS.Updates(server: "192.0.2.53:53")
     dns.updates?.fault = "REFUSED\u{1b}"
     let text = views.dns(dns)
-    #expect(text.hasPrefix("DEGRADED: helsinki is unreachable; berlin is unhealthy; updates fail\n"))
+    #expect(text.hasPrefix("DEGRADED: helsinki is unreachable; berlin is unhealthy; DNS updates are failing\n"))
     for words in ["in 9 m", "unreachable, last seen 12 s ago", "failing: REFUSED\u{fffd}"] {
       #expect(text.contains(words))
     }
-    #expect(views.siteSummary(dns).contains("updates fail"))
+    #expect(views.siteSummary(dns).contains("DNS updates are failing"))
   }
 
   @Test("check says where the zone is answered") func summary() {

@@ -77,7 +77,7 @@ import Testing
         VIP   ADDRESSES                     HOLDER  SINCE    FENCE  CAUSE
         web   192.0.2.100/24                n1      3 m ago  none   n3 is dead: nothing heard for 31 ms
         mail  192.0.2.25/24, 192.0.2.26/24  nobody  -        none   -
-        this node is not eligible for mail: its balancer does not run
+        this node is not eligible to hold VIP mail: its balancer does not run
 
         MEMBER     ADDRESS     STATE                    ROUND TRIP  LOSS IN   OUT
         n1 (here)  192.0.2.11  alive                             -        -     -
@@ -204,7 +204,7 @@ import Testing
         n1                        -  0% lost, 0.08 ms  0.4% lost
         n2        20% lost, 0.09 ms                 -    nothing
         n3                  nothing           nothing          -
-        link n2 misses 20% of the heartbeats of n1
+        link n2 misses 20% of the heartbeats from n1
         link n3 receives no heartbeats from n1, but the other direction works: a one-way link \
         (check the firewall on n3, and filters on the switch)
         link n2 and n3 receive no heartbeats from each other
@@ -274,7 +274,7 @@ import Testing
     let last = progress.update(late, elapsedSeconds: 600)
     #expect(last.exitStatus == 4)
     #expect(
-      last.text == "\u{1b}[3A\u{1b}[Jn2 was not empty at the deadline (10 m); still there:\n"
+      last.text == "\u{1b}[3A\u{1b}[Jn2 was not empty at the deadline (10 m); remaining:\n"
         + "  server app/n2 on n1: 3 connections\n  VIP web on n2: no successor is eligible\n")
   }
 

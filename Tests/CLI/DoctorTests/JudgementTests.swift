@@ -56,10 +56,10 @@ struct HostJudgementTests {
     (interface("eth0", carrier: false), .failure, "eth0 has no carrier"),
     (
       interface("eth0", addresses: ["192.0.2.50/24"]), .failure,
-      "eth0 does not have the address 192.0.2.11 of n1 (it has 192.0.2.50/24)"
+      "eth0 does not have the address 192.0.2.11 of member n1 (the interface has 192.0.2.50/24)"
     ),
     (interface("eth0") { $0.takesMulticasts = false }, .failure, "eth0 has multicast disabled"),
-    (interface("eth0") { $0.mtu = 1200 }, .failure, "eth0 has an MTU of 1200: heartbeats need 1280"),
+    (interface("eth0") { $0.mtu = 1200 }, .failure, "eth0 has an MTU of 1200: heartbeats need at least 1280"),
     (
       interface("eth0") { $0.arpIgnore = 8 }, .failure,
       "arp_ignore is 8 on eth0: it answers no ARP requests, even for VIPs"
@@ -101,7 +101,7 @@ struct HostJudgementTests {
   func ipv6() {
     let cluster = Self.cluster(vips: ["2001:db8::100/64"])
     let found = Self.judge([Self.interface("eth0") { $0.ipv6IsDisabled = true }], cluster)
-    #expect(found.map(\.message) == ["IPv6 is disabled on eth0: 2001:db8::100/64 cannot be added"])
+    #expect(found.map(\.message) == ["IPv6 is disabled on eth0: the VIP address 2001:db8::100/64 cannot be added"])
     #expect(Self.judge([Self.interface("eth0")], cluster)[0].level == .ok)
   }
 
@@ -122,7 +122,8 @@ struct HostJudgementTests {
     #expect(Stalls.judge([Self.stall(0.08, 1.25)], timing).level == .ok)
     #expect(
       Stalls.judge([Self.stall(0.08, 1.25)], timing).message
-        == "worst timer latency 1.2 ms (core 1), 99% within 0.08 ms (heartbeat 10.0 ms, dead after 30.0 ms)"
+        == "worst timer latency 1.2 ms (core 1), 99% within 0.08 ms "
+        + "(heartbeat every 10.0 ms, a node is declared dead after 30.0 ms)"
     )
     let late = Stalls.judge([Self.stall(0.1, 2), Self.stall(0.2, 14)], timing)
     #expect(late.level == .warning && late.message.contains("longer than a heartbeat"))
@@ -195,7 +196,7 @@ struct HostJudgementTests {
     let refusal = RealTimeRefusal.scheduling(
       "cannot get real-time scheduling: operation not permitted (needs CAP_SYS_NICE)")
     #expect(judge([]).map(\.level) == [.ok])
-    #expect(judge([refusal], without: [23])[0].message == "\(refusal): on a busy host heartbeats come late")
+    #expect(judge([refusal], without: [23])[0].message == "\(refusal); heartbeats may be delayed when the host is busy")
     #expect(judge([refusal])[0].message.contains("in spite of CAP_SYS_NICE: this control group"))
     #expect(judge([.memory("cannot lock memory: x")])[0].remedy?.contains("LimitMEMLOCK") == true)
     #expect(judge([], share: 0).map(\.level) == [.warning])

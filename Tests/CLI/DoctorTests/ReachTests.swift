@@ -93,11 +93,11 @@ struct ReachTests {
     ),
     (
       reach { ($0.multicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, false, false) }, alone, .failure,
-      "n2: afloat doctor on that node does not receive this node's multicasts to 239.255.70.76:7076"
+      "n2: `afloat doctor` on that node does not receive this node's multicasts to 239.255.70.76:7076"
     ),
     (
       reach { ($0.unicastProbes, $0.hearsMulticasts, $0.hearsUnicasts) = (10, true, true) }, alone, .warning,
-      "n2: its multicasts to 239.255.70.76:7076 do not arrive here, its unicasts do"
+      "n2: its multicasts to 239.255.70.76:7076 do not arrive here, but its unicasts do"
     ),
     (
       reach { ($0.unicastProbes, $0.hearsUnicasts) = (10, true) }, unicast, .ok,
@@ -105,7 +105,7 @@ struct ReachTests {
     ),
     (
       reach { ($0.unicastProbes, $0.hearsUnicasts) = (10, false) }, unicast, .failure,
-      "n2: afloat doctor on that node receives no probes from this node"
+      "n2: `afloat doctor` on that node receives no probes from this node"
     ),
     (
       reach { $0.refused = ["unknown key": 300] }, alone, .failure,

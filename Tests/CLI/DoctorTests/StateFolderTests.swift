@@ -11,10 +11,10 @@ import Testing
 
   @Test("a folder that is as it should be, and one that is not there yet") func good() {
     let facts = FolderFacts(freeByteCount: 12 << 30, fileSystem: "ext4")
-    #expect(Self.judge(facts).map(\.message) == ["/var/lib/afloat can be written, 12 GiB are free"])
+    #expect(Self.judge(facts).map(\.message) == ["/var/lib/afloat can be written (12 GiB free)"])
     #expect(
       Self.judge(facts, exists: false).map(\.message) == [
-        "/var/lib/afloat will be created when the agent starts, 12 GiB are free"
+        "/var/lib/afloat will be created when the agent starts (12 GiB free)"
       ])
     #expect((Self.judge(facts) + Self.judge(facts, exists: false)).allSatisfy { $0.level == .ok && $0.area == .state })
   }

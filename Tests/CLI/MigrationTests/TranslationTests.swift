@@ -184,8 +184,8 @@ import Testing
         "a single pool"
       ),
       ("server b 192.0.2.22:80\noption httpchk", "all servers"), ("server b 192.0.2.22:80 track x/b", "script"),
-      ("server b 192.0.2.22:443 check ssl ca-file /c.pem", "tls: {name}"),
-      ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(host)", "tls: {name}"),
+      ("server b 192.0.2.22:443 check ssl ca-file /c.pem", "`tls.name`"),
+      ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(host)", "`tls.name`"),
       ("option httpchk\nhttp-check send hdr X-Token 1", "raw request"),
       ("option tcp-check\ntcp-check connect\ntcp-check connect port 81", "script"),
       ("http-response set-header X-Server %s", "servers send"), ("unique-id-header X-Id", "X-Request-ID"),

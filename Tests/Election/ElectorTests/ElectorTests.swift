@@ -63,7 +63,7 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     #expect(fault { $0.node = name("n9") } == "this node, n9, is not among the members")
     #expect(fault { $0.keys = [] } == "cluster.key must be one or two keys of 32 bytes")
     #expect(fault { $0.keys = [[1]] } == "cluster.key must be one or two keys of 32 bytes")
-    #expect(fault { $0.heartbeat = .zero } == "heartbeat and dead_after must be positive")
+    #expect(fault { $0.heartbeat = .zero } == "cluster.heartbeat and cluster.dead_after must be positive")
     #expect(fault { $0.vips[0].addresses = [AddressPrefix("2001:db8::1/64")!] } == nil)
     #expect(
       fault { $0.members[1].addresses = [IPAddress("2001:db8::12")!] }
@@ -268,6 +268,6 @@ private func address(_ index: UInt32, _ prefix: String, isOurs: Bool = false) ->
     #expect(refusals == refusals.sorted() && refusals.first == 0 && refusals.last == count - 1)
     #expect(refusals.count < count, "the oldest of those that waited were dropped")
     #expect(stalls.last == Int64(count - 1) && stalls.count < count)
-    #expect(reporter.allWarnings(ShellCounters()).contains { $0.contains("reports were dropped") })
+    #expect(reporter.allWarnings(ShellCounters()).contains { $0.contains("reports from the elector") })
   }
 }

@@ -78,18 +78,21 @@ import Testing
   }
 
   @Test(arguments: [
-    ("drain/n1 1 n2\n", "line 2 of the override state: four words were expected"),
-    ("drain/n1 x n2 -\n", "line 2 of the override state: the second word must be a number, and the third a node name"),
+    ("drain/n1 1 n2\n", "line 2 of the override state: expected four fields: KEY COUNTER NODE VALUE"),
+    ("drain/n1 x n2 -\n", "line 2 of the override state: the second field must be a number, and the third a node name"),
     ("drain/n1 1 n2 reason=x\n", "override drain/n1: not a valid drain record"),
     ("drain/n1/n2 1 n2 since=1\n", "override drain/n1/n2: not a valid drain record"),
     ("server/app/s1 1 n1 state=gone\n", "override server/app/s1: the state must be drain, maint or ready"),
-    ("server/app/s1 1 n1 state=drain \n", "override server/app/s1: not a list of fields"),
-    ("server/app/s1 1 n1 state=%64rain\n", "override server/app/s1: not in canonical form"),
+    ("server/app/s1 1 n1 state=drain \n", "override server/app/s1: the value is not a list of NAME=VALUE fields"),
+    (
+      "server/app/s1 1 n1 state=%64rain\n",
+      "override server/app/s1: the value's fields are not sorted or escaped the way Afloat writes them"
+    ),
     ("drain/n1 1 n2 -\ndrain/n1 2 n2 -\n", "line 3 of the override state: drain/n1 appears twice"),
     ("drain 1 n2 -\n", "invalid override key: drain"),
     (
       "drain/n2 1 n2 -\ndrain/n1 2 n2 -\n",
-      "the override state is corrupt: its digest or count is wrong, or it is not in canonical form"
+      "the override state is corrupt: its checksum, entry count or formatting is wrong, so it was edited or damaged"
     ),
   ])
   func `that is wrong says where and why`(_ lines: String, _ message: String) {

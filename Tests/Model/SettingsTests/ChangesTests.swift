@@ -111,7 +111,8 @@ import Testing
       pools:
         app: {servers: {s1: "192.0.2.21:8080"}}
       """)
-    let warning = "route web/1 is never reached: the earlier route web/0 matches all of its requests (put it first)"
+    let warning =
+      "route web/1 is never reached: the earlier route web/0 matches all of its requests (move web/1 above web/0)"
     #expect(configuration.warnings == (isHidden ? [warning] : []))
   }
 }

@@ -196,13 +196,13 @@ import Testing
     #expect(try parse(web).api.group == nil)
     let configuration = try parse(web + "api: {group: ops}\n")
     #expect(configuration.api.group == "ops")
-    let message = "api.group, ops: it is not here"
+    let message = "api.group is ops, but it is not here"
     #expect(throws: SettingsError.self) {
       try configuration.refuseUnusable(file: "a", program: { _ in nil }, group: { _ in "it is not here" })
     }
     #expect(
       configuration.machineWarnings(program: { _ in nil }, folder: { _ in nil }, group: { _ in "it is not here" })
-        == ["\(message): only root may use the API"])
+        == ["\(message), so only root may use the API"])
   }
 
   @Test("elector and balancer get what the file says") func conversions() throws {

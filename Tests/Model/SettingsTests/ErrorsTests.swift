@@ -35,7 +35,7 @@ import Testing
       alert: []
       """
     let expected = """
-      1:1: cluster needs "name" (the name that its members share)
+      1:1: cluster needs "name" (the cluster's name, which is the same on all members)
       2:3: unknown key "nam" in cluster (did you mean "name"?)
       3:21: cluster.interface[1]: eth0 is listed twice (keep one)
       4:8: cluster.key must be file:PATH, not the key itself or another kind of source (for instance file:cluster.key, relative to this file)
@@ -43,35 +43,35 @@ import Testing
       6:15: cluster.dead_after must be a whole number, not "3" (from 2 to 100, without quotes)
       7:14: cluster.transport cannot be "unicst" (did you mean "unicast"?)
       8:12: cluster.profile cannot be "lam" (did you mean "lan"?)
-      9:10: cluster.group: 192.0.2.1 is not a multicast address (from 224.0.0.0 to 239.255.255.255)
-      11:9: cluster.members.n1 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
-      12:9: cluster.members.n2 has 1 address for 2 interfaces (one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
+      9:10: cluster.group: 192.0.2.1 is not a multicast address (use one from 224.0.0.0 to 239.255.255.255)
+      11:9: cluster.members.n1 has 1 address for 2 interfaces (write one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
+      12:9: cluster.members.n2 has 1 address for 2 interfaces (write one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
       13:19: cluster.members.n3.address: fe80::1 is a link-local address (write a global or unique local one, for instance 2001:db8::11)
-      14:5: "bad name" is not a valid member name (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)
+      14:5: "bad name" is not a valid member name (use 1 to 63 letters, digits, hyphens, underscores or dots, starting with a letter or digit)
       16:21: vips.web.addresses[0]: 192.0.2.100 has no prefix length (for instance 192.0.2.100/24)
       16:34: vips.web.addresses[1]: 192.0.2.0/24 is the address of the network itself (write a host's address, for instance 192.0.2.100/24)
       16:58: vips.web.prefer: "n4" is not a member (did you mean "n1"?)
       16:66: vips.web.prefer: n1 is listed twice (keep one)
-      16:81: vips.web.failback cannot be "later" (choose never, at_once, or a duration such as 5m)
+      16:81: vips.web.failback cannot be "later" (choose never, at_once, or a duration such as 5m, up to 168h)
       16:88: "fence" is not supported yet (remove it)
       17:3: vips.mail needs "addresses" (for instance [192.0.2.100/24])
       17:10: unknown key "adresses" in vips.mail (did you mean "addresses"?)
       19:24: listeners.web.bind[1]: "8080" is not ADDRESS:PORT (for instance "*:80")
-      19:30: listeners.web.bind[2]: an IPv6 address and its port need brackets (for instance [2001:db8::1]:80)
+      19:30: listeners.web.bind[2]: an IPv6 address must be in brackets, followed by a port (for instance [2001:db8::1]:80)
       19:52: listeners.web.pool: there is no pool "ap" (did you mean "app"?)
       19:62: listeners.web.mode cannot be "udp" (choose from http, tcp)
-      20:15: listeners.tcp.bind: 0.0.0.0:80 is bound by listener "web" too (an address and port belong to one listener)
-      20:40: listeners.tcp.pool: pool "app" uses cookie affinity, which a tcp listener does not support (use affinity: source, or mode: http)
+      20:15: listeners.tcp.bind: 0.0.0.0:80 is bound by listener "web" too (each address and port can be bound only once)
+      20:40: listeners.tcp.pool: pool "app" uses cookie affinity, which a tcp listener does not support (set `affinity: source` in the pool, or `mode: http` in the listener)
       20:45: "served_by_header" has no meaning in a tcp listener (remove it, or use mode: http)
       20:87: "idle" has no meaning in a tcp listener (use timeouts.tunnel, the idle timeout in mode tcp)
       20:93: listeners.tcp.timeouts.idle must be a duration, not "5" (write a whole number with its unit: 60s; units are ms, s, m, h)
       23:14: pools.app.balance cannot be "roundrobin" (did you mean "round_robin"?)
       25:19: pools.app.servers.s1: "192.0.2.21" has no port (for instance 192.0.2.21:80)
-      25:35: pools.app.servers.s2: "-pp.example.org" is not an address or the name of a host (for instance 192.0.2.21:8080)
+      25:35: pools.app.servers.s2: "-pp.example.org" is not an IP address or a host name (for instance 192.0.2.21:8080)
       25:61: pools.app.servers.s3: "99999" is not a port (a port is a number from 1 to 65535)
       26:19: pools.app.check.http: "healthz" is not a path (it must start with / and have no spaces, for instance /healthz)
       26:28: unknown key "evry" in pools.app.check (did you mean "every"?)
-      26:55: pools.app.check.expect.status must be a status or a range of them, not "2xx" (for instance 200-399)
+      26:55: pools.app.check.expect.status must be an HTTP status code or a range of codes, not "2xx" (for instance 200-399)
       27:1: unknown key "alert" at the top level (did you mean "alerts"?)
       """
     #expect(errors(text) == expected.split(separator: "\n").map { "afloat.yaml:" + $0 })
@@ -80,10 +80,13 @@ import Testing
   @Test(
     "one mistake gives one error",
     arguments: [
-      ("", "1:1: the file is empty (a minimal file has listeners and pools, and a VIP also needs cluster and vips)"),
+      (
+        "",
+        "1:1: the file is empty (a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`)"
+      ),
       (
         "# only a comment\n",
-        "1:1: the file is empty (a minimal file has listeners and pools, and a VIP also needs cluster and vips)"
+        "1:1: the file is empty (a minimal file has `listeners:` and `pools:`; for a VIP, add `cluster:` and `vips:`)"
       ),
       ("log: {}\n", "1:1: there is nothing to do: no cluster and no listeners (add listeners and pools, or a cluster)"),
       ("[]", "1:1: the file must be a map, not a list (the keys cluster, vips, listeners, pools at the top level)"),
@@ -112,16 +115,16 @@ import Testing
       ("lisseners: {}", "1:1: unknown key \"lisseners\" at the top level (did you mean \"listeners\"?)"),
       (
         "frontend: {}",
-        "1:1: unknown key \"frontend\" at the top level (known here: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts, sites, dns)"
+        "1:1: unknown key \"frontend\" at the top level (valid keys: node, cluster, balancer, vips, services, listeners, pools, log, api, defaults, alerts, sites, dns)"
       ),
       (
         "vips: {web: {addresses: [192.0.2.1/24]}}\n" + web,
-        "1:1: vips need a cluster (add cluster: with the members, or remove vips)"
+        "1:1: vips need a cluster (add a `cluster:` section with the members, or remove `vips:`)"
       ),
       ("node: n9\n" + cluster, "1:7: node: \"n9\" is not among the members (did you mean \"n1\"?)"),
       (
         "node: a b\n" + cluster,
-        "1:7: node: \"a b\" is not a valid node name (1 to 63 letters, digits, - _ . are allowed, a letter or digit first)"
+        "1:7: node: \"a b\" is not a valid node name (use 1 to 63 letters, digits, hyphens, underscores or dots, starting with a letter or digit)"
       ),
       (
         "balancer: {threads: many}\n" + web,
@@ -147,7 +150,7 @@ import Testing
       ),
       (
         "log: {access: {format: json}}\n" + web,
-        "1:7: log.access has no destination (add to: FILE, stdout, syslog or none)"
+        "1:7: log.access has no destination (set `to:` to a file path, stdout, syslog or none)"
       ),
       ("log: 3\n" + web, "1:6: log must be a map, not \"3\" ({level: info, format: text})"),
       (
@@ -187,7 +190,7 @@ import Testing
       ),
       (
         "group: 192.0.2.1:7076",
-        "7:10: cluster.group: 192.0.2.1 is not a multicast address (from 224.0.0.0 to 239.255.255.255)"
+        "7:10: cluster.group: 192.0.2.1 is not a multicast address (use one from 224.0.0.0 to 239.255.255.255)"
       ),
       (
         "group: \"[2001:db8::1]:7076\"",
@@ -195,11 +198,11 @@ import Testing
       ),
       (
         "group: \"[ff01::1]:7076\"",
-        "7:10: cluster.group: ff01::1 is a host-local multicast group (for instance [ff02::7076]:7076)"
+        "7:10: cluster.group: ff01::1 is a host-local multicast group, so heartbeats would not reach other members (use another group, for instance [ff02::7076]:7076)"
       ),
       (
         "group: \"[ff02::7076]:7076\"",
-        "7:10: cluster.group: ff02::7076 is IPv6, the members' addresses are not (for instance 239.255.70.76:7076)"
+        "7:10: cluster.group: ff02::7076 is IPv6, but the members' addresses are not (for instance 239.255.70.76:7076)"
       ),
       ("<<: {a: 1}", "7:3: unknown key \"<<\" in cluster (YAML merge keys are not supported; write the keys out)"),
     ]) func clusterMistakes(_ line: String, _ expected: String)
@@ -245,25 +248,25 @@ import Testing
       ),
       (
         "addresses: [\"ff02::1/64\"]",
-        "21: vips.web.addresses[0]: ff02::1/64 is not an address for a VIP (write a host's address, for instance 2001:db8::100/64)"
+        "21: vips.web.addresses[0]: ff02::1/64 is not usable as a VIP (write a host's address, for instance 2001:db8::100/64)"
       ),
       ("addresses: [192.0.2.9/24], interface: [eth0, eth1]", "54: vips.web.interface names 2 interfaces (keep one)"),
       (
         "addresses: [\"::ffff:192.0.2.1/120\"]",
-        "21: vips.web.addresses[0]: ::ffff:c000:201/120 is not an address for a VIP (write a host's address, for instance 2001:db8::100/64)"
+        "21: vips.web.addresses[0]: ::ffff:c000:201/120 is not usable as a VIP (write a host's address, for instance 2001:db8::100/64)"
       ),
-      ("addresses: []", "20: vips.web.addresses has 0 addresses (from 1 to 16)"),
+      ("addresses: []", "20: vips.web.addresses has 0 addresses (it must have from 1 to 16)"),
       (
         "addresses: [192.0.2.9/24, 192.0.2.9/24]",
-        "35: vips.web.addresses[1]: 192.0.2.9 is listed twice (an address belongs to one VIP)"
+        "35: vips.web.addresses[1]: 192.0.2.9 is listed twice (list each address once, in one VIP only)"
       ),
       (
         "addresses: [192.0.2.50/24]",
-        "21: vips.web.addresses[0]: 192.0.2.50 is an address of VIP \"other\" too (an address belongs to one VIP)"
+        "21: vips.web.addresses[0]: 192.0.2.50 is an address of VIP \"other\" too (list each address once, in one VIP only)"
       ),
       (
         "addresses: [192.0.2.9/24], prefer: n1",
-        "44: vips.web.prefer must be spread or a list of members, not \"n1\" (for instance [n1, n2])"
+        "44: vips.web.prefer must be `spread` or a list of members, not \"n1\" (for instance [n1, n2])"
       ),
       (
         "addresses: [192.0.2.9/24], prefer: [n3]",
@@ -298,10 +301,12 @@ import Testing
         "{bind: [\"*:0\"], pool: app}",
         "listeners.web.bind[0]: \"0\" is not a port (a port is a number from 1 to 65535)"
       ),
-      ("{bind: [\"www:80\"], pool: app}", "listeners.web.bind[0]: \"www\" is not an address (for instance \"*:80\")"),
+      (
+        "{bind: [\"www:80\"], pool: app}", "listeners.web.bind[0]: \"www\" is not an IP address (for instance \"*:80\")"
+      ),
       (
         "{bind: [{address: \"*:80\", tls: {}}], pool: app}",
-        "\"tls\" belongs to the listener (write it beside bind; tls.ports chooses the ports)"
+        "\"tls\" belongs to the listener, not to a bind address (move `tls:` to the same level as `bind:`, and list the TLS ports in `tls.ports`)"
       ),
       ("{bind: \"*:80\"}", "listeners.web needs \"pool\" (the name of the pool that serves it)"),
       (
@@ -322,15 +327,15 @@ import Testing
       ),
       (
         "{bind: \"*:80\", pool: app, served_by_header: \"a b\"}",
-        "listeners.web.served_by_header must be no or the name of a header, not \"a b\" (for instance X-Served-By)"
+        "listeners.web.served_by_header must be `no` or the name of a header, not \"a b\" (for instance X-Served-By)"
       ),
       (
         "{bind: \"*:80\", pool: app, served_by_header: yes}",
-        "listeners.web.served_by_header must be no or the name of a header, not yes (for instance X-Served-By)"
+        "listeners.web.served_by_header must be `no` or the name of a header, not yes (for instance X-Served-By)"
       ),
       (
         "{bind: \"*:80\", pool: app, served_by_header: Content-Length}",
-        "listeners.web.served_by_header: Content-Length is a reserved HTTP header (for instance X-Served-By)"
+        "listeners.web.served_by_header: Content-Length is a reserved HTTP header (choose another name, for instance X-Served-By)"
       ),
       (
         "{bind: \"*:80\", pool: app, forwarded: {trust: [192.0.2.1]}}",
@@ -342,7 +347,7 @@ import Testing
       ),
       (
         "{bind: [\"*:80\", \"0.0.0.0:80\"], pool: app}",
-        "listeners.web.bind[1]: 0.0.0.0:80 is listed twice (an address and port belong to one listener)"
+        "listeners.web.bind[1]: 0.0.0.0:80 is listed twice (each address and port can be bound only once)"
       ),
     ]) func listenerMistakes(_ fields: String, _ expected: String)
   {

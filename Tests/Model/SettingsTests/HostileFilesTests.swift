@@ -6,7 +6,10 @@ import Testing
 
 @Suite("Hostile files") struct HostileFilesTests {
   @Test("bytes that are not UTF-8 are located") func notUTF8() {
-    #expect(errors([0x61, 0x0a, 0x62, 0xff]) == ["afloat.yaml:2:2: the file is not UTF-8 here (save it as UTF-8)"])
+    #expect(
+      errors([0x61, 0x0a, 0x62, 0xff]) == [
+        "afloat.yaml:2:2: the file is not valid UTF-8 at this position (save it as UTF-8)"
+      ])
   }
 
   @Test("a huge file is refused unread") func hugeFile() {
@@ -29,7 +32,7 @@ import Testing
     }
     #expect(
       errors(bomb) == [
-        "afloat.yaml:12:52: the file has too many YAML aliases (99 aliases of 12 anchors; write values out)"
+        "afloat.yaml:12:52: the file has too many YAML aliases (99 aliases of 12 anchors; replace some aliases with their values)"
       ])
   }
 

@@ -70,6 +70,6 @@ import Testing
 
   @Test("a default that misfits one entry names that entry") func misfit() {
     let lines = errors(file("listeners: {tls: {certificates: /a, ports: 8443}}"))
-    #expect(lines.count == 1 && lines[0].contains("listeners.web.tls.ports: port 8443 is not in bind"))
+    #expect(lines.count == 1 && lines[0].contains("listeners.web.tls.ports: the listener does not bind port 8443"))
   }
 }

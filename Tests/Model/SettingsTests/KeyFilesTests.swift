@@ -71,7 +71,7 @@ import Testing
     #expect(
       error?.lines == [
         "/etc/afloat/afloat.yaml:4:8: cannot read the key /etc/afloat/cluster.key: no such file or directory "
-          + "(make one: (umask 077; afloat keygen > /etc/afloat/cluster.key), the same on every node)"
+          + "(copy it from another member, or for a new cluster run `(umask 077; afloat keygen > /etc/afloat/cluster.key)`)"
       ])
     #expect(try load(cluster, [:], mayLackKeys: true).absentKeys == ["/etc/afloat/cluster.key"])
   }
@@ -103,6 +103,6 @@ import Testing
     let text = cluster + "\napi: {listen: 127.0.0.1:7780, token: file:cluster.key}\n"
     let files = ["/etc/afloat/cluster.key": FileContents(bytes: Self.line, mode: 0o600)]
     let error = #expect(throws: SettingsError.self) { try load(text, files) }
-    #expect(error?.lines.first?.hasSuffix("keygen > NEW_FILE))") == true)
+    #expect(error?.lines.first?.hasSuffix("keygen > NEW_FILE)`, and use that file here)") == true)
   }
 }

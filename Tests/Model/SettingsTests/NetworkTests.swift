@@ -54,26 +54,26 @@ private func file(_ cluster: String, members: String, vip: String = "192.0.2.100
     arguments: [
       (
         "interface: eth0", "n1: 192.0.2.11, n2: \"2001:db8::12\"",
-        "5:33: cluster.members.n2: its addresses are not of the same families as those of n1 (on each interface all members use IPv4, or all use IPv6)"
+        "5:33: cluster.members.n2: its addresses do not use the same IP versions as those of n1 (on each interface, the members must all use IPv4 or all use IPv6)"
       ),
       (
         "interface: [eth0, eth1]", "n1: 192.0.2.11",
-        "5:17: cluster.members.n1 has 1 address for 2 interfaces (one for each of eth0, eth1, for instance {address: [192.0.2.11, 198.51.100.11]})"
+        "5:17: cluster.members.n1 has 1 address for 2 interfaces (write one for each of eth0, eth1, for instance {address: [192.0.2.11, 198.51.100.11]})"
       ),
       (
         "interface: eth0", "n1: {address: [192.0.2.11, 192.0.2.12]}",
-        "5:27: cluster.members.n1.address has 2 addresses for 1 interface (write one)"
+        "5:27: cluster.members.n1.address has 2 addresses for 1 interface (write exactly one address)"
       ),
       (
         "interface: [eth0, eth1]", "n1: {address: [192.0.2.11, 192.0.2.11]}",
         "5:17: cluster.members.n1: 192.0.2.11 is listed twice (every member needs its own address)"
       ),
       (
-        "interface: [a, b, c, d, e]", "n1: 192.0.2.11", "4:14: cluster.interface names 5 interfaces (from 1 to 4)"
+        "interface: [a, b, c, d, e]", "n1: 192.0.2.11", "4:14: cluster.interface names 5 interfaces (list from 1 to 4)"
       ),
       (
         "interface: eth0", "n1: \"::ffff:192.0.2.1\"",
-        "5:17: cluster.members.n1: ::ffff:c000:201 is not the address of a host (for instance 192.0.2.11)"
+        "5:17: cluster.members.n1: ::ffff:c000:201 is not a usable unicast address (for instance 192.0.2.11)"
       ),
     ]) func refused(_ cluster: String, _ members: String, _ expected: String)
   {

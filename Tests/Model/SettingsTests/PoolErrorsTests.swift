@@ -13,7 +13,7 @@ import Testing
       ),
       (
         "servers: {members: yes, port: 80}",
-        "pools.app.servers: there are no members without a cluster (write NAME: ADDRESS:PORT for each server)"
+        "pools.app.servers: `members:` cannot be used without a cluster (write NAME: ADDRESS:PORT for each server)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, keepalive: 500ms", "pools.app.keepalive is 500ms (it must be from 1s to 2h)"
@@ -33,15 +33,15 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, affinity: {cookie: {same_site: none}}",
-        "pools.app.affinity.cookie.same_site: browsers refuse same_site: none without secure (add secure: yes)"
+        "pools.app.affinity.cookie.same_site: browsers refuse a cookie with `same_site: none` unless it is marked Secure (add secure: yes)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, affinity: {cookie: {name: __Host-A}}",
-        "pools.app.affinity.cookie.name: browsers refuse a cookie whose name begins with __Host- without secure (add secure: yes)"
+        "pools.app.affinity.cookie.name: browsers refuse a cookie whose name begins with __Host- unless it is marked Secure (add secure: yes)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, affinity: {cookie: {name: __secure-A, secure: no}}",
-        "pools.app.affinity.cookie.name: browsers refuse a cookie whose name begins with __secure- without secure (add secure: yes)"
+        "pools.app.affinity.cookie.name: browsers refuse a cookie whose name begins with __secure- unless it is marked Secure (add secure: yes)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, balance: hash",
@@ -61,7 +61,7 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, affinity: {cookie: {name: \"a b\"}}",
-        "pools.app.affinity.cookie.name: \"a b\" is not a valid cookie name (1 to 64 letters, digits and - _ . are fine)"
+        "pools.app.affinity.cookie.name: \"a b\" is not a valid cookie name (use 1 to 64 letters, digits and - _ .)"
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: http",
@@ -73,7 +73,7 @@ import Testing
       ),
       (
         "servers: {a: 192.0.2.1:80}, check: {tcp: , method: GET}",
-        "\"method\" is valid only in an http check (remove it; tcp has {send, expect})"
+        "\"method\" is valid only in an http check (remove it; a tcp check is written as `tcp: {send: TEXT, expect: TEXT}`)"
       ),
       ("servers: {a: 192.0.2.1:80}, check: {http: /, tcp: }", "pools.app.check is both http and tcp (keep one)"),
       (
@@ -98,7 +98,7 @@ import Testing
       ),
       (
         "servers: {a: 0.0.0.0:80}",
-        "pools.app.servers.a: 0.0.0.0 is not the address of a host (for instance 192.0.2.21:8080)"
+        "pools.app.servers.a: 0.0.0.0 is not a usable unicast address (for instance 192.0.2.21:8080)"
       ),
     ]) func poolMistakes(_ fields: String, _ expected: String)
   {

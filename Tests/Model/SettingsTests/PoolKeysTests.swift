@@ -53,7 +53,7 @@ import Testing
   @Test("a check by gRPC hints at a forgotten protocol", arguments: [("", 1), ("protocol: h2, ", 0)])
   func forgottenProtocol(_ keys: String, _ count: Int) throws {
     let warnings = try parse(web.replacing("{servers:", with: "{\(keys)check: grpc, servers:")).warnings
-    #expect(warnings.count { $0.hasSuffix("(add protocol: h2)") } == count)
+    #expect(warnings.count { $0.hasSuffix("(add `protocol: h2` to the pool)") } == count)
   }
 
   @Test("everything said") func everything() throws {
@@ -125,10 +125,11 @@ import Testing
     #expect(
       configuration.machineWarnings(
         program: { _ in nil }, folder: { $0 == "/srv/docs" ? "it is gone" : nil }, group: { _ in nil })
-        == ["static directory of route web/0, /srv/docs: it is gone"])
+        == ["route web/0 cannot serve files from /srv/docs: it is gone"])
     #expect(
       configuration.folderWarnings { _ in "it is gone" } == [
-        "when_all_down of pool app, /srv/sorry: it is gone", "static directory of route web/0, /srv/docs: it is gone",
+        "when_all_down of pool app cannot serve files from /srv/sorry: it is gone",
+        "route web/0 cannot serve files from /srv/docs: it is gone",
       ])
   }
 
@@ -192,7 +193,7 @@ import Testing
     #expect(
       errors(text) == [
         "afloat.yaml:2:43: listeners.db.pool: pool \"spare\" uses cookie affinity, which a tcp listener does not support "
-          + "(use affinity: source, or mode: http)"
+          + "(set `affinity: source` in the pool, or `mode: http` in the listener)"
       ])
   }
 
@@ -217,8 +218,8 @@ import Testing
         api: {servers: {s1: "192.0.2.22:80"}, affinity: cookie}
       """
     let words =
-      "pools \"api\" and \"app\" of listener \"web\" share the affinity cookie AFLOAT: a client that uses both "
-      + "loses its server each time (give one of them affinity: {cookie: {name: OTHER}})"
+      "pools \"api\" and \"app\" of listener \"web\" share the affinity cookie AFLOAT: each pool overwrites "
+      + "the other's cookie, so clients lose their sticky server (set `affinity: {cookie: {name: OTHER}}` in one pool)"
     #expect(try parse(text).warnings.filter { $0.contains("cookie") } == (isWarned ? [words] : []))
     #expect(
       try parse(text.replacing("cookie}\n  api", with: "{cookie: {name: S}}}\n  api")).warnings.filter {
@@ -241,8 +242,8 @@ import Testing
     "what is no name and no address",
     arguments: [
       ("app.example", "\"app.example\" has no port (for instance app.example:80)"),
-      ("300.1.1.1:80", "\"300.1.1.1\" is not an address or the name of a host (for instance 192.0.2.21:8080)"),
-      ("a..b:80", "\"a..b\" is not an address or the name of a host (for instance 192.0.2.21:8080)"),
+      ("300.1.1.1:80", "\"300.1.1.1\" is not an IP address or a host name (for instance 192.0.2.21:8080)"),
+      ("a..b:80", "\"a..b\" is not an IP address or a host name (for instance 192.0.2.21:8080)"),
       ("app.example:0", "\"0\" is not a port (a port is a number from 1 to 65535)"),
     ]) func noHostNames(_ text: String, _ expected: String)
   {
@@ -265,10 +266,10 @@ import Testing
   @Test(
     "what is wrong with addresses of a name",
     arguments: [
-      ("{dns: app.example}", "needs \"port\" (the port of the application at every address)"),
+      ("{dns: app.example}", "needs \"port\" (the port that the servers listen on)"),
       ("{dns: 192.0.2.1, port: 80}", "dns: \"192.0.2.1\" is not the name of a host (for instance app.example)"),
       ("{dns: app.example, port: 80, refresh: 1ms}", "refresh is 1ms (it must be from 1s to 1h)"),
-      ("{dns: app.example, port: 80, s1: \"192.0.2.1:80\"}", "(known here: dns, port, refresh)"),
+      ("{dns: app.example, port: 80, s1: \"192.0.2.1:80\"}", "(valid keys: dns, port, refresh)"),
     ]) func discoveryMistakes(_ servers: String, _ expected: String)
   {
     let lines = errors(web.replacing("{s1: \"192.0.2.21:8080\"}", with: servers))
@@ -296,7 +297,11 @@ import Testing
     let text = web.replacing("{servers:", with: "{when_all_down: {respond: {}}, servers:")
     let lines = errors(text.replacing("pool: app}", with: "pool: app, mode: tcp}"))
     let words = "pool \"app\" has an HTTP page in when_all_down, which a tcp listener cannot send"
-    #expect(lines.count == 1 && lines[0].hasSuffix(words + " (use when_all_down: {pool: NAME}, or mode: http)"))
+    #expect(
+      lines.count == 1
+        && lines[0].hasSuffix(
+          words + " (set `when_all_down: {pool: NAME}` in the pool, or `mode: http` in the listener)")
+    )
   }
 
   @Test(
@@ -342,7 +347,7 @@ import Testing
       ),
       (
         "retry: {methods: [POST]}",
-        "4:27: pools.app.retry.methods[0]: \"POST\" is not an idempotent method, so it cannot be retried (idempotent, safe, none, or a list of GET, HEAD, OPTIONS, TRACE, PUT, DELETE)"
+        "4:27: pools.app.retry.methods[0]: \"POST\" is not an idempotent method, so it cannot be retried (write `idempotent`, `safe`, `none`, or a list of GET, HEAD, OPTIONS, TRACE, PUT, DELETE)"
       ),
       (
         "retry: {on: [conect]}",

@@ -41,14 +41,14 @@ private func file(
   @Test func twoVotersAreRefusedWithTheAdviceToAddAWitness() {
     let lines = errors(file(members: "n1: 192.0.2.11, n2: 192.0.2.12, n3: {address: 192.0.2.13, role: observer}"))
     #expect(lines.count == 1 && lines[0].contains("8:45: vips.db.quorum: with two voters a majority needs both"))
-    #expect(lines.first?.contains("add a third member with role: witness") == true)
+    #expect(lines.first?.contains("add a third member with `role: witness`") == true)
   }
 
   @Test func aLeaseHasRoomForThreeHeartbeats() {
     #expect(
       errors(file("quorum: majority, lease: 50ms")) == [
         "afloat.yaml:8:62: vips.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(set it to at least 60ms, which is 3 heartbeats, or choose a profile)"
+          + "(set `lease` to at least 60ms, which is 3 heartbeats, or take both values from a `cluster.profile`)"
       ])
     #expect(errors(file("quorum: majority, lease: 2s")).count == 1)
   }
@@ -56,7 +56,7 @@ private func file(
   @Test func aLeaseWithoutQuorumIsAMistake() {
     #expect(
       errors(file("lease: 120ms")) == [
-        "afloat.yaml:8:37: vips.db.lease has no effect without a quorum (write quorum: majority, or remove it)"
+        "afloat.yaml:8:37: vips.db.lease has no effect unless the VIP needs a majority (write `quorum: majority`, or remove `lease`)"
       ])
   }
 
@@ -66,7 +66,8 @@ private func file(
     #expect(
       LeaseAdvice.condition(configuration, stall: .milliseconds(95))?.message
         == "the lease of VIP db is 120ms, and this machine stalled for 95 ms: the stall plus 3 heartbeats of 20ms "
-        + "is longer than the lease (set lease: 160ms, or another profile)")
+        + "is longer than the lease, so such a stall can cause a failover (set `lease: 160ms`, or choose a slower cluster.profile)"
+    )
     #expect(LeaseAdvice.condition(try parse(file("quorum: none")), stall: .seconds(1)) == nil)
   }
 }

@@ -55,23 +55,25 @@ import Testing
         "[{script: /a, every: 1ms}]", "vips.web.requires[0].every is 1ms (it must be from 100ms to 1h)"
       ),
       (
-        "[{file: /a, rise: 2}]", "\"rise\" has no meaning with file (remove it; it belongs to script)"
+        "[{file: /a, rise: 2}]",
+        "\"rise\" does not apply to file requirements (remove it; it is valid only together with `script`)"
       ),
       (
-        "[{script: /a, at_least: 2}]", "\"at_least\" has no meaning with script (remove it; it belongs to pool)"
+        "[{script: /a, at_least: 2}]",
+        "\"at_least\" does not apply to script requirements (remove it; it is valid only together with `pool`)"
       ),
       (
         "[{process: /usr/bin/nginx}]",
-        "vips.web.requires[0].process: \"/usr/bin/nginx\" is not the name of a process (the name of its executable "
+        "vips.web.requires[0].process: \"/usr/bin/nginx\" is not the name of a process (write the name of its executable "
           + "without a directory, for instance nginx)"
       ),
       (
         "[{file: /a, process: b}]",
-        "vips.web.requires[0] is both process and file (write two entries, one for each)"
+        "vips.web.requires[0] has both `process` and `file` (write two entries, one for each)"
       ),
       (
         "[{strict: yes}]",
-        "vips.web.requires[0] does not say what is required (for instance balancer, or {script: "
+        "vips.web.requires[0] does not say what is required (for instance `balancer`, or {script: "
           + "/usr/local/bin/uplink-works, every: 2s})"
       ),
       ("[balancer, balancer]", "vips.web.requires[1]: balancer is listed twice (keep one)"),
@@ -102,7 +104,8 @@ import Testing
     #expect(configuration.vips[0].onChange == "/usr/local/bin/changed")
     #expect(
       configuration.programWarnings { $0 == "/bin/b" ? nil : "it is gone" } == [
-        "VIP web requires the script /bin/a: it is gone", "on_change of VIP web, /usr/local/bin/changed: it is gone",
+        "VIP web requires the script /bin/a: it is gone",
+        "VIP web cannot run its on_change hook /usr/local/bin/changed: it is gone",
       ])
     #expect(
       errors(text.replacing("/usr/local/bin/changed", with: "changed")).first?.hasSuffix(

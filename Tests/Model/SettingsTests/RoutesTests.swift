@@ -109,15 +109,15 @@ import Testing
       ("{pool: ap}", "16: listeners.web.routes[0].pool: there is no pool \"ap\" (did you mean \"app\"?)"),
       (
         "{match: {host: a.test}}",
-        "9: listeners.web.routes[0] does not say what to do (one of pool, redirect, respond, static)"
+        "9: listeners.web.routes[0] has no action (set exactly one of pool, redirect, respond, static)"
       ),
       (
         "{pool: app, respond: {}}",
-        "9: listeners.web.routes[0] has pool and respond (one of pool, redirect, respond, static)"
+        "9: listeners.web.routes[0] has more than one action: pool and respond (set exactly one of pool, redirect, respond, static)"
       ),
       (
         "{match: {host: \"a.test:80\"}, pool: app}",
-        "24: listeners.web.routes[0].match.host: \"a.test:80\" is not a host name (hosts are compared without their port)"
+        "24: listeners.web.routes[0].match.host: \"a.test:80\" is not a host name (remove the port; matching ignores it)"
       ),
       (
         "{match: {host: a.*.test}, pool: app}",
@@ -125,7 +125,7 @@ import Testing
       ),
       (
         "{match: {path: /a/../b}, pool: app}",
-        "24: listeners.web.routes[0].match.path: \"/a/../b\" has empty or dot segments (paths are compared without them, for instance /api)"
+        "24: listeners.web.routes[0].match.path: \"/a/../b\" contains // or a . or .. segment (write the normalized path, for instance /api)"
       ),
       (
         "{match: {path: /a%20b}, pool: app}",
@@ -133,7 +133,7 @@ import Testing
       ),
       (
         "{match: {path: \"/a?b\"}, pool: app}",
-        "24: listeners.web.routes[0].match.path: \"/a?b\" has a query or a fragment (the query of a request is not compared)"
+        "24: listeners.web.routes[0].match.path: \"/a?b\" has a query or a fragment (routes use only the path: remove everything from the ? or # on)"
       ),
       (
         "{match: {path_prefix: a}, pool: app}",
@@ -151,14 +151,17 @@ import Testing
         "{match: {source: 192.0.2.1}, pool: app}",
         "26: listeners.web.routes[0].match.source must be a network with its prefix length, not \"192.0.2.1\" (for instance 192.0.2.1/32)"
       ),
-      ("{match: {sni: a}, pool: app}", "18: \"sni\" is valid only in a tcp listener (match by host here)"),
+      (
+        "{match: {sni: a}, pool: app}",
+        "18: \"sni\" is valid only in a tcp listener (in an http listener, use `host` instead)"
+      ),
       (
         "{match: {not: {}}, pool: app}",
         "23: listeners.web.routes[0].match.not is empty, so the route would match nothing (remove it)"
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
-        "24: unknown key \"not\" in listeners.web.routes[0].match.not (known here: host, path, path_prefix, path_regex, method, header, header_regex, source, sni)"
+        "24: unknown key \"not\" in listeners.web.routes[0].match.not (valid keys: host, path, path_prefix, path_regex, method, header, header_regex, source, sni)"
       ),
       (
         "{match: {hots: a.test}, pool: app}",
@@ -182,7 +185,7 @@ import Testing
       ),
       (
         "{respond: {status: 204, body: x}}",
-        "39: listeners.web.routes[0].respond.body: a response with status 204 has no body (remove it)"
+        "39: listeners.web.routes[0].respond.body: a response with status 204 cannot have a body (remove `body`)"
       ),
       (
         "{respond: {headers: {Content-Length: 3}}}",
@@ -190,7 +193,7 @@ import Testing
       ),
       (
         "{pool: app, headers: {request: {set: {X-A: \"b\\r\\nc\"}}}}",
-        "52: listeners.web.routes[0].headers.request.set.X-A: this is not a valid header value (printable ASCII in one line, at most 1024 bytes)"
+        "52: listeners.web.routes[0].headers.request.set.X-A: this is not a valid header value (use one line of printable ASCII without leading or trailing spaces, at most 1024 bytes)"
       ),
       (
         "{pool: app, headers: {request: {set: {Host: a}}}}",
@@ -198,7 +201,7 @@ import Testing
       ),
       (
         "{pool: app, headers: {request: {remove: X-Forwarded-For}}}",
-        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is set by the balancer (configure it with forwarded: in the listener; with {style: none}, routes may set it)"
+        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is set by the balancer (to change this header in a route, set `forwarded: {style: none}` in the listener)"
       ),
       (
         "{pool: app, headers: {response: {add: {\"X A\": b}}}}",
@@ -210,7 +213,7 @@ import Testing
       ),
       (
         "{pool: app, rate_limit: {per: ip, requests: 1}}",
-        "39: listeners.web.routes[0].rate_limit.per cannot be \"ip\" (write source or header NAME, for instance header X-Api-Key)"
+        "39: listeners.web.routes[0].rate_limit.per cannot be \"ip\" (write `source` or `header NAME`, for instance `header X-Api-Key`)"
       ),
       (
         "{pool: app, rate_limit: {}}",
@@ -261,8 +264,8 @@ import Testing
   @Test("a route behind one that takes everything, and two of one name, are refused") func unreachable() {
     #expect(
       errors(file("- {name: a, pool: app}\n- {name: a, match: {path: /x}, pool: api}")) == [
-        "afloat.yaml:7:9: listeners.web.routes[1] is never reached (the route at line 6 has no match: and takes every request; the first matching route wins)",
-        "afloat.yaml:7:16: listeners.web.routes[1].name: another route is called \"a\" too (names of routes are unique)",
+        "afloat.yaml:7:9: listeners.web.routes[1] is never reached (the route at line 6 has no `match`, so it takes every request; move that route to the end)",
+        "afloat.yaml:7:16: listeners.web.routes[1].name: another route is called \"a\" too (route names must be unique across all listeners)",
       ])
   }
 }

@@ -98,7 +98,7 @@ private func file(_ services: String, vip: String = "", members: String = member
     arguments: [
       (
         "db: {vip: db}",
-        "10:3: services.db needs \"kind\" (kind: postgresql, or kind: unit with units, or programs of your own under run)"
+        "10:3: services.db needs \"kind\" (write `kind: postgresql`, or `kind: unit` with `units`, or list your own programs under `run`)"
       ),
       ("db: {units: [a]}", "10:3: services.db needs \"kind\" (add kind: unit)"),
       (
@@ -144,18 +144,18 @@ private func file(_ services: String, vip: String = "", members: String = member
       ),
       (
         "db: {kind: postgresql, vip: db, postgresql: {cluster: main}}",
-        "10:57: services.db.postgresql.cluster: \"main\" is not VERSION/NAME of a cluster "
+        "10:57: services.db.postgresql.cluster: \"main\" does not name a PostgreSQL cluster as VERSION/NAME "
           + "(for instance 15/main; pg_lsclusters lists them)"
       ),
       (
         "db: {kind: postgresql, vip: db, postgresql: {synchronous: 3}}",
         "10:61: services.db.postgresql.synchronous is 3, but only 2 of the 3 members that may lead can be replicas "
-          + "(at most 2; with fewer, writes continue when a replica fails)"
+          + "(set it to at most 2; with a lower value, writes continue when a replica fails)"
       ),
       (
         "db: {kind: postgresql, vip: db, lease: 50ms}",
         "10:42: services.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(set it to at least 60ms, which is 3 heartbeats, or choose a profile)"
+          + "(set `lease` to at least 60ms, which is 3 heartbeats, or take both values from a `cluster.profile`)"
       ),
     ]) func oneMistakeGivesOneError(_ services: String, _ expected: String)
   {
@@ -168,11 +168,11 @@ private func file(_ services: String, vip: String = "", members: String = member
       (", quorum: majority, lease: 120ms", nil),
       (
         ", quorum: none",
-        "8:45: vips.db.quorum cannot be none: the VIP follows service \"db\", which a majority elects (remove it)"
+        "8:45: vips.db.quorum cannot be none: the VIP follows service \"db\", whose leader is elected by a majority (remove `quorum`)"
       ),
       (
         ", lease: 200ms",
-        "8:44: vips.db.lease is 200ms, but the VIP follows service \"db\", whose lease is 120ms (set lease on the service only)"
+        "8:44: vips.db.lease is 200ms, but the VIP follows service \"db\", whose lease is 120ms (set `lease` on the service only)"
       ),
       (
         ", requires: [{file: /run/ready}]",
@@ -191,25 +191,25 @@ private func file(_ services: String, vip: String = "", members: String = member
     #expect(
       errors(file(service, members: two)) == [
         "afloat.yaml:9:1: services need three voters: with two, a majority needs both, so any failure leaves them without a "
-          + "leader (add a third member with role: witness, which votes and has no data)"
+          + "leader (add a third member with `role: witness`, which votes and has no data)"
       ])
     #expect(errors(file(service, members: "n1: 192.0.2.11")).count == 1)
     #expect(errors(file(service, members: two + ", n3: {address: 192.0.2.13, role: witness}")) == [])
     #expect(
       errors(web + "services: {db: {kind: postgresql}}") == [
-        "afloat.yaml:5:1: services need a cluster (add cluster: with three members, or remove services)"
+        "afloat.yaml:5:1: services need a cluster (add a `cluster` section with three members, or remove `services`)"
       ])
   }
 
   @Test func whatLosesWritesIsWarnedOf() throws {
     let warnings = try parse(file("db: {kind: postgresql, vip: db, postgresql: {synchronous: 0}}")).warnings
-    #expect(warnings.count == 1 && warnings[0].contains("acknowledged are lost"))
+    #expect(warnings.count == 1 && warnings[0].contains("acknowledged writes can be lost"))
     #expect(
       try parse(file("db: {kind: postgresql, vip: db}", vip: ", prefer: [n1]")).warnings == [
         "vips.db.prefer has no effect: the VIP follows service \"db\" (set it on the service)"
       ])
     let other = try parse(file("db: {kind: postgresql, vip: db, postgresql: {cluster: 15/orders}}"))
-    #expect(other.warnings.first?.contains("has no ports") == true)
+    #expect(other.warnings.first?.contains("has no `ports`") == true)
   }
 
   @Test func postgreSQLHasItsPortByDefaultAndTakesTimesAndFailback() throws {

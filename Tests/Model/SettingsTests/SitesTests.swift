@@ -29,9 +29,9 @@ private func file(
     arguments: [
       (file(sites: "a: 203.0.113.10"), "one site"), (file(sites: "a: 203.0.113.10, b: 203.0.113.10"), "its own"),
       (file(sites: "a: 203.0.113.10/24, b: 192.0.2.1"), "without prefix"),
-      (file(sites: "a: 203.0.113.10, b: '2001:db8::1'"), "same family"),
+      (file(sites: "a: 203.0.113.10, b: '2001:db8::1'"), "all IPv4 or all IPv6"),
       (file(sites: "c: 203.0.113.10, b: 192.0.2.1"), "not one of the sites"),
-      (file(dns: "when_split: majority"), "three voters"), (file(dns: "witness: 192.0.2.30"), "no meaning"),
+      (file(dns: "when_split: majority"), "three voters"), (file(dns: "witness: 192.0.2.30"), "no effect"),
       (file(dns: "when_split: majority, witness: 192.0.2.30, dead_after: 5s"), "500ms to 4s"),
       (file(dns: "port: 80"), "both listen"), (file(name: "www.example.com: {}"), "only the part before"),
       (file(name: "ns-a: {}"), "name server"), (file(name: "www: {}, WWW: {}"), "twice"),
@@ -47,7 +47,7 @@ private func file(
       (file(name: "www: {bare: example.com, last_resort: example.com}"), "cannot also be last_resort"),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
-      (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same forward"),
+      (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same `forward`"),
     ])
   func refusals(_ text: String, _ words: String) {
     #expect(errors(text).count == 1 && errors(text).joined().contains(words), "\(errors(text))")
@@ -58,7 +58,7 @@ private func file(
     arguments: [
       (file(sites: "a: 203.0.113.10, b: 127.0.0.2"), "loopback"),
       (file(name: "www: {alias: w.ha.example.com}"), "inside the DNS zone"),
-      (file(name: "www: {requires: [{pool: app, at_least: 2}]}"), "which has 1"),
+      (file(name: "www: {requires: [{pool: app, at_least: 2}]}"), "which has only 1"),
       (
         file(name: "www: {requires: [{pool: app}]}") + """
           cluster: {name: a, interface: eth0, key: "file:c", members: {n1: 203.0.113.11, n2: 203.0.113.12}}

@@ -76,7 +76,7 @@ private func pool(_ keys: String) -> String { file("bind: '*:80'", pool: keys) }
     let servers = "servers: {dns: app.example, port: 1}"
     #expect(
       try changes(pool("\(servers), tls: yes"), pool("\(servers), tls: {verify: no}, check: tls"))
-        == ["pool app: tls.verify yes → no", "pool app: check.tls as the server → yes"])
+        == ["pool app: tls.verify yes → no", "pool app: check.tls same as the server → yes"])
   }
 
   @Test(arguments: [
@@ -84,19 +84,19 @@ private func pool(_ keys: String) -> String { file("bind: '*:80'", pool: keys) }
     (https("certificates: '-----BEGIN'"), "is not a path"),
     (https("certificates: []"), "has 0 entries"),
     (https("certificates: acme"), "needs \"acme\""),
-    (https("certificates: /c, acme: {}"), "write certificates: acme"),
+    (https("certificates: /c, acme: {}"), "write `certificates: acme`"),
     (https("certificates: /c, ports: 8443"), "choose from 80, 443"),
     (https("certificates: /c, hsts: yes"), "for instance 365d"),
     (https("certificates: /c, hsts: 999999999999999d"), "up to 3650d"),
     (https("certificates: /c, min_version: 1.1"), "write 1.2 or 1.3"),
     (https("certificates: /c, client_crl: /crl"), "needs client_ca"),
-    (acme("names: ['*.example.org']"), "use files"),
+    (acme("names: ['*.example.org']"), "use certificate files"),
     (acme("names: [192.0.2.1]"), "is not a host name"),
     (acme("names: a.org, directory: 'http://ca.example'"), "is not an https URL"),
     (file("bind: '*:443', tls: {certificates: acme, acme: {contact: a@b.org, names: b.org}}"), "add \"*:80\""),
-    (file("bind: '*:8443', tls: {certificates: /c}"), "write ports: [8443] under tls"),
+    (file("bind: '*:8443', tls: {certificates: /c}"), "write `ports: [8443]` under `tls`"),
     (file("bind: '*:443', mode: tcp, tls: {certificates: /c, hsts: 1h}"), "no meaning in a tcp listener"),
-    (file("bind: '*:443', mode: tcp, routes: [{match: {sni: 192.0.2.1}, pool: app}]"), "never send an address"),
+    (file("bind: '*:443', mode: tcp, routes: [{match: {sni: 192.0.2.1}, pool: app}]"), "never send an IP address"),
     (pool("tls: maybe, servers: {a: 192.0.2.1:1}"), "yes, no or {"),
   ]) func `a mistake gets one message`(_ text: String, _ expected: String) {
     let lines = errors(text)

@@ -125,6 +125,7 @@ import Testing
     do throws(SettingsError) {
       _ = try Configuration.parse(Array(near.utf8), file: "a") { $0 == "eth0" ? [AddressPrefix("192.0.2.11/26")!] : [] }
     } catch { lines = error.lines }
-    #expect(lines.first?.hasSuffix("no prefix length (eth0 has 192.0.2.11/26 here: write 192.0.2.50/26)") == true)
+    #expect(
+      lines.first?.hasSuffix("no prefix length (eth0 has 192.0.2.11/26 on this node: write 192.0.2.50/26)") == true)
   }
 }

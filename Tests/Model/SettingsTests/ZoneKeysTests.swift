@@ -35,7 +35,7 @@ import Testing
 
   @Test(arguments: [
     ("zone_port: 7076", "the port of cluster.group"), ("zone_port: 0", "from 1 to 65535"),
-    ("max_draining: 10%", "a percentage needs a label"), ("max_draining: {app: 0%}", "from 1% to 100%"),
+    ("max_draining: 10%", "a percentage can be set only per label"), ("max_draining: {app: 0%}", "from 1% to 100%"),
     ("max_draining: {app: 1001}", "from 1 to 1000"),
   ])
   func aWrongClusterKeyIsOneError(line: String, words: String) {
@@ -43,7 +43,7 @@ import Testing
   }
 
   @Test(arguments: [
-    ("{members: {label: core}, port: 80}", "write members: yes"), ("{members: {label: app}}", "needs \"port\""),
+    ("{members: {label: core}, port: 80}", "write `members: yes`"), ("{members: {label: app}}", "needs \"port\""),
     ("{members: {lable: app}, port: 80}", "unknown key \"lable\""),
   ])
   func aWrongPoolIsExplained(servers: String, words: String) {
@@ -51,7 +51,7 @@ import Testing
   }
 
   @Test func labelsNeedACluster() {
-    #expect(errors(String(file().dropFirst(cluster.count))).contains { $0.contains("without a cluster") })
+    #expect(errors(String(file().dropFirst(cluster.count))).contains { $0.contains("needs a cluster") })
   }
 
   @Test func changesHaveTheNamesOfTheFile() throws {

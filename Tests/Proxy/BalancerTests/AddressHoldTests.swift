@@ -118,15 +118,17 @@ import Testing
       return (registry, next, book)
     }
     var (bad, _, book) = registry("/bin/false")
-    #expect(bad.servers[0]?.succession == "app.example now resolves to 192.0.2.2: not checked yet")
+    #expect(bad.servers[0]?.succession == "app.example now resolves to 192.0.2.2; health check: not checked yet")
     let told = bad.apply(
       book.entries, news: ["app.example": "app.example resolves to 192.0.2.2 now, instead of 192.0.2.1"])
     #expect(
       told.map(\.cause) == [
-        "app.example resolves to 192.0.2.2 now, instead of 192.0.2.1; 192.0.2.1 is used until a check of the new one succeeds"
+        "app.example resolves to 192.0.2.2 now, instead of 192.0.2.1; 192.0.2.1 is used until the new address passes its health check"
       ])
     _ = bad.run(poller, from: Self.start) { $0.servers[0]?.succession.contains("exited") == true }
-    #expect(bad.servers[0]?.succession == "app.example now resolves to 192.0.2.2: script /bin/false exited with 1")
+    #expect(
+      bad.servers[0]?.succession
+        == "app.example now resolves to 192.0.2.2; health check: script /bin/false exited with 1")
     #expect(!bad.hasProven && !bad.isProven(Self.key, Self.two))
     #expect(
       bad.servers[0]?.condition(now: Self.start).hasSuffix(
@@ -163,7 +165,7 @@ import Testing
     #expect(registry.warnings(now: Self.start + .seconds(59)).isEmpty)
     #expect(
       registry.warnings(now: Self.start + .seconds(61)) == [
-        "app/s is still used at its old address 192.0.2.1: app.example now resolves to 192.0.2.3: not checked yet",
+        "app/s is still used at its old address 192.0.2.1: app.example now resolves to 192.0.2.3; health check: not checked yet",
         "pool all keeps addresses that its DNS name no longer lists: no server at the new addresses is available",
       ])
     registry.tryOut([], now: Self.start)

@@ -100,11 +100,11 @@ struct NameBookTests {
     var book = NameBook()
     _ = book.configure(configuration("a"), now: start)
     let fault = NameFault(words: "Name or service not known")
-    #expect(book.take("a", .failure(fault)) == "a: no address: Name or service not known")
+    #expect(book.take("a", .failure(fault)) == "cannot resolve a: Name or service not known")
     #expect(book.take("a", .failure(fault)) == nil && book.addresses.isEmpty)
     #expect(book.take("a", found(one)) == "a resolves to 192.0.2.1")
     #expect(book.take("a", .failure(fault)) == nil && book.addresses == ["a": one])
-    #expect(book.entries["a"]?.failure == "a: no address: Name or service not known")
+    #expect(book.entries["a"]?.failure == "cannot resolve a: Name or service not known")
     _ = book.configure(configuration("a"), now: start)
     #expect(book.addresses == ["a": one], "known over a reload")
     #expect(book.configure(configuration("b"), now: start) == ["b"] && book.addresses.isEmpty)
@@ -135,7 +135,7 @@ struct NameBookTests {
     #expect(book.configure(file, now: start) == ["all"] && book.nextRound == start + .seconds(2))
     #expect(book.beginRound(start + .seconds(1)).isEmpty && book.beginRound(start + .seconds(2)) == ["all"])
     _ = book.take("all", .failure(NameFault(words: "none")))
-    #expect(book.warnings == ["pool app has no servers: all: no address: none"])
+    #expect(book.warnings == ["pool app has no servers: cannot resolve all: none"])
     let other = IPAddress("2001:db8::2")!
     _ = book.take("all", found(one, other))
     #expect(book.warnings.isEmpty)
@@ -147,14 +147,14 @@ struct NameBookTests {
     #expect(servers.map(\.endpoint.description) == ["192.0.2.1:81", "[2001:db8::2]:81"])
     #expect(servers.allSatisfy { PoolConfiguration.Discovery.isServerName($0.name) })
     _ = book.take("all", .failure(NameFault(words: "none")))
-    #expect(book.warnings == ["pool app keeps its servers: all: no address: none"])
+    #expect(book.warnings == ["pool app keeps its last known servers: cannot resolve all: none"])
     #expect(book.allAddresses == ["all": [one, other]])
   }
 
   @Test func `what a name may not stand for is told, while it stands for something else`() {
     var book = NameBook()
     _ = book.configure(configuration("a"), now: start)
-    let refused = "127.0.0.1 is refused: it is a loopback address"
+    let refused = "the lookup result 127.0.0.1 is ignored: it is a loopback address"
     _ = book.take("a", .success(NameAnswer(addresses: [one], refused: refused)))
     #expect(book.addresses == ["a": one] && book.warnings == ["a: " + refused])
     _ = book.take("a", found(one))
@@ -199,8 +199,8 @@ struct NameBookTests {
     _ = book.configure(file, now: start)
     let words = book.take("a", .failure(NameFault(words: "none")))
     let changes = registry.apply(book.entries, news: words.map { ["a": $0] } ?? [:])
-    #expect(changes.map(\.index) == [slots[0]] && changes.first?.cause == "a: no address: none")
+    #expect(changes.map(\.index) == [slots[0]] && changes.first?.cause == "cannot resolve a: none")
     #expect(registry.state(of: slots[0]) == .down)
-    #expect(registry.servers[slots[0]]?.condition(now: start) == "a: no address: none")
+    #expect(registry.servers[slots[0]]?.condition(now: start) == "cannot resolve a: none")
   }
 }

@@ -256,7 +256,7 @@ import Testing
     }
     let pool = Self.configuration(HealthCheckConfiguration(kind: .script(path: "/bin/true")), count: 1).pools[0]
     var probe = HealthProbe(pool.servers[0], pool, scripts: scripts, sockets: CheckSockets())
-    let lack = "128 scripts were killed but have not exited: they hang in the kernel"
+    let lack = "128 check scripts were killed but have not exited: they hang in the kernel"
     #expect(probe.start(now: Clock.monotonic) == .notMade(lack))
     var registry = ServerRegistry(now: Instant(nanoseconds: 0), seed: 1)
     let now = Instant(nanoseconds: 0) + .seconds(5)

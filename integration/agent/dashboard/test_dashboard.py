@@ -199,7 +199,7 @@ def test_a_wrong_key_is_named(site, page):
     site["n2"].write(site.configuration(), key=keygen())
     site["n2"].start()
     assert_on_first_screen(page, "fault-key", "n2 signs with a different key")
-    page.wait_for("#pools", "Traffic through n2 is not fully counted")
+    page.wait_for("#pools", "Traffic statistics from n2 are missing or incomplete")
     page.inspect("fault-key-whole")
     site["n2"].stop()
 

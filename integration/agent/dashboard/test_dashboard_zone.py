@@ -48,7 +48,7 @@ def test_a_thousand_servers_make_a_short_page_with_the_silent_ones_first(site, p
     assert page.text("#pools tbody").count("web-") == 1 and crowd.names[876] in page.text("#pools tbody")
     page.click('[aria-label="Drain a server"]')
     page.press(crowd.names[876])
-    page.wait_for("dialog", f"app/{crowd.names[876]} takes no new clients")
+    page.wait_for("dialog", f"stops sending new clients to app/{crowd.names[876]}")
 
 
 def test_the_servers_of_the_zone_are_listed_page_by_page(site, page, crowd):

@@ -64,11 +64,11 @@ def test_a_node_with_a_full_state_disk_is_drained_and_records_that_later(stage):
             pass
     drained = one.afloat("drain", one.name)
     assert drained.returncode == 0, drained.stdout + drained.stderr
-    assert f"applied on {one.name}, but not saved there" in drained.stdout and "no space left" in drained.stdout
+    assert f"applied on {one.name}, but not saved to its disk" in drained.stdout and "no space left" in drained.stdout
     assert any("in memory only" in line for line in one.query("status")["warnings"])
     assert other.query("status")["drains"][0]["phase"] == "drained"
     ordered = other.afloat("server", "app/n2", "weight", "50")
-    assert f"applied on {one.name}, but not saved there" in ordered.stdout and "not confirmed" not in ordered.stdout
+    assert f"applied on {one.name}, but not saved to its disk" in ordered.stdout and "not confirmed" not in ordered.stdout
     os.unlink(filler)
 
     def is_recorded():

@@ -474,6 +474,6 @@ def test_what_this_machine_lacks_is_said(pool, tmp_path):
     for command in (["reload", "--check"], ["reload"], ["check", pool.agent.configuration]):
         done = pool.agent.afloat(*command)
         assert done.returncode == 0, done.stderr
-        for words in ("listens on 203.0.113.9:80, which is not an address of this machine", "may not enter",
-                      "when_all_down of pool app, /nonexistent: "):
+        for words in ("listens on 203.0.113.9:80, which is not an address of this machine", "lacks execute permission",
+                      "when_all_down of pool app cannot serve files from /nonexistent: "):
             assert words in done.stdout, (command, done.stdout)

@@ -96,7 +96,7 @@ def test_version(afloat):
 def test_an_order_that_takes_no_number_says_so(afloat):
     done = afloat("server", "app/s1", "drain", "5")
     assert done.returncode == 2
-    assert "drain takes no number (afloat server app/s1 weight 5 sets a weight)" in done.stderr, done.stderr
+    assert "drain takes no number (to set a weight, run afloat server app/s1 weight 5)" in done.stderr, done.stderr
 
 
 def test_commands_without_an_agent_say_so(afloat, tmp_path):

@@ -61,14 +61,14 @@ def test_a_vip_without_its_prefix_length_gets_that_of_the_interface(stage):
     with open(path, "w", encoding="utf-8") as file:
         file.write(GOOD.replace("192.0.2.100/24", "192.0.2.100"))
     done = host.run(os.path.join(executables(), "afloat"), "check", path, check=False)
-    assert f"eth0 has {host.address}/24 here: write 192.0.2.100/24" in done.stderr
+    assert f"eth0 has {host.address}/24 on this node: write 192.0.2.100/24" in done.stderr
 
 
 def test_a_group_that_is_not_there_is_an_error(afloat, tmp_path):
     (tmp_path / "afloat.yaml").write_text(GOOD + "api: {group: no-such-group}\n")
     done = afloat("check", "afloat.yaml", cwd=tmp_path)
     assert done.returncode == 2
-    assert "api.group, no-such-group: there is no such group on this machine" in done.stderr
+    assert "api.group is no-such-group, but there is no such group on this machine" in done.stderr
 
 
 def test_orders_have_the_author_that_the_kernel_names(stage):
@@ -121,7 +121,8 @@ def test_a_previous_holder_says_that_it_keeps_the_address(stage):
         connection.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n")
         time.sleep(0.2)
         assert holder.afloat("move", "web", other.name).returncode == 0
-        words = "this node has handed over VIP web, but keeps the address (fenced) until its connections close"
+        words = "this node has handed over VIP web, " \
+                "but keeps the address, without answering ARP or NDP for it, until the open connections close"
         if holder.query("vips")[0]["fence"] == "kernel-gate":
             assert words in holder.afloat("vips").stdout
         assert words not in other.afloat("vips").stdout

@@ -186,7 +186,8 @@ def test_an_address_that_is_not_this_nodes(pair):
     agent.host.run("ip", "addr", "del", f"{agent.host.address}/24", "dev", "eth0")
     agent.host.run("ip", "addr", "add", "192.0.2.99/24", "dev", "eth0")
     failures = examine(agent).of("interfaces", "failure")
-    assert any("eth0 does not have the address 192.0.2.11 of n1" in line and "192.0.2.99/24" in line for line in failures)
+    assert any("eth0 does not have the address 192.0.2.11 of member n1" in line and "192.0.2.99/24" in line
+               for line in failures)
 
 
 def test_the_kernels_own_settings(pair):
@@ -195,7 +196,7 @@ def test_the_kernels_own_settings(pair):
     assert any("arp_ignore is 8" in line for line in examine(agent).of("interfaces", "failure"))
     agent.host.run("sysctl", "-w", "net.ipv4.conf.eth0.arp_ignore=0", "net.ipv6.conf.eth0.disable_ipv6=1")
     agent.write(pair.configuration(vip_options={"addresses": "[192.0.2.100/24, 2001:db8::100/64]"}))
-    assert any("IPv6 is disabled on eth0: 2001:db8::100/64 cannot be added" in line
+    assert any("IPv6 is disabled on eth0: the VIP address 2001:db8::100/64 cannot be added" in line
                for line in examine(agent).of("interfaces", "failure"))
 
 
@@ -301,7 +302,7 @@ def test_two_doctors_find_a_way_that_only_goes_in_one_direction(pair):
     doctors = [begin(agent, 5) for agent in (one, two)]
     mine, theirs = [finish(doctor) for doctor in doctors]
     assert only(mine.about("members", "n2")).startswith(
-        "failure: n2: afloat doctor on that node does not receive this node's multicasts")
+        "failure: n2: `afloat doctor` on that node does not receive this node's multicasts")
     assert only(theirs.about("members", "n1")).split(":")[0] in ("note", "failure")
     assert theirs.member("n1")["multicast_probes"] == 0
 

@@ -24,7 +24,8 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     standby = next(one for one in cluster.agents if one is not cluster.holder())
     standby.host.run("nft", "-f", "-", input=CLOSED)
     findings = standby.query("doctor", "--config", standby.configuration, "--for", "1s")["findings"]
-    assert any(one["level"] == "failure" and "clients of listener web" in one["message"] and "port 80" in one["remedy"] for one in findings)
+    assert any(one["level"] == "failure" and "client connections to listener web" in one["message"]
+               and "port 80" in one["remedy"] for one in findings)
     words = f"{standby.name} cannot serve clients: its peers cannot reach TCP port 80"
     wait_until(lambda: all(words in reasons(one) for one in cluster.agents), 30, words, every=0.3)
     refused = cluster.holder().afloat("drain")

@@ -63,5 +63,5 @@ def test_a_leader_whose_agent_is_killed_stays_shut_until_somebody_removes_the_le
     old.host.run(*command, env=dict(os.environ, SERVICE_RESULT="signal"))
     assert not reaches(client, old.host)
     done = old.host.run(*command)
-    assert "from the ports of services" in done.stdout + done.stderr
+    assert "from the service ports" in done.stdout + done.stderr
     assert reaches(client, old.host)

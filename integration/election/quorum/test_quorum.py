@@ -138,7 +138,7 @@ def test_voters_change_with_the_members_while_the_vip_stays(stage):
         # The witness never comes: the two that stay go on as two of three, by the old list.
         time.sleep(2)
         assert cluster.holders() == [holder]
-        assert f"the vote of {leaving.name} still counts after its removal" in holder.afloat("status").stdout
+        assert f"removed, but still counted for quorum: {leaving.name} (" in holder.afloat("status").stdout
         probe.assert_unharmed()
 
 

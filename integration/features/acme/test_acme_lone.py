@@ -82,7 +82,7 @@ def test_refusals_are_explained_and_a_restart_orders_nothing_again(site):
 
     def explained():
         says(agent, f"rateLimited: the test says so; next attempt at {until:%FT%H:%M}")
-        for words in ("longer than 64 KiB", "is not valid ACME", "the authority must reach port 80"):
+        for words in ("longer than 64 KiB", "is not valid ACME", "the CA must reach port 80"):
             says(agent, words)
 
     names = [NAME, "inside.example.org", *answers]
@@ -122,7 +122,7 @@ def test_an_authority_with_an_unknown_certificate_gets_no_request(site):
         pki.authority("Another Root").write_certificate(authority.ca)
 
     agent, _ = site(NAME, prepare=prepare)
-    says(agent, "name a private authority's certificate in acme.ca")
+    says(agent, "for a private CA, set `acme.ca` to its certificate file")
 
 
 def test_the_authority_brings_a_renewal_forward(site):

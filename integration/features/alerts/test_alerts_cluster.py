@@ -43,7 +43,7 @@ def test_each_event_is_told_once_and_explained(stage, tmp_path):
         assert other.query("services")[0]["leader"] in next(line for line in predictions if "service jobs goes to" in line)
         assert f"{sender.name} is not eligible: it is unreachable" in other.query("explain", "vip", "web")["why"]
         unknown = other.afloat("explain", "vip", "wbe")
-        assert unknown.returncode == 1 and "knows web" in unknown.stderr
+        assert unknown.returncode == 1 and "known VIPs: web" in unknown.stderr
 
         # The cable returns while the node tries to report that all others are gone.
         wait_until(lambda: sender.child("afloat"), 40, "an attempt of the node that is cut off", 0.1)

@@ -142,9 +142,9 @@ SKIPPED = [
      {"b.pem": OTHER.certificate_pem.replace(b"CERTIFICATE", b"TRUSTED CERTIFICATE") + OTHER.key_pem}),
     ("b.bin is DER", {"b.bin": OTHER.der}),
     ("is a Java keystore", {"b.jks": b"\xfe\xed\xfe\xed\0\0\0\2"}),
-    ("b.cer is not served: the full chain", {"x/fullchain.cer": LEAF.pem, "x/b.cer": OTHER.pem}),
-    ("cert.pem is not served: the full chain", {"x/fullchain.pem": LEAF.pem, "x/cert.pem": LATER.certificate_pem}),
-    ("only the subdirectory live is read", {"x/live/README": b"", "x/archive/old.pem": LATER.pem, "x/b.pem": OTHER.pem}),
+    ("b.cer is not served: the fullchain file", {"x/fullchain.cer": LEAF.pem, "x/b.cer": OTHER.pem}),
+    ("cert.pem is not served: the fullchain file", {"x/fullchain.pem": LEAF.pem, "x/cert.pem": LATER.certificate_pem}),
+    ("only the subdirectory `live/` is read", {"x/live/README": b"", "x/archive/old.pem": LATER.pem, "x/b.pem": OTHER.pem}),
 ]
 
 
@@ -208,8 +208,8 @@ def test_check_compares_lists_with_authorities(check, tmp_path, words, intermedi
 
 POOL = "pools: {app: {servers: {s: 192.0.2.1:1}, tls: %s}}\n"
 MISTAKES = [
-    ("write certificates: acme", 2, configuration("ACME")),
-    ("must stand alone", 2, configuration("[acme, c]")),
+    ("write `certificates: acme`", 2, configuration("ACME")),
+    ("cannot be part of a list", 2, configuration("[acme, c]")),
     ("name the directory", 2, configuration("c/*.pem")),
     ("afloat.yaml:5:39: ", 2, configuration("c", "client_ca: c")),
     ("clientAuth", 2, configuration("c") + POOL % "{certificate: c/a.pem}"),

@@ -83,7 +83,7 @@ def test_a_paused_service_stays_until_it_is_resumed(queue):
     first.kill()
     wait_until(lambda: service(other).get("leader") is None, 10, "the end of the leader to be noticed")
     text = " ".join(other.query("status")["reasons"])
-    assert "service queue has no leader" in text and "paused until afloat resume queue" in text
+    assert "service queue has no leader" in text and "paused until you run afloat resume queue" in text
     answer = json.loads(other.afloat("resume", "queue", "--json").stdout)
     assert answer["paused"] is False and answer["changed"] is True
     wait_until(lambda: service(other).get("leader") not in (None, first.name), 15, "another leader")

@@ -295,7 +295,7 @@ def test_a_worker_that_stands_still_ends_the_process():
     libc = ctypes.CDLL(None, use_errno=True)
     libc.ptrace.argtypes = [ctypes.c_long] * 4
     with (
-        pytest.raises(AssertionError, match="worker 0 has been stalled"),
+        pytest.raises(AssertionError, match="worker thread 0 has been stalled"),
         front(lambda connection, _: connection.close(), {"check": no_check()}) as balancer,
     ):
         process = balancer.process

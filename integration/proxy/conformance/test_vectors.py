@@ -29,7 +29,7 @@ STRICTER = {
     "the HTTP version is malformed": "ICE and RTSP are not HTTP",
     "the first line is not METHOD TARGET VERSION": "HTTP/0.9 is not spoken",
     "the request target is not a path, an http or https URL, or *": "fragments, user information, and * for others than OPTIONS",
-    "a transfer coding other than chunked is used": "no server could be told what is in the body",
+    "only chunked is supported in Transfer-Encoding": "no server could be told what is in the body",
 }
 # What llhttp refuses and Afloat serves, by llhttp's reason.
 LAXER = {

@@ -155,7 +155,7 @@ def test_the_switch_of_a_route_without_a_name_never_becomes_another_routes(site)
     wait_until(lambda: here.agent.balancer and here.get("/pay") == "app", 15, "the balancer")
     assert here.get("/x") == "app"
     assert here.agent.query("listeners")[0]["switched"] == {}
-    assert here.warnings()[-1].startswith("the switch of route web/1 to pool green is not in effect: the route at that position now")
+    assert here.warnings()[-1].startswith("the switch of route web/1 to pool green is not in effect: the route was edited or moved")
     done = here.switch("web/1", "--back")
     assert done.returncode == 0 and done.stdout == "web/1 goes to app, as configured\n", done
     assert not [one for one in here.warnings() if "not in effect" in one]
@@ -215,14 +215,14 @@ def test_a_switch_to_a_pool_that_goes_and_comes_back_is_told_of(site):
     assert here.get("/m") == "green"
     done = here.reload(part)
     warning = ("the switch of route main to pool green is not in effect: there is no such pool "
-               "(afloat switch main --back removes it)")
+               "(to remove the switch, run afloat switch main --back)")
     assert done.returncode == 0, done
     assert "the switch of route main to pool green is no longer in effect" in done.stdout
     assert f"warning: {warning}" in done.stdout
     assert here.get("/m") == "app"
     assert warning in here.warnings()
     done = here.reload(whole)
-    assert "route main goes to pool green, because of an earlier afloat switch" in done.stdout, done
+    assert "route main goes to pool green, because of an earlier `afloat switch`" in done.stdout, done
     assert here.warnings() == []
     assert here.get("/m") == "green"
     # A route that is gone leaves a switch that can be forgotten.
@@ -248,5 +248,5 @@ pools:
     assert here.reload(text.replace(', s2: "{1}"', "")).returncode == 0
     done = here.reload(text)
     assert ("server app/s2 is in maintenance and has weight 7, because of an earlier override "
-            "(afloat server app/s2 ready, afloat server app/s2 weight default undoes that)") in done.stdout, done
+            "(to undo it, run `afloat server app/s2 ready` and `afloat server app/s2 weight default`)") in done.stdout, done
     assert "earlier" not in here.reload(text).stdout

@@ -27,7 +27,7 @@ pools:
   all: {{servers: {{dns: all.example, port: 8080, refresh: 1s}}, affinity: cookie, check: {CHECK}}}
 """
 SECONDS = 10  # between two look-ups
-UNKNOWN = "app.example: no address: Name or service not known"
+UNKNOWN = "cannot resolve app.example: Name or service not known"
 
 
 @pytest.fixture
@@ -157,7 +157,8 @@ def test_a_pool_of_one_server_has_no_hole_when_that_moves(stage):
     third = lone.lan.backends[2]
     stage.resolver.names["app.example"] = stage.resolver.names["all.example"] = [third.address]
     assert lone.agent.afloat("reload").returncode == 0
-    words = f"app.example now resolves to {third.address}: connection refused; the old address is used until the new one passes its check"
+    words = (f"app.example now resolves to {third.address}; health check: connection refused; "
+             "the old address is used until the new one passes its check")
     wait_until(lambda: words in seen(lone)["last_check"], 5, words)
     end = time.monotonic() + 1.5
     while time.monotonic() < end:
@@ -176,7 +177,7 @@ def test_a_pool_of_one_server_has_no_hole_when_that_moves(stage):
     wait_until(lambda: shown(lone) == ("up", f"{third.address}:8080", "app.example"), 3, "what is shown")
     wait_until(lambda: lone.agent.server_states(pool="all") == {third.address: "up"}, 3, "one server")
     events = lone.agent.afloat("events").stdout
-    assert f"{stage.one} is used until a check of the new one succeeds" in events
+    assert f"{stage.one} is used until the new address passes its health check" in events
     assert f"{third.address} is now used instead of {stage.one}: 200 in" in events
     # And back, with both there.
     stage.resolver.names["app.example"] = stage.resolver.names["all.example"] = [stage.one]
@@ -189,9 +190,9 @@ def test_a_name_may_not_lead_to_the_node_itself(stage):
     stage.resolver.names["app.example"] = ["127.0.0.1"]
     stage.resolver.names["all.example"] = ["169.254.1.1", stage.one]
     lone = stage()
-    words = "app.example: no address: 127.0.0.1 is refused: it is a loopback address"
+    words = "cannot resolve app.example: the lookup result 127.0.0.1 is ignored: it is a loopback address"
     wait_until(lambda: seen(lone)["last_check"] == words, 10, words)
-    warning = "all.example: 169.254.1.1 is refused: it is a link-local address"
+    warning = "all.example: the lookup result 169.254.1.1 is ignored: it is a link-local address"
     wait_until(lambda: warning in lone.agent.query("status")["warnings"], 5, warning)
     wait_until(lambda: lone.agent.server_states(pool="all") == {stage.one: "up"}, 5, "the other address")
 
@@ -279,7 +280,7 @@ def members(lone):
 
 def test_all_addresses_of_a_name(stage):
     lone = stage()
-    warning = "pool all has no servers: all.example: no address: Name or service not known"
+    warning = "pool all has no servers: cannot resolve all.example: Name or service not known"
     wait_until(lambda: warning in lone.agent.query("status")["warnings"], 5, "the warning")
     assert ask(lone, 83)[0].status == 503 and not members(lone)
     stage.resolver.names["all.example"] = [stage.two, stage.one]

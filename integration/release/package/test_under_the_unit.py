@@ -136,7 +136,8 @@ def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
     assert late.returncode == 4 and own.run("pgrep", "-f", "sleep 777", check=False).returncode == 1
 
     own.run("sh", "-ec", "ufw allow 7076; ufw --force enable")
-    assert "drops the clients of listener web" in " ".join(own.run("afloat", "doctor", "--for", "1s", check=False).stdout.split())
+    assert "drops client connections to listener web" in \
+            " ".join(own.run("afloat", "doctor", "--for", "1s", check=False).stdout.split())
     own.run("ufw", "allow", "80/tcp")
     assert "drops" not in own.run("afloat", "doctor", "--for", "1s", check=False).stdout
 

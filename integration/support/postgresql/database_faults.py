@@ -146,7 +146,7 @@ def restart_agents(system: System, leader: Machine) -> Mend:
         machine.run("systemctl", "restart", "afloat")
         system.wait_until_calm()
     said = "".join(one.run("journalctl", "--unit=afloat", f"--since=@{began:.3f}").stdout for one in system.machines)
-    planned, led = said.count("the service is moving to another node"), set(re.findall(r"leads it from now on \(term (\S+)\)", said))
+    planned, led = said.count("the service is moving to another node"), set(re.findall(r"is now the leader \(term (\S+)\)", said))
     if not led or planned < len(led):
         raise RuntimeError(f"{planned} planned moves gave the terms {sorted(led)}")
     return lambda: None

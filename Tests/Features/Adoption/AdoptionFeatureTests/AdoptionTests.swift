@@ -83,7 +83,7 @@ import Testing
       "virtual_ipaddress\r\n{\r\n192.0.2.1/24\r\n192.0.2.2 dev eth0\r\n}\r\nunicast_peer {\n192.0.2.3\n}\n! virtual_routes {"
     #expect(
       KeepalivedDuties.losses(in: text, besides: [IPAddress("192.0.2.1")!]) == [
-        "keepalived's address 192.0.2.2 is not part of any VIP (add it to vips)"
+        "keepalived's address 192.0.2.2 is not part of any VIP (add it under `vips:`, or it is lost when keepalived stops)"
       ])
   }
 }

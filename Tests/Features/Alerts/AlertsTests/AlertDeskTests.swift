@@ -78,7 +78,7 @@ import Testing
     #expect(world.nodes.allSatisfy { $0.desk?.standing(of: AlertWorld.receiver).isFailing == true })
     world.receiverWorks = true
     world.run(seconds: 70)
-    #expect(world.events.map(\.text) == ["server app/s1 is up; before that: server app/s1 is down"])
+    #expect(world.events.map(\.text) == ["server app/s1 is up; the problem was: server app/s1 is down"])
     #expect(world.nodes.allSatisfy { $0.desk?.standing(of: AlertWorld.receiver).isFailing == false })
   }
 

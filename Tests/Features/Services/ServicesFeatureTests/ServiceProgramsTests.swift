@@ -138,14 +138,17 @@ private let term = Term("17.n2")!
   @Test(arguments: [
     ("", "must print the replica's state, such as {\"role\":\"follower\",\"position\":0}"),
     ("echo '{}'", "printed an invalid report: 'role' is missing"),
-    ("echo '{\"role\":\"boss\"}'", "printed an invalid report: 'boss' is not leader, follower, stopped or none"),
+    (
+      "echo '{\"role\":\"boss\"}'",
+      "printed an invalid report: 'role' must be leader, follower, stopped or none, not 'boss'"
+    ),
     (
       "echo '{\"role\":\"leader\",\"position\":1,\"history\":\"x\"}'",
       "printed an invalid report: 'x' in 'history' is not TERM@POSITION, such as 5.n1@0"
     ),
   ]) func `are told what is wrong with what they print`(script: String, reason: String) throws {
     let result = try hooks(script, hasCopies: true).run(.check, HookContext())
-    #expect(result.outcome != .done && result.reason.hasSuffix("/hook check \(reason)"), "\(result.reason)")
+    #expect(result.outcome != .done && result.reason.hasSuffix("/hook check` \(reason)"), "\(result.reason)")
   }
 
   @Test func `that are not there are named`() throws {

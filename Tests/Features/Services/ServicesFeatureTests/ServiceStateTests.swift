@@ -99,18 +99,20 @@ import Testing
   @Test func `a replica that does not stream or cannot sign in degrades, with the cause`() throws {
     #expect(
       reasons(try sources { $0[n2]?.isStreaming = false }) == [
-        "service db: n2 is not ready (it is not streaming from n1)"
+        "service db: n2 is not ready as a replica (it is not streaming from n1)"
       ])
     var database = DatabaseDetails()
     database.signInErrors = ["n1": "password authentication failed"]
     #expect(
       reasons(try sources { $0[n2]?.database = database })
-        == ["service db: n2 is not ready (it cannot log in to the database on n1: password authentication failed)"])
+        == [
+          "service db: n2 is not ready as a replica (it cannot log in to the database on n1: password authentication failed)"
+        ])
     #expect(reasons(try sources { $0[n2]?.problems = ["no gate"] }) == ["service db: n2: no gate"])
   }
 
   @Test func `commits that wait and a leader that lost writes are critical`() throws {
-    #expect(reasons(try sources { $0[n1]?.connected = [:] }).first?.contains("commits wait") == true)
+    #expect(reasons(try sources { $0[n1]?.connected = [:] }).first?.contains("commits are blocked") == true)
     let lost = try sources { $0[n2]?.knowsLostWrites = true }
     #expect(lost.status.verdict == .critical && reasons(lost)[0].contains("--from NODE --accept-loss"))
   }
@@ -158,7 +160,7 @@ import Testing
     #expect(
       reasons(sources) == [
         "service db is paused: no node takes over if the leader fails (run afloat resume db)",
-        "service db: each write reaches no replica before it is acknowledged, instead of 1",
+        "service db: each write reaches no replica before it is acknowledged, but the configuration asks for 1",
         "service db: n2 is not eligible to lead (the data here has left that of n1)",
       ])
     #expect(sources.services[0].state == "paused")

@@ -85,7 +85,7 @@ private let term = Term("17.n2")!
   @Test func `that cannot start say why`() throws {
     let masked = try hooks("masked.service").run(.check, HookContext())
     #expect(masked.outcome == .refused && masked.report?.isFit == false)
-    #expect(masked.reason == "masked.service is masked: systemctl unmask masked.service")
+    #expect(masked.reason == "masked.service is masked: run systemctl unmask masked.service")
     let failing = try hooks("failing.service").run(.promote(term), HookContext())
     #expect(failing.outcome == .retry && failing.reason == "Job for failing.service failed.")
   }
@@ -94,6 +94,8 @@ private let term = Term("17.n2")!
     let hooks = try hooks("a.service")
     try FileManager.default.removeItem(atPath: folder + "/systemctl")
     let result = hooks.run(.check, HookContext())
-    #expect(result.outcome == .retry && result.reason.hasSuffix("no such file or directory: units need systemd"))
+    #expect(
+      result.outcome == .retry
+        && result.reason.hasSuffix("no such file or directory; a service with `units` requires systemd"))
   }
 }

@@ -72,7 +72,7 @@ import Testing
 
   @Test("each fault of the delegation is named") func delegation() {
     expectProblem("to ns-berlin") { _, reply in reply.authority = Array(reply.authority.prefix(1)) }
-    expectProblem("no glue for ns-helsinki") { _, reply in reply.additional = Array(reply.additional.prefix(1)) }
+    expectProblem("no glue record for ns-helsinki") { _, reply in reply.additional = Array(reply.additional.prefix(1)) }
     expectProblem("DS record") { if $0.type == .ds { $1.answers = [DNSRecord(Self.zone, .ds, "1 13 2 00")] } }
     expectProblem("REFUSED") { if $0.server == Self.parent { $1 = DNSReply(.refused) } }
     expectProblem("itself") {
@@ -126,7 +126,7 @@ import Testing
     dns.names[0].lastResort = .host("a.example.net")
     #expect(findings().allSatisfy { $0.level == .ok })
     dns.names[0].lastResort = .host("gone.example.net")
-    expectProblem("gone.example.net, the last resort") { _, _ in }
+    expectProblem("gone.example.net, the `last_resort` host") { _, _ in }
   }
 
   @Test("updates need no delegation, but an authoritative server") mutating func updates() {
