@@ -232,12 +232,11 @@ package final class GateWarden: Sendable {
           continue
         }
         guard state.gate?.isAttached(to: link) != true else { continue }
-        if state.attached[name] == link.index {
-          news.append("the kernel gate was removed from \(name) by another program")
-        }
         do throws(GateFault) {
           try state.gate?.attach(to: link)
-          state.attached[name] = link.index
+          if state.attached.updateValue(link.index, forKey: name) == link.index {
+            news.append("the kernel gate was removed from \(name) by another program")
+          }
           state.faults[name] = nil
         } catch {
           state.attached[name] = nil
@@ -263,7 +262,9 @@ package final class GateWarden: Sendable {
     guard deadlines != nil else { return }
     try Threads.start("gate") { [self] in
       do { try keepAttached(since: first, news: news, changed: changed) } catch {
-        news("the agent has stopped monitoring the kernel gate: \(error)")
+        var view = shown.withLock { $0.view }
+        view.warnings.append("the agent has stopped monitoring the kernel gate: \(error)")
+        changed(view)
       }
     }
   }

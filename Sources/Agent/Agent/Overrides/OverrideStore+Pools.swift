@@ -58,7 +58,7 @@ extension APIServerRequest {
   /// For the record.
   var words: String {
     var words = state?.rawValue ?? ""
-    if let weight { words += weight < 0 ? "weight as configured" : "weight \(weight)" }
+    if let weight { words += (state == nil ? "" : ", ") + (weight < 0 ? "weight as configured" : "weight \(weight)") }
     return words + (by.map { " by \($0)" } ?? "")
   }
 }
