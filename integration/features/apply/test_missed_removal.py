@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from lab import wait_until
-from lab.zone import succeeded
+from lab.zone import refused, succeeded
 
 UNICAST = {"transport": "unicast"}
 
@@ -47,6 +47,9 @@ def test_it_stops_when_its_partition_heals(members):
 def test_a_member_that_was_added_again_by_hand_stays(members):
     cluster = members()
     cluster["n3"].stop()
+    wait_until(lambda: "member_dead" in cluster.codes("n1"), 10, "the death of n3")
+    stale = "".join(line for line in cluster.text.splitlines(keepends=True) if not line.startswith("    n3:"))
+    assert "members remove n3" in refused(cluster.apply(stale))
     remove(cluster, "n3")
     for name in ("n1", "n2"):
         cluster[name].write(cluster.text)

@@ -24,7 +24,7 @@ enum GuestFrame: Codable, Sendable {
   case ready
   case piece(BundleStore.Piece)
   /// A witness gets no key.
-  case welcome(version: Version, applyKey: Bundle.File?)
+  case welcome(version: Version, applyKey: Bundle.File?, formerMembers: [IPAddress]?)
   case refused(message: String, isFinal: Bool)
   /// The only frame of a removal notice. It has the member's installed version.
   case standing(Version?, isRemoved: Bool)

@@ -142,7 +142,10 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let key =
       one.role == .witness
       ? nil : try Files.read("\(orders.place.directory.root)/\(Bundle.privateKeyName)", limit: 4_096)
-    try line.send(.welcome(version: version, applyKey: key.map { Bundle.File(bytes: $0, mode: 0o600) }))
+    try line.send(
+      .welcome(
+        version: version, applyKey: key.map { Bundle.File(bytes: $0, mode: 0o600) },
+        formerMembers: orders.place.former.all))
     controls.record(
       "member_joined", subject: name.text, cause: "at \(member.address), invited by \(one.by ?? "an operator")")
   }

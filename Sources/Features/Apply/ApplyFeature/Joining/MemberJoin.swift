@@ -55,7 +55,8 @@ struct MemberJoin {
         if let endpoints, !endpoints.isEmpty { try testReach(of: endpoints, line) }
         try line.send(.ready)
       case .piece(let piece): bytes += piece.bytes
-      case .welcome(let version, let key):
+      case .welcome(let version, let key, let former):
+        try FormerMembers(stateDirectory: order.stateDirectory).add(former ?? [])
         try Files.replace(invitationPath, with: Array(invitation.identity.utf8))
         return try install(bytes, version, key)
       case .refused(let message, let isFinal):

@@ -22,6 +22,7 @@ final class FormerMembers: Sendable {
     addresses = Mutex((try? file.read().value)?.addresses ?? [])
   }
 
+  var all: [IPAddress] { addresses.withLock { $0 } }
   func contains(_ address: IPAddress) -> Bool { addresses.withLock { $0.contains(address) } }
 
   func add(_ new: [IPAddress]) throws {

@@ -32,6 +32,14 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
   func expects(_ address: IPAddress) -> Bool { place.former.contains(address) }
   func key(for identity: [UInt8]) -> [UInt8]? { identity.elementsEqual(Self.identity.utf8) ? driver.noticeKey : nil }
 
+  /// Covers a member that an operator removes by hand.
+  func prepare(_ reload: inout Reload) -> PreparedReload? {
+    let names = reload.configuration.cluster?.members.map(\.name) ?? []
+    let dropped = plan.cluster.members.filter { !names.contains($0.name) }.map(\.address)
+    guard reload.before.cluster?.apply == true, !dropped.isEmpty else { return nil }
+    return PreparedReload(commit: { [place] in try? place.former.add(dropped) })
+  }
+
   /// The frame fits into the socket's buffer. The running file decides, since an operator may have added the member by hand.
   func welcome(_ guest: ChannelGuest) {
     let isListed = plan.cluster.members.contains { $0.address == guest.connection.address }
@@ -43,17 +51,19 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
 
   // MARK: Asking
 
-  /// A member without such a version may have been added again by hand, or restored from a backup. It then keeps its files.
-  private var wasListed: Bool { place.store.entries.last?.version.members.contains(plan.node) == true }
+  /// Otherwise the member may have been added again by hand, or restored from a backup. It then keeps its files.
+  private func isCertain(_ removal: Version) -> Bool {
+    place.store.entries.last.map { $0.version.members.contains(plan.node) && removal.follows($0.version) } ?? false
+  }
 
   /// Comes before the children start.
   func refuseStartIfRemoved() async throws {
     guard let version = await removal() else { return }
-    let advice =
-      wasListed
-      ? "its keys have been deleted, and its configuration is saved as \(try await driver.worker.discardMembership(version))"
-      : "to add this node back, first list it in `cluster.members` on the other members; "
-        + "otherwise delete \(place.directory.file) and the cluster's key files on this node"
+    var advice =
+      "if you have added it again, update the other members first; otherwise delete \(place.directory.file) and the keys"
+    if isCertain(version), let kept = try? await driver.worker.discardMembership(version) {
+      advice = "the keys in \(place.directory.root) are deleted, and the configuration is saved as \(kept)"
+    }
     throw StartFailure("\(plan.node) was removed from the cluster while it was unreachable (\(advice))", exitStatus: 2)
   }
 
@@ -61,7 +71,7 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
     await cancelWhenGracefulShutdown { [self] in
       while (try? await Task.sleep(for: Self.interval)) != nil {
         guard !driver.worker.hasRetired, let version = await removal() else { continue }
-        return await driver.worker.retire(version, discardsFiles: wasListed)
+        return await driver.worker.retire(version, discardsFiles: isCertain(version))
       }
     }
   }
@@ -73,9 +83,10 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
       await ask(missing, awaitsAll: false).contains(where: \.isRemoved)
     else { return nil }
     let responses = await ask(all, awaitsAll: true)
-    let listing = responses.filter { !$0.isRemoved }.map(\.version) + [place.store.entries.last?.version]
+    let listing = responses.filter { !$0.isRemoved }.map(\.version)
     return responses.filter(\.isRemoved).compactMap(\.version).first {
       !$0.members.contains(plan.node) && listing.allSatisfy($0.follows)
+        && place.store.entries.last?.version.follows($0) != true
     }
   }
 

@@ -137,12 +137,13 @@ struct ApplyOrders: ClusterReading, Sendable {
     return warnings
   }
 
-  /// A stale file must not retire a working member, and a join or a rotation must carry no other change along.
+  /// A stale file must not retire a member, and a join or a rotation must carry no other change along.
   private func refuseSideEffects(
     of draft: Draft, _ bundle: Bundle, _ next: Configuration.Cluster, _ record: ApplyRecord, installed: Bundle?
   ) throws {
     guard let base = draft.base else {
-      guard let dropped = place.reachable.subtracting(next.members.map(\.name)).min() else { return }
+      let kept = draft.terms.isForced ? place.reachable : Set(plan.cluster.members.map(\.name))
+      guard let dropped = kept.subtracting(next.members.map(\.name)).min() else { return }
       throw Refusal(
         .conflict, "the running member \(dropped) is missing from cluster.members",
         advice: "add it, or run afloat members remove \(dropped) first")
