@@ -27,7 +27,10 @@ actor ApplyDriver: AgentPart, ClusterReading {
   private(set) var node: ApplyNode
   /// Nil while `cluster.apply` is off.
   private var keys: Result<ApplyKeys, Refusal>? {
-    didSet { sharedNoticeKey.withLock { [key = try? keys?.get().noticeKey] in $0 = key } }
+    didSet {
+      let key = try? keys?.get().noticeKey
+      sharedNoticeKey.withLock { $0 = key }
+    }
   }
   private let sharedNoticeKey = Mutex<[UInt8]?>(nil)
   private let place: ApplyPlace
