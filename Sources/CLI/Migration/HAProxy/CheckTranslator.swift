@@ -21,7 +21,8 @@ struct CheckTranslator {
       if ports.distinct.count > 1 {
         backend.head.note(
           .incomplete,
-          "The servers are checked on different ports, but a pool has only one check port. \(Self.byScript)")
+          "HAProxy checked these servers on different ports. "
+            + "Afloat checks them all on the same port, because a pool has only one `check.port`. \(Self.byScript)")
       }
     }
     if check["script"] == nil {
@@ -55,8 +56,8 @@ struct CheckTranslator {
       backend.lines.all("timeout", "check").last?
         .note(
           .changed,
-          "In Afloat, the check timeout includes connecting, "
-            + "so an unreachable server may be marked down sooner or later than in HAProxy.")
+          "`timeout check` becomes `check.timeout`, which also includes the time to connect. "
+            + "Marking an unreachable server down may therefore take more or less time than in HAProxy.")
     }
     return reading
   }
@@ -111,8 +112,9 @@ struct CheckTranslator {
   private func mysql(_ option: Directive) -> Mapping {
     option.note(
       .incomplete,
-      "The check reads the greeting and disconnects without logging in, which MySQL counts against "
-        + "max_connect_errors. Set skip_name_resolve in MySQL, or run `mysqladmin ping` from `check: {script: PATH}`.")
+      "`mysql-check` becomes a TCP check that reads the greeting and disconnects without logging in, "
+        + "which MySQL counts against max_connect_errors. "
+        + "Set skip_name_resolve in MySQL, or run `mysqladmin ping` from `check: {script: PATH}`.")
     return Self.dialogue([("expect", Self.hex("0000000a"))])
   }
 
@@ -123,8 +125,8 @@ struct CheckTranslator {
     }
     command.note(
       .changed,
-      "Afloat runs this command as the user `afloat`, through a generated script that passes it the server's name, "
-        + "address and port.")
+      "This check becomes `check.script`: a generated script runs the command as the user `afloat`, "
+        + "and passes it the server's name, address and port.")
     let lines = [
       #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
       #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,
@@ -183,7 +185,10 @@ struct CheckTranslator {
     for step in steps("http-check", into: &check) {
       if step[1] == "expect" { expectation(step.take(), into: &expect) }
       if step[1] == "disable-on-404" {
-        step.note(.incomplete, "A 404 marks the server down instead of draining it. To drain it, use `afloat server`.")
+        step.note(
+          .incomplete,
+          "A 404 response to the health check now marks the server down instead of draining it. "
+            + "To drain it, use `afloat server`.")
       }
       guard step[1] == "send" else { continue }
       method = step.take().words.value(after: "meth") ?? method
@@ -214,7 +219,8 @@ struct CheckTranslator {
     if check["host"] == nil {
       option.note(
         .changed,
-        "The check speaks HTTP/1.1, with the server's address as Host. Set `check.host` to change that header.")
+        "The health check now always uses HTTP/1.1, and sends the server's address in a Host header. "
+          + "Set `check.host` to change that header.")
     }
     check.merge(Mapping(["http": .text(path), "method": .text(method.uppercased()), "expect": expect.value]))
     return check

@@ -20,12 +20,18 @@ struct ChoiceTranslator {
     case "leastconn": return "least_connections"
     case "random":
       if !["", "2"].contains(sample.argument) {
-        line.note(loss, "Afloat picks two servers at random, and uses the less loaded one.")
+        line.note(
+          loss,
+          "This algorithm becomes `balance: random_two`: Afloat picks two servers at random, "
+            + "and uses the less loaded one. Your number of draws is ignored.")
       }
       return "random_two"
     case "first":
       line.note(
-        loss, "Afloat uses round robin over all servers. To use one at a time, set `backup: yes` on the others.")
+        loss,
+        "`balance first` becomes round robin: "
+          + "Afloat spreads traffic over all servers instead of filling one after another. "
+          + "To use only one server, set `backup: yes` on the others.")
       return nil
     case "source", "src":
       hash = "source"
@@ -33,13 +39,17 @@ struct ChoiceTranslator {
     case "uri" where backend.isHTTP:
       hash = "uri"
       if line.words(from: 2) != ["whole"] {
-        line.note(loss, "Afloat hashes the whole URI including the query, so one path can reach several servers.")
+        line.note(
+          loss,
+          "This algorithm becomes `balance: {hash: uri}`, which hashes the whole URI including the query. "
+            + "Requests for one path can now reach several servers.")
       }
     case let name where name.isOne(of: "hdr cook") && backend.isHTTP && sample.argument.isToken:
       hash = .of([name == "hdr" ? "header" : "cookie": .text(sample.argument)])
       line.note(
         .changed,
-        "A request without this header or cookie is hashed by its source address, not balanced by round robin.")
+        "If a request lacks this header or cookie, Afloat picks the server by a hash of the client's address. "
+          + "HAProxy used round robin for such requests.")
       if line.words.contains("use_domain_only") {
         line.note(
           loss, "use_domain_only is ignored: Afloat hashes the whole value, so subdomains may reach different servers.")
@@ -104,7 +114,8 @@ struct ChoiceTranslator {
     if servers.count > 1, let other = others.first(where: { $0.isHTTP && $0.lines.all("cookie").last?[1] == line[1] }) {
       line.note(
         .incomplete,
-        "On the same domain, this pool and \(other.name) overwrite each other's cookie. Use different cookie names.")
+        "This pool and \(other.name) now set different values for this cookie, "
+          + "so they overwrite each other's cookie if they serve the same domain. Use different cookie names.")
     }
     return .of(["cookie": insertedCookie(line)])
   }
@@ -112,12 +123,13 @@ struct ChoiceTranslator {
   private func insertedCookie(_ line: Directive) -> YAML? {
     line.note(
       .changed,
-      "Afloat always marks the affinity cookie HttpOnly, sets it only when its value changes, "
-        + "and does not strip it from requests.")
+      "This line becomes `affinity.cookie`. Whatever the line's options, Afloat marks the cookie HttpOnly, "
+        + "sets it only when its value changes, and does not strip it from requests.")
     for word in line.words where word.isOne(of: "domain maxidle postonly preserve") {
       line.note(
         word == "domain" ? loss : .missing,
-        "\(word): not supported. The affinity cookie's options include name, max_age, secure and same_site.")
+        "\(word): this option is not supported, so it is ignored. "
+          + "The options of `affinity.cookie` include name, max_age, secure and same_site.")
     }
     let text = line.words(from: 2).joined(separator: " ").lowercased()
     let site = ["strict", "lax", "none"].first { text.contains("samesite=\($0)") }
@@ -141,7 +153,10 @@ struct ChoiceTranslator {
       for rule in rules {
         rule.note(
           .changed,
-          "\(isCookie ? "A server ID in the cookie" : "A source address hash") replaces the stick table, for every request."
+          isCookie
+            ? "The stick table becomes `affinity.cookie` for all requests: Afloat adds a server ID to the application's cookie."
+            : "The stick table becomes `affinity: source` for all requests: "
+              + "Afloat picks the server by a hash of the client's address."
         )
         noteSharing(rule) { !tables($0).isDisjoint(with: tables(backend)) }
       }

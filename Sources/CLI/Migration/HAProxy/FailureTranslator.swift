@@ -34,8 +34,8 @@ struct FailureTranslator {
     for line in observing {
       line.note(
         .changed,
-        "observe: Afloat ejects any server of this pool for 30 s after five failures within 10 s. "
-          + "To change these values, set `passive:` in the pool.")
+        "`observe` becomes a passive check: Afloat ejects any server of this pool for 30 s after five "
+          + "failures within 10 s. To change these values, set `passive:` in the pool.")
     }
     if observing.isEmpty { pool["passive"] = "none" }
     return pool
@@ -51,8 +51,9 @@ struct FailureTranslator {
     guard attempts > 0 else { return .of(["attempts": "0"]) }
     line?.note(
       .changed,
-      "Afloat retries only idempotent requests, and sends them to another server. "
-        + "The pool's `retry.budget` limits the share of retries. Only statuses of 500 and above can cause a retry."
+      "`retry-on` becomes the pool's `retry`. Unlike HAProxy, Afloat resends only idempotent requests, "
+        + "and sends them to another server. The pool's `retry.budget` limits the share of retries. "
+        + "Only statuses of 500 and above can cause a retry."
     )
     // HAProxy lets the client repeat a request that met a closed idle connection, and Afloat does so itself.
     let names = [("conn-failure", "connect"), ("empty-response", "lost_connection"), ("response-timeout", "timeout")]
@@ -78,7 +79,9 @@ struct FailureTranslator {
     if isHash, backend.lines.all("hash-type").last?[1] != "consistent" { return attempts }
     for backup in backups {
       backup.line.note(
-        .changed, "A retry may reach this backup server before health checks have marked the other servers down.")
+        .changed,
+        "Unlike in HAProxy, a retry may reach this backup server before health checks have marked the "
+          + "other servers down.")
     }
     let isSticky = backend.lines.contains { $0[0].isOne(of: "cookie appsession stick") }
     if !isHash && !isSticky { return 0 }

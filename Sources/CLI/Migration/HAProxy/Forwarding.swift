@@ -40,7 +40,8 @@ struct Forwarding {
     for line in options where line.words.contains(where: { $0.isOne(of: "except if-none") }) {
       line.note(
         .changed,
-        "Afloat appends the client's address to X-Forwarded-For on every request, regardless of `except` and `if-none`."
+        "`except` and `if-none` no longer suppress X-Forwarded-For: "
+          + "Afloat appends the client's address on every request."
       )
     }
     var keys = isAfloats ? own(proxies, options) : passing(frontend, backends)
@@ -48,7 +49,10 @@ struct Forwarding {
     let restriction = proxies.compactMap { $0.lines.take("option", "http-restrict-req-hdr-names") }.last {
       $0[2] != "preserve"
     }
-    restriction?.note(.changed, "Afloat removes the headers with _ in their names, and passes the request on.")
+    restriction?.note(
+      .changed,
+      "Only headers with _ in their names are now restricted: Afloat removes them, "
+        + "and never rejects the request because of them.")
     keys["underscores"] = restriction == nil ? "yes" : nil
     return keys.value
   }
@@ -74,9 +78,9 @@ struct Forwarding {
     let isEdge = setters.contains { $0.words.count == 4 } || setters.map { $0[3] }.distinct.count > 1
     proxies[0].head.note(
       isEdge ? .changed : .incomplete,
-      "Afloat writes X-Forwarded-For, -Proto, -Host and -Port. Incoming values of these headers and of "
-        + "Forwarded are dropped. "
-        + "To keep those from a proxy in front of Afloat, add its address to the listener's `forwarded.trust`."
+      "Afloat now manages X-Forwarded-For, -Proto, -Host and -Port itself. Unlike HAProxy, "
+        + "it drops incoming values of these headers and of Forwarded. "
+        + "To keep the values from a proxy in front of Afloat, add its address to the listener's `forwarded.trust`."
     )
     let trusted = options.compactMap { $0.words.value(after: "except")?.addressPrefix }.map { "\($0)" }.distinct
     return Mapping([

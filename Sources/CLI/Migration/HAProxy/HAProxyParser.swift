@@ -35,7 +35,8 @@ struct HAProxyParser {
         directive.note(
           directive.mayGuard
             ? .open : keyword.isOne(of: "server server-template bind default_backend") ? .incomplete : .missing,
-          "This line is in an inactive .if branch. If it should apply, import again with HAProxy's environment variables set."
+          "This line is ignored, because it is in an inactive .if branch. "
+            + "If it should apply, import again with HAProxy's environment variables set."
         )
       } else if keyword.isOne(of: Self.sectionKeywords) {
         current = directive

@@ -77,12 +77,13 @@ extension HAProxyTranslator {
     if !isHTTP, protocols?.isEmpty == false {
       line.note(
         protocols == ["http/1.1"] ? .changed : .incomplete,
-        "A TCP listener does not negotiate ALPN. "
+        "`alpn` is ignored, because a listener in mode tcp does not negotiate ALPN. "
           + "For HTTP/2 or gRPC, set `mode: http` in the listener and `protocol: h2` in the pool.")
     } else if isHTTP, protocols == nil {
       line.note(
         .changed,
-        "The port offers HTTP/2, as HAProxy does from version 2.8 on. To turn HTTP/2 off, set `http2: no` in the listener."
+        "Clients can now use HTTP/2 on this port. Without `alpn`, "
+          + "HAProxy before version 2.8 offered them only HTTP/1.1. To turn HTTP/2 off, set `http2: no` in the listener."
       )
     }
     return protocols?.contains("h2")
@@ -107,7 +108,8 @@ extension HAProxyTranslator {
       files += entries.compactMap(\.fields.first)
       line.note(
         .changed,
-        "Afloat chooses a certificate by the host names that it covers. The crt-list's SNI filters and options are ignored."
+        "The crt-list becomes `tls.certificates`, without its SNI filters and options. "
+          + "Afloat chooses a certificate by the host names in the certificate."
       )
     }
     let paths = files.flatMap {
@@ -135,11 +137,18 @@ extension HAProxyTranslator {
     {
       tls["min_version"] = "1.3"
     } else {
-      line.note(.changed, "Afloat offers no TLS before 1.2, and no ciphers with CBC or RSA key exchange.")
+      line.note(
+        .changed, "Old clients can no longer connect if they need TLS before 1.2, a CBC cipher or RSA key exchange.")
     }
     if verify != "none", let authorities {
-      line.note(.changed, "In mode http, servers get the client's certificate in the Client-Cert header.")
-      line.note(.changed, "A request gets 421 if its Host differs from the SNI name of its TLS connection.")
+      line.note(
+        .changed,
+        "`verify` becomes `tls.client_auth`. "
+          + "In mode http, servers now also get the client's certificate in the Client-Cert header.")
+      line.note(
+        .changed,
+        "Because this port verifies client certificates, "
+          + "a request now gets 421 if its Host differs from the SNI name of its TLS connection.")
       let file = path(authorities, base: "ca-base", for: line)
       if draft.surroundings.names(file) != nil {
         line.note(

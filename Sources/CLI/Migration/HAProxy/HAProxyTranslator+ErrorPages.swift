@@ -48,7 +48,7 @@ extension HAProxyTranslator {
     draft.pools[name] = .map(pool)
     line.note(
       .changed,
-      "Clients get this page while all servers are down (it is copied into the pool's `when_all_down`). "
+      "This page becomes the pool's `when_all_down`, so clients get it while all servers are down. "
         + "When the queue is full, they get the listener's error page instead."
     )
     return true

@@ -69,7 +69,7 @@ extension HAProxyTranslator {
     if isHTTP, used.contains(where: { $0.closing == nil }) {
       frontend.closing?.note(
         .changed,
-        "Afloat keeps connections open between requests. "
+        "This option is ignored in a frontend, so connections now stay open between requests. "
           + "To close server connections after each request, set `reuse: never` in the pool.")
     }
     if notedModes.isEmpty {
@@ -79,30 +79,37 @@ extension HAProxyTranslator {
       )
       frontend.head.note(
         .changed,
-        "All pools: retries skip servers that health checks have marked down. "
+        "All pools: retries now skip servers that health checks have marked down. "
           + "If every server refuses the connection, Afloat pauses before the next retry.")
       frontend.head.note(
         .changed,
         "All listeners: at the connection limit (`limits.connections`, 20,000 by default), "
-          + "new clients are refused, not queued.")
+          + "new clients are refused. HAProxy queued them.")
     }
     guard notedModes.insert(isHTTP).inserted else { return }
     let differences: [String] =
       isHTTP
       ? [
-        "Host matching ignores case and port. Paths are decoded and their dot segments resolved before matching.",
-        "If the listener has path rules, a request with invalid percent-encoding in its path gets 400.",
-        "Afloat rejects HTTP messages with bare LF line endings, folded headers, padded chunk sizes, "
-          + "or both Content-Length and chunked encoding.",
+        "Rules may now match more requests. Unlike HAProxy, Afloat ignores a host's case and port, "
+          + "and decodes a path and resolves its dot segments before matching.",
+        "If the listener has path rules, a request with invalid percent-encoding in its path now gets 400.",
+        "Afloat is stricter than HAProxy, and rejects HTTP messages with bare LF line endings, folded headers, "
+          + "padded chunk sizes, or both Content-Length and chunked encoding.",
         "Afloat's built-in error responses differ from HAProxy's. "
           + "Oversized headers or URLs get 431 or 414, and CONNECT is refused.",
-        "Servers get HTTP/1.1 without Proxy-* headers, and header names keep their case.",
-        "Ports without TLS accept HTTP/2 only if you set `http2: yes`. An HTTP/1.1 request without a Host header gets 400.",
-        "A POST may get 502 if its server closes a keep-alive connection just as Afloat reuses it. "
+        "Servers now get HTTP/1.0 requests as HTTP/1.1, and no longer get Proxy-* headers. "
+          + "Header names keep their case instead of being lower-cased.",
+        "Ports without TLS no longer accept HTTP/2, unless the listener has `http2: yes`. "
+          + "An HTTP/1.1 request without a Host header now gets 400.",
+        "A POST may now get 502 if its server closes a keep-alive connection just as Afloat reuses it. "
           + "To prevent that, set `reuse: never` in the pool.",
-        "After a client half-closes its connection, the server has only one second to respond. "
-          + "A body times out unless each KiB arrives within the timeout.",
-      ] : ["Clients get a TCP reset when no server is available or their connection times out."]
+        "After a client half-closes its connection, the server now has only one second to respond. "
+          + "A slow body now times out unless a whole KiB arrives within each timeout period.",
+      ]
+      : [
+        "Clients now get a TCP reset instead of a normal close when no server is available or their "
+          + "connection times out."
+      ]
     for text in differences {
       frontend.head.note(.changed, "All listeners in mode \(isHTTP ? "http" : "tcp"): \(text)")
     }

@@ -38,7 +38,9 @@ extension HAProxyTranslator {
     let active = servers.filter { !$0.options.has("backup") }
     if active.contains(where: { $0.options.has("check") }) {
       backups.first?.line.note(
-        .changed, "Just after Afloat starts, this backup may get traffic until the first health checks finish.")
+        .changed,
+        "Unlike in HAProxy, this backup may get traffic just after startup, "
+          + "until the other servers pass their first health check.")
     }
     var ranks = ([active] + (usesAll ? [backups] : backups.map { [$0] })).filter { !$0.isEmpty }
     if let first = active.first, ranks.count > 1, ranks[1].allSatisfy({ terms($0) == terms(first) }) {
@@ -136,7 +138,9 @@ extension HAProxyTranslator {
       let weight = server.options.number("weight", 0...1000) ?? "1"
       guard server.options.has("disabled") else { return weight }
       server.line.note(
-        .changed, "This disabled server gets weight 0. Use `afloat server` to change its weight or state at run time.")
+        .changed,
+        "`disabled` becomes `weight: 0`, so this server gets no new clients. "
+          + "Use `afloat server` to change its weight or state at run time.")
       return "0"
     }
     let host = backend.lines.last { $0.fixedHost != nil }?.take().fixedHost
@@ -161,8 +165,8 @@ extension HAProxyTranslator {
         entry["proxy_protocol"] = "v2"
         server.line.note(
           .incomplete,
-          "Afloat's PROXY header carries only addresses, no TLS details. "
-            + "HTTP servers can read those from the X-Forwarded-Proto and Client-Cert headers."
+          "This server no longer gets TLS details in the PROXY header, only addresses. "
+            + "An HTTP server can read the TLS details from the X-Forwarded-Proto and Client-Cert headers."
         )
       }
       entries.add(server.name, entry.entries.count == 1 ? address : .map(entry))
@@ -181,8 +185,8 @@ extension HAProxyTranslator {
     if options.has("sni") && fixed == nil {
       line.note(
         .incomplete,
-        "Afloat sends a fixed SNI name to a server, by default the host name in its address. "
-          + "To send another name, set the server's `tls.name`.")
+        "The `sni` expression is ignored: Afloat sends a fixed SNI name to a server, "
+          + "by default the host name in its address. To send another name, set the server's `tls.name`.")
     } else if verifies && name == nil {
       line.note(
         .incomplete,
@@ -191,10 +195,12 @@ extension HAProxyTranslator {
       )
     }
     if options["check-sni"] ?? name != name {
-      line.note(.incomplete, "check-sni: checks use the same SNI name as traffic, set by `tls.name`.")
+      line.note(
+        .incomplete, "`check-sni` is ignored: health checks now use the same SNI name as traffic, set by `tls.name`.")
     }
     if options["ssl-max-ver"]?.isOne(of: "SSLv3 TLSv1.0 TLSv1.1") == true {
-      line.note(.incomplete, "Afloat requires TLS 1.2 or later. Enable it on the server.")
+      line.note(
+        .incomplete, "`ssl-max-ver` is ignored: Afloat requires TLS 1.2 or later. Enable TLS 1.2 on the server.")
     }
     let authorities = options["ca-file"].flatMap { verifies && $0 != "@system-ca" ? $0 : nil }
     return .of([
@@ -211,7 +217,10 @@ extension HAProxyTranslator {
       $0.takes("proto", "h2") || $0.takes("alpn", "h2") ? "h2" : nil
     }
     for server in servers where server.options.takes("alpn", "h2") {
-      server.line.note(.changed, "The pool speaks only HTTP/2. HAProxy fell back to HTTP/1.1 if the server lacked it.")
+      server.line.note(
+        .changed,
+        "`alpn h2` becomes `protocol: h2`, so the servers must support HTTP/2. "
+          + "Unlike HAProxy, Afloat does not fall back to HTTP/1.1.")
     }
     for server in servers
     where server.options.takes("alpn", "h2,http/1.1") || server.options.takes("alpn", "http/1.1,h2") {
@@ -223,16 +232,20 @@ extension HAProxyTranslator {
     servers.first { $0.options.has("ssl") }?.line
       .note(
         .changed,
-        "Afloat treats a response of unknown length as truncated unless the server ends it with a TLS close_notify.")
+        "A response of unknown length is now treated as truncated, unless the server ends it with a TLS close_notify.")
     for server in servers where server.options.takes("proto", "fcgi") {
-      server.line.note(.incomplete, "Afloat does not support FastCGI. Put a web server in front of this server.")
+      server.line.note(
+        .incomplete,
+        "This server now gets HTTP requests, because Afloat does not support FastCGI. "
+          + "Put a web server in front of this server.")
     }
     let closing = backend.closing
     if backend.lines.take("http-reuse")?[1] == "never" || closing != nil { pool["reuse"] = "never" }
     if closing?[1].isOne(of: "httpclose forceclose") == true {
       closing?.note(
         .changed,
-        "Afloat closes only the server connection after each request (`reuse: never`). Client connections stay open.")
+        "This option becomes `reuse: never`, which closes only the server connection after each request. "
+          + "Client connections now stay open.")
     }
     return pool
   }

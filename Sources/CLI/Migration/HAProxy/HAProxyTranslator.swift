@@ -26,7 +26,7 @@ final class HAProxyTranslator {
       section.head.take()
       guard section.isFrontend || section.isBackend else { continue }
       if section.isDisabled {
-        section.head.noteBlock(.needless, "This section is disabled.")
+        section.head.noteBlock(.needless, "This section is left out, because it is disabled.")
       } else {
         proxies.append(section)
       }
@@ -51,7 +51,8 @@ final class HAProxyTranslator {
       if !addresses.allSatisfy({ ["", "53"].contains($0?.port) && system.contains($0?.host ?? "") }) {
         section.head.noteBlock(
           .incomplete,
-          "Afloat uses the system resolver, whose name servers differ from these. Make sure that it resolves the servers' names."
+          "This section is ignored: Afloat uses the system resolver, which has different name servers. "
+            + "Make sure that the system resolver can look up the servers' names."
         )
       }
     }
@@ -63,7 +64,7 @@ final class HAProxyTranslator {
     if let folder = global.take(base)?[1] { return (folder.before("/") ?? folder) + "/" + name }
     line.note(
       .incomplete,
-      "Afloat looks for \(name) in the directory of its configuration file. "
+      "The path \(name) is now relative to the directory of Afloat's configuration file. "
         + "Copy \(name) to that directory, or use its absolute path.")
     return name
   }
@@ -81,7 +82,10 @@ final class HAProxyTranslator {
       if target == "stdout" {
         line.take()
       } else {
-        line.note(.changed, "All listeners log to this target, with the tag afloat and priority local0.info.")
+        line.note(
+          .changed,
+          "This target becomes `log.access.to`. "
+            + "All listeners now log to it, always with the tag afloat and priority local0.info.")
       }
       return
     }

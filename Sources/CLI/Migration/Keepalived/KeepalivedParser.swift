@@ -41,7 +41,8 @@ struct KeepalivedParser {
           let skipped = directive(written.fields)
           skipped.note(
             .needless,
-            "This line does not apply to \(host). To import the other members' lines, pass the file once per member.")
+            "This line is ignored, because it does not apply to \(host). "
+              + "To import the other members' lines, pass the file once per member.")
           try draft.register(skipped)
           continue
         }

@@ -16,7 +16,10 @@ struct Tracking {
         guard let definition = node.take(kind, use.take()[0]),
           let subject = definition.children.take("script") ?? definition.children.take("process")
         else {
-          use.note(.incomplete, "No usable \(kind) block has this name. Add the check to the VIP's `requires` list.")
+          use.note(
+            .incomplete,
+            "This check is left out, because no usable \(kind) block has its name. "
+              + "Add the check to the VIP's `requires` list.")
           continue
         }
         if givesWayToBalancer(definition, subject) { continue }
@@ -85,7 +88,9 @@ struct Tracking {
       requirement["strict"] = "yes"
     } else {
       use.note(
-        .changed, "Afloat has no tracking weights: the VIP leaves a node that fails this check, if another node passes."
+        .changed,
+        "This check becomes an entry in the VIP's `requires`, and its weight is ignored. "
+          + "The VIP leaves a node that fails this check, if another node passes."
       )
     }
     return requirement
@@ -135,7 +140,8 @@ struct Tracking {
           }
           line.note(
             .changed,
-            "The `on_change` hook runs this script when the VIP is gained (MASTER), lost (BACKUP) or cannot be added (FAULT)."
+            "The VIP's `on_change` hook now runs this script when the VIP is gained (MASTER), "
+              + "lost (BACKUP) or cannot be added (FAULT)."
               + (line[0] == "notify"
                 ? " Stopping keepalived runs the script with STOP, so `afloat adopt keepalived` needs --force." : "")
           )

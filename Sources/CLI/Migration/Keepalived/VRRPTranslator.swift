@@ -57,7 +57,8 @@ struct VRRPTranslator {
     for line in switches {
       line.note(
         .changed,
-        "Afloat sends one mail per event for the whole cluster, and reports server and node failures as well as VIP changes."
+        "`smtp_alert` becomes an entry in `alerts`. You now get one mail per event for the whole cluster, "
+          + "instead of one from each node. The mails report server and node failures as well as VIP changes."
       )
     }
     var alert = Mapping(["mail": mail, "smtp": .text(server[1].withPort(server[2].port ?? 25))])
@@ -113,7 +114,9 @@ struct VRRPTranslator {
       }
       let device = line.words.value(after: "dev")
       if line.words.count > (device == nil ? 1 : 3) {
-        line.note(.changed, "Only the address and its interface are carried over.")
+        line.note(
+          .changed,
+          "Only the address and its interface (`dev`) are imported. The other options on this line are ignored.")
       }
       return (prefix, device ?? interface(of: instance))
     }
@@ -190,7 +193,9 @@ struct VRRPTranslator {
     let blocks = (head === group[0] ? group : [head] + group).map { $0.take() }
     for line in group.dropFirst().flatMap(\.children) where line[0].isOne(of: "state priority nopreempt preempt_delay")
     {
-      line.note(.needless, "The group's first instance sets the node preference for the whole group.")
+      line.note(
+        .needless, "This line is ignored: the sync group's first instance sets the node preference for the whole group."
+      )
     }
     let interfaces = addresses.map(\.interface).distinct
     let parts = interfaces.flatMap { name in addresses.filter { $0.interface == name }.chunks(of: Self.maximumAddresses)

@@ -21,7 +21,7 @@ struct VirtualServers {
       if seen.insert(block.words).inserted {
         add(block)
       } else {
-        block.noteBlock(.needless, "This block duplicates an earlier virtual_server block.")
+        block.noteBlock(.needless, "This block is left out, because it duplicates an earlier virtual_server block.")
       }
     }
   }
@@ -43,19 +43,23 @@ struct VirtualServers {
     }
     block.note(
       .open,
-      "Afloat is a proxy: servers see the node's address, so their rules on source addresses stop working. "
+      "This virtual_server becomes a TCP proxy. Servers now see the node's address instead of the client's, "
+        + "so their rules on source addresses stop working. "
         + "To pass on the client's address, set `proxy_protocol` on the pool's servers."
     )
     if let kind = lines.take("lb_kind") ?? lines.take("lvs_method"), kind[1] != "NAT" {
       kind.note(
         .changed,
-        "Afloat has no direct routing or tunnelling, so responses pass through it. "
-          + "Servers must listen on their own addresses, and do not need the VIP.")
+        "Proxying replaces direct routing or tunnelling, so responses now pass through Afloat. "
+          + "Servers must listen on their own addresses, and no longer need the VIP.")
     }
     var pool = Mapping(["servers": servers, "check": check(lines), "balance": balance(lines)], comment: block.origin)
     if let line = lines.take("persistence_timeout"), line[1] != "0" {
       pool["affinity"] = "source"
-      line.note(.changed, "A source address hash keeps clients on their servers, without a time limit.")
+      line.note(
+        .changed,
+        "`persistence_timeout` becomes `affinity: source`: "
+          + "Afloat picks the server by a hash of the client's address. The timeout is ignored.")
     }
     let name = draft.pools.add("lvs-\(block[1])-\(block[2])", .map(pool))
     let listener = Mapping(

@@ -23,9 +23,13 @@ struct ActionReader {
     switch line[0] {
     case "use_backend":
       return line[1].contains("%")
-        ? .close("Dynamic backend names are not supported. Write one use_backend line per backend.") : .backend(line[1])
+        ? .close(
+          "Matching requests are now refused, because dynamic backend names are not supported. "
+            + "Write one use_backend line per backend.") : .backend(line[1])
     case "use-server":
-      return .close("A route can select a pool, but not a single server. Give this server a backend of its own.")
+      return .close(
+        "Matching requests are now refused: a route can select a pool, but not a single server. "
+          + "Give this server a backend of its own.")
     case "monitor-uri": return .answer(Self.respond(200))
     case "stats":
       line.note(.missing, Advice.statistics)
@@ -61,7 +65,10 @@ struct ActionReader {
     case _ where Self.harmless.contains(where: verb.hasPrefix):
       return skip(Advice.on(option: verb).kind, Advice.on(option: verb).text)
     case _ where isOfResponse:
-      return skip(.open, "Afloat does not support this action on responses. Do it on the backend servers.")
+      return skip(
+        .open,
+        "This rule is left out: Afloat does not support its action on responses. "
+          + "Move this logic to the backend servers.")
     case "deny": return .deny(reply(words, usual: 403) ?? errorPage(403))
     case "reject", "silent-drop", "tarpit":
       if proxy.isHTTP {
@@ -73,7 +80,8 @@ struct ActionReader {
     case "return":
       return reply(words, usual: 200).map { .answer($0) }
         ?? .close(
-          "This response cannot be imported. In a route, use `respond` for fixed text of up to 16 KiB, or `static` for files."
+          "This response cannot be imported, so matching requests are now refused. "
+            + "In a route, use `respond` for fixed text of up to 16 KiB, or `static` for files."
         )
     case "redirect": return redirect(Array(words.dropFirst()))
     case "replace-path", "replace-uri", "replace-pathq":
@@ -82,20 +90,21 @@ struct ActionReader {
     case "set-src":
       line.note(
         .incomplete,
-        "set-src is not supported. "
-          + "The client address comes from the connection or from a PROXY header (set `proxy_protocol` on the bind)."
+        "This rule is left out: set-src is not supported. "
+          + "The client address now comes from the connection or from a PROXY header (set `proxy_protocol` on the bind)."
       )
       return .alter(.source)
     case "auth":
       return .close(
-        "Afloat has no password authentication. "
+        "Clients now get 403 instead of a password prompt: Afloat has no password authentication. "
           + "Require client certificates (`tls.client_ca`), or check passwords on the backend servers.")
     case "use-service" where first == "prometheus-exporter":
       line.note(.incomplete, Advice.statistics)
       return .answer(Self.respond(404))
     default:
       return .close(
-        "Afloat does not support the action \(verb). Move this logic to the backend servers, remove the line, and import again."
+        "Matching requests are now refused, because Afloat does not support the action \(verb). "
+          + "Move this logic to the backend servers, remove the line, and import again."
       )
     }
   }
@@ -121,7 +130,8 @@ struct ActionReader {
       return rewrite(PrefixRewrite(pattern: pattern, replacement: replacement, groups: 1))
     default:
       return .close(
-        "Afloat cannot match raw request lines. Rewrite this rule as `http-request deny` or `use_backend` with an ACL.")
+        "Afloat cannot match raw request lines, so it refuses every request that this rule might match. "
+          + "Rewrite this rule as `http-request deny` or `use_backend` with an ACL.")
     }
   }
 
@@ -134,12 +144,17 @@ struct ActionReader {
   private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
     guard let rewrite else {
       return .close(
-        "This rewrite cannot be imported. "
+        "This rewrite cannot be imported, so the requests that it might apply to are now refused. "
           + "Afloat can only replace a path prefix, with a route's `rewrite: {prefix: {from, to}}`.")
     }
-    if rewrite.from == rewrite.to { return skip(.needless, "This rule does not change the path.") }
+    if rewrite.from == rewrite.to {
+      return skip(.needless, "This rule is left out, because it does not change the path.")
+    }
     if !rewrite.from.isEmpty {
-      line.note(.changed, "Afloat rewrites \(rewrite.from) only as whole segments at the start of a path.")
+      line.note(
+        .changed,
+        "This rule becomes a route's `rewrite`, "
+          + "which replaces \(rewrite.from) only where it forms whole segments at the start of a path.")
     }
     return .rewrite(rewrite)
   }
@@ -158,8 +173,9 @@ struct ActionReader {
     if !isOfResponse, lower == "host" {
       if line.fixedHost == nil || !proxy.isBackend || !proxy.lines.all("server-template").isEmpty {
         return .close(
-          "Afloat can set the Host header only to a fixed value per server. "
-            + "Use a fixed value without a condition, in a backend that has no server-template, and import again."
+          "Matching requests are now refused, because Afloat can set the Host header only to a fixed "
+            + "value per server. Use a fixed value without a condition, in a backend that has no server-template, "
+            + "and import again."
         )
       }
     } else if !isOfResponse, let format, Forwarding.isOwnValue(format, of: name) {
@@ -171,7 +187,7 @@ struct ActionReader {
     } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
       line.note(
         lower.isOne(of: "connection keep-alive proxy-connection upgrade") ? .missing : .incomplete,
-        "Routes cannot change this header; Afloat writes hop-by-hop headers itself.")
+        "This rule is left out, because routes cannot change this header. Afloat writes hop-by-hop headers itself.")
     } else if let source = format.flatMap(BindValue.init) {
       return .edit(
         HeaderEdit(isOfResponse: isOfResponse, name: name, value: format, replaces: replaces, bindValue: source))
@@ -179,7 +195,9 @@ struct ActionReader {
       let value = format.flatMap(Self.fieldValue)
       if format != nil, value == nil {
         if isOfResponse {
-          return skip(.incomplete, "Routes can set only fixed header values. Let the servers send this header.")
+          return skip(
+            .incomplete,
+            "This rule is left out, because routes can set only fixed header values. Let the servers send this header.")
         }
         line.note(
           .incomplete,
@@ -293,9 +311,12 @@ struct ActionReader {
       let status = Int(words.value(after: "code") ?? "302")
     else {
       return .close(
-        "A redirect target must be a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
+        "Matching requests are now refused instead of redirected. "
+          + "A redirect target must be a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
     }
-    if to.contains("{host}") { line.note(.changed, "In the redirect target, the host is lower-cased and has no port.") }
+    if to.contains("{host}") {
+      line.note(.changed, "The host in the redirect target is now lower-cased, and loses its port.")
+    }
     var route = Mapping(["redirect": .of(["to": .text(to), "status": .number(status)])])
     let cookie =
       words.value(after: "set-cookie").map { $0 + "; path=/;" }

@@ -86,7 +86,10 @@ struct ConditionReader {
     case "ssl_sni" where !isHTTP && bind.tls == nil, "ssl_fc_sni" where !isHTTP && bind.tls != nil:
       return serverNames(comparison)
     case "ssl_fc_sni" where isHTTP:
-      line.note(.changed, "A listener in mode http matches the Host header instead of the SNI name.")
+      line.note(
+        .changed,
+        "`ssl_fc_sni` becomes a condition on the host: in mode http, "
+          + "Afloat matches the Host header instead of the SNI name.")
       return bind.tls == nil ? Bounds(false) : host(comparison)
     default: return nil
     }

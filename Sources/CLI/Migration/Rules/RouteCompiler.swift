@@ -40,8 +40,8 @@ final class RouteCompiler {
     } catch {
       frontend.head.note(
         .closed,
-        "This frontend's rules need more than 256 routes, the limit for a listener. "
-          + "Use fewer conditional header rules, or split the frontend.")
+        "Afloat refuses all traffic to this frontend, because its rules need more than 256 routes, "
+          + "the limit for a listener. Use fewer conditional header rules, or split the frontend.")
       return Mapping(["routes": isHTTP ? .list([.map(Self.closed)]) : nil])
     }
   }
@@ -117,7 +117,9 @@ final class RouteCompiler {
       return certain + [
         (
           bounds.possibly,
-          .close("\(cause) Rewrite the condition to match on host, path, header or source address, or remove the line.")
+          .close(
+            "\(cause) Every request that might match is now refused. "
+              + "Rewrite the condition to match on host, path, header or source address, or remove the line.")
         )
       ]
         + limits
@@ -150,7 +152,9 @@ final class RouteCompiler {
     case .rewrite(let rewrite):
       guard run.treatment.rewrite == nil else {
         return try apply(
-          .close("A route can rewrite the path only once, and an earlier rule already does."), of: rule, to: &run)
+          .close(
+            "Requests that match both this rewrite and an earlier one are now refused: "
+              + "a route can rewrite the path only once. Combine the two rules, and import again."), of: rule, to: &run)
       }
       run.treatment.rewrite = rewrite
     case .backend(let name):
@@ -158,7 +162,8 @@ final class RouteCompiler {
       run.origin = run.origin ?? rule.line
     case .deny(let answer), .answer(let answer):
       if run.treatment.rewrite != nil, answer["redirect"] != nil {
-        rule.line.note(.changed, "A redirect uses the original path, not the rewritten one.")
+        rule.line.note(
+          .changed, "This redirect now uses the path that the client sent. HAProxy used the rewritten path.")
       }
       ending = (answer, rule.line.origin)
     case .close(let advice):
@@ -201,10 +206,15 @@ final class RouteCompiler {
       [Rule(line: rule.line, proxy: frontend, phase: .fallback, action: action)]
     }
     guard let backend = book.translator.backends[name] else {
-      return end(.close("There is no enabled backend \(name). Also import the file that defines it."))
+      return end(
+        .close(
+          "There is no enabled backend \(name), so its requests are refused. Also import the file that defines it."))
     }
     if backend.isHTTP, !isHTTP {
-      return end(.close("A tcp listener cannot use an HTTP backend. Give the HTTP backend a frontend of its own."))
+      return end(
+        .close(
+          "Connections for this backend are now refused: a listener in mode tcp cannot use an HTTP backend. "
+            + "Give the HTTP backend a frontend of its own."))
     }
     // A `listen` section, and defaults that both sides share, run their rules once.
     let front = book.rules(of: frontend)
@@ -258,7 +268,8 @@ final class RouteCompiler {
     }
     rule.line.note(
       .open,
-      "Afloat does not track \(counter.sample.name) and treats it as 0. "
+      "This rule now behaves as if \(counter.sample.name) were always 0, "
+        + "because Afloat does not track that counter. "
         + "The nearest equivalents are a route's `rate_limit` and a listener's `limits.connections_per_source`."
     )
     return []

@@ -54,7 +54,7 @@ final class RuleBook {
     var condition = line.words(from: words.count)
     guard isHTTP || line[0].hasPrefix("tcp-") || line[0].hasPrefix("use") else {
       if phase != .statistics, proxy.head.children.contains(where: { $0 === line }) {
-        line.note(.needless, "HAProxy ignores this in mode tcp too.")
+        line.note(.needless, "This HTTP rule is left out. In mode tcp, it had no effect in HAProxy either.")
       }
       return []
     }
