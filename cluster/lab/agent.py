@@ -131,7 +131,7 @@ class Agent:
         """The JSON that a command prints, or None while the agent does not answer."""
         done = self.afloat(*arguments, "--json")
         try:
-            return None if "no agent" in done.stderr or "the agent behind" in done.stderr else json.loads(done.stdout)
+            return None if "no agent" in done.stderr else json.loads(done.stdout)
         except ValueError:
             return None
 

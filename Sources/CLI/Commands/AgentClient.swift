@@ -114,7 +114,8 @@ struct AgentClient {
 
   private func unreachable(_ error: SystemError) -> String {
     if error.code == SystemError.tryAgain {
-      return "the agent behind \(socket) did not respond within \(timeout.milliseconds / 1000) s"
+      return "no agent responded on \(socket) within \(timeout.milliseconds / 1000) s "
+        + "(the agent may be hung or overloaded; see `journalctl -u afloat`)"
     }
     let remedy =
       error.code == SystemError.permissionDenied || error.code == SystemError.accessDenied

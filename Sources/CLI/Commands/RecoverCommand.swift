@@ -68,14 +68,16 @@ package enum Recovery {
   private static func survivors(of offline: OfflineVoters, lost: [String]) throws(CommandFailure) -> [NodeName] {
     let voters = offline.voters.map(\.text)
     if lost.isEmpty {
-      throw CommandFailure("name the members whose disks are lost for good (voters are \(list(voters)))", exitStatus: 2)
+      throw CommandFailure(
+        "no lost member was given (list the members whose disks are lost for good; the voters are \(list(voters)))",
+        exitStatus: 2)
     }
     if let unknown = lost.first(where: { !voters.contains($0) }) {
       throw CommandFailure("\(Words.printable(unknown)) is not a voter (voters are \(list(voters)))", exitStatus: 2)
     }
     if lost.contains(offline.node.text) {
       throw CommandFailure(
-        "\(offline.node) is this node, so its disk is not lost (name only the lost members)", exitStatus: 2)
+        "\(offline.node) is this node, so its disk is not lost (list only the lost members)", exitStatus: 2)
     }
     let survivors = offline.voters.filter { !lost.contains($0.text) }
     if offline.areQuorum(survivors) {

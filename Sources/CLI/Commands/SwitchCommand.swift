@@ -28,7 +28,10 @@ struct SwitchCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if pool == nil && !back { throw ValidationError("name a pool, or use --back for the configured one") }
+    if pool == nil && !back {
+      throw ValidationError(
+        "no pool was given (specify the pool to switch to, or use --back to return to the configured pool)")
+    }
     if pool != nil && back { throw ValidationError("give either a pool or --back, not both") }
   }
 

@@ -117,7 +117,7 @@ package struct Doctor: Sendable {
         Finding(
           .configuration, .failure,
           "\(error.file):\(problem.position.line):\(problem.position.column): \(problem.message)",
-          problem.remedy ?? (error.problems.count == 1 ? "name the file with --config" : nil))
+          problem.remedy ?? (error.problems.count == 1 ? "pass the file's path with --config" : nil))
       }
       let more = error.problems.count + error.omitted - Self.errorLimit
       if more > 0 {
@@ -257,7 +257,7 @@ package struct Doctor: Sendable {
         Finding(
           .agent, .warning,
           "another program uses the heartbeat port, UDP \(cluster.group.port) (perhaps an agent with a different --socket path)",
-          "name the agent's socket with --socket, or find the program with ss -lnup"))
+          "pass the agent's socket path with --socket, or find the program with ss -lnup"))
     }
     // Both at once, for the same time; who is slow to speak must be able to.
     let duration = max(self.duration, cluster.heartbeat * 2 + .milliseconds(500))

@@ -83,7 +83,7 @@ struct GateWardenTests {
     try withWarden(isPowerful: false) { warden in
       warden.guardVIPs(of: configuration(["db": [7432]]))
       #expect(warden.slots == nil && warden.view.fenced.isEmpty)
-      #expect(warden.view.warnings.count == 1 && warden.view.warnings[0].hasPrefix("this node cannot lead services"))
+      #expect(warden.view.warnings.count == 1 && warden.view.warnings[0].contains("so this node cannot lead services"))
     }
   }
 }

@@ -53,9 +53,9 @@ private final class Folder: Sendable {
   }
 
   @Test(arguments: [
-    ([], "name the members whose disks are lost for good (voters are n1, n2 and n3)"),
+    ([], "no lost member was given (list the members whose disks are lost for good; the voters are n1, n2 and n3)"),
     (["n4"], "n4 is not a voter (voters are n1, n2 and n3)"),
-    (["n1", "n2"], "n1 is this node, so its disk is not lost (name only the lost members)"),
+    (["n1", "n2"], "n1 is this node, so its disk is not lost (list only the lost members)"),
     (
       ["n3"],
       "n1 and n2 are a majority without n3, so no recovery is needed: "

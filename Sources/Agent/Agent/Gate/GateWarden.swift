@@ -40,9 +40,9 @@ package final class GateWarden: Sendable {
       let all = fault.map { [$0] } ?? (blindness.map { [$0] } ?? []) + faults.sorted { $0.key < $1.key }.map(\.value)
       let ofServices = parts.services.isEmpty ? nil : gate == nil ? fault : ports.fault
       return (parts.vips.isEmpty && !parts.services.isEmpty ? [] : all).map {
-        "the kernel gate does not fence the VIPs, so if this node hangs, it keeps their addresses until they expire: \($0)"
+        "\($0), so the kernel gate does not fence the VIPs: if this node hangs, it keeps their addresses until they expire"
       }
-        + (ofServices.map { ["this node cannot lead services: the kernel gate does not fence their ports: \($0)"] }
+        + (ofServices.map { ["\($0), so this node cannot lead services: the kernel gate cannot fence their ports"] }
           ?? [])
     }
 

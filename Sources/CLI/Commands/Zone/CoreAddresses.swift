@@ -30,7 +30,9 @@ package enum CoreAddresses {
     // The quotes of `word` arrive here if no shell has read the line.
     let entries = word.split { $0 == "," || $0 == "'" }.map(String.init)
     guard (1...maximumCount).contains(entries.count) else {
-      throw CommandFailure("name 1 to \(maximumCount) core members, as in 192.0.2.11,192.0.2.12", exitStatus: 2)
+      throw CommandFailure(
+        "expected 1 to \(maximumCount) addresses of core members, but got \(entries.count) "
+          + "(write them as in 192.0.2.11,192.0.2.12)", exitStatus: 2)
     }
     var endpoints: [Endpoint] = []
     var faults: [String] = []

@@ -22,7 +22,7 @@ struct LabelCommand: ParsableCommand {
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if add.isEmpty, remove.isEmpty { throw ValidationError("name a label with --add or --remove") }
+    if add.isEmpty, remove.isEmpty { throw ValidationError("no label was given (use --add or --remove)") }
     if let both = add.first(where: remove.contains) {
       throw ValidationError("label \(both) is given to both --add and --remove")
     }

@@ -26,7 +26,7 @@ struct LocalNode {
     if let named, !Self.isSame(named, stateDirectory) {
       throw CommandFailure(
         "the agent on \(client.socket) keeps its state in \(stateDirectory), not in \(named) "
-          + "(omit --state-dir, or name another agent with --socket)")
+          + "(omit --state-dir, or select another agent with --socket)")
     }
     if case .failure(let fault) = answer, Self.isLocked(stateDirectory + "/afloat.lock") {
       throw CommandFailure(
