@@ -324,5 +324,5 @@ def test_all_addresses_of_a_name(stage):
     assert changed == [f"all.example: 20 addresses are {what} ({few} and 17 more)" for what in ("new", "gone")]
     # Without answers they stay.
     del stage.resolver.names["all.example"]
-    wait_until(lambda: any("keeps its servers" in one for one in lone.agent.query("status")["warnings"]), 5, "words")
+    wait_until(lambda: any("keeps its last known servers" in one for one in lone.agent.query("status")["warnings"]), 5, "words")
     assert members(lone) == {stage.one: "up", stage.two: "up"}
