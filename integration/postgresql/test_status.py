@@ -26,7 +26,7 @@ def test_a_server_that_would_not_start_or_serve_is_named_on_another_node(stage):
     system.wait_for_status(other, "^DEGRADED.*data_directory is /srv/new, but the server runs in")
     system.shell(leader, f"rm {ETC}/conf.d/own.conf")
     system.configure("settings: {session_preload_libraries: auto_explian}")
-    system.wait_for_status(other, "^DEGRADED.*previous settings stay: the library auto_explian is not installed")
+    system.wait_for_status(other, "^DEGRADED.*previous settings stay in effect: the library auto_explian is not installed")
     system.configure("")
     system.sql(leader, "alter role judge set session_preload_libraries = hints")
     system.wait_for_status(other, "^DEGRADED.*sessions that use session_preload_libraries would be refused: the library hints")

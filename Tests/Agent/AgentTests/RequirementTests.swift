@@ -268,7 +268,7 @@ private final class Answers: @unchecked Sendable {
     sleeper.executableURL = folder.appendingPathComponent(name)
     sleeper.arguments = ["60"]
     try sleeper.run()
-    #expect(await answers.wait(process, true, "process \(sleeper.processIdentifier)") != nil)
+    #expect(await answers.wait(process, true, "running as PID \(sleeper.processIdentifier)") != nil)
     kill(sleeper.processIdentifier, SIGKILL)
     #expect(await answers.wait(process, false) != nil)
     watch.watch([])

@@ -153,7 +153,7 @@ private let cases: [Case] = [
     do throws(GateFault) {
       try gate.guardAddress(vip, by: 1)
       Issue.record("a full table took one more")
-    } catch { #expect(error.description.hasPrefix("cannot guard 192.0.2.100: ")) }
+    } catch { #expect(error.description.hasPrefix("cannot add 192.0.2.100 to the kernel gate: ")) }
   }
 
   @Test("attached, it takes an earlier gate's place and leaves others' filters alone") func attaches() throws {

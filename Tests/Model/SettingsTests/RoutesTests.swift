@@ -239,7 +239,7 @@ import Testing
   func rewrites(_ match: String, _ from: String, _ isGood: Bool) {
     let found = errors(file("- {match: {\(match)}, pool: app, rewrite: {prefix: {from: \(from), to: /}}}"))
     #expect(found.isEmpty == isGood)
-    let words = "listeners.web.routes[0].rewrite.prefix.from: no path that the route matches begins with \(from) (it "
+    let words = "listeners.web.routes[0].rewrite.prefix.from: no path that the route matches begins with \(from) (the "
     #expect(found.allSatisfy { $0.contains(words) })
   }
 

@@ -63,7 +63,7 @@ private func file(
         file(name: "www: {requires: [{pool: app}]}") + """
           cluster: {name: a, interface: eth0, key: "file:c", members: {n1: 203.0.113.11, n2: 203.0.113.12}}
           vips: {web: {addresses: [203.0.113.10/24]}}
-          """, "the same requires"
+          """, "the same `requires:`"
       ),
     ])
   func doubts(_ text: String, _ words: String) throws { #expect(try parse(text).warnings.joined().contains(words)) }

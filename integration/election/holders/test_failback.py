@@ -12,6 +12,7 @@ def start_with_holder(stage, failback, preferred="n1"):
     cluster = stage.cluster(start=False, heartbeat="50ms", vip_options={"prefer": f"[{', '.join(order)}]", "failback": failback})
     for agent in cluster.agents:
         agent.start()
+    cluster.give_time_to_settle()
     # Nodes that start a moment before it take the VIP; only an operator brings it back where nothing else does.
     holder = wait_until(lambda: cluster.agreed(), 20, "one holder in everybody's eyes")
     if holder.name != preferred:

@@ -96,6 +96,7 @@ def test_an_own_address_that_is_set_anew_harms_neither_itself_nor_the_vip(stage,
             wait_until(lambda: addresses(holder.host)[0] == f"{own}/24", 5, "the own address in the first place")
             summary = probe.stop()
             assert summary["worst_outage_ms"] < 500, summary
+    cluster.give_time_to_settle()
     leave(holder, other, "move")
     wait_until(lambda: holder_of(cluster, vip) is other, 20, "the VIP on the other node")
     assert reaches(holder.host, vip) and reaches(other.host, own)
