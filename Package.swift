@@ -216,7 +216,7 @@ let targets: [[Target]] = [
           "APIModel", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Settings", "Zone",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
-      tests("ZoneFeatureTests", ["AgentKit", "Control", "Intents", "Primitives", "Zone", "ZoneFeature"]),
+      tests("ZoneFeatureTests", ["APIModel", "AgentKit", "Control", "Intents", "Primitives", "Zone", "ZoneFeature"]),
       tests("ZoneTests", ["Primitives", "Zone"]),
     ]),
   layer(

@@ -76,6 +76,7 @@ extension Condition {
     case siteUnhealthy = "site_unhealthy"
     // Rolling runs
     case rollingStopped = "rolling_stopped"
+    case rebootOverdue = "reboot_overdue"
     // Files that differ
     case vipAddressesDiffer = "vip_addresses_differ"
     // Warnings about the network and the file

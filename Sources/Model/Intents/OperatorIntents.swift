@@ -23,6 +23,8 @@ package struct DrainIntent: Codable, Equatable, Sendable {
   /// The restart only clears `untilReboot`, and a member ends the drain once the node's checks pass.
   package var untilHealthy: Bool?
 
+  package var endsByItself: Bool { untilReboot || untilHealthy == true }
+
   /// The drain after the node's restart; nil if that ends it.
   package var afterReboot: Self? {
     var next = self

@@ -59,8 +59,8 @@ def test_bad_invitations_and_taken_names_are_refused_with_their_cause(zone):
     assert "revoked" in refused(server.join(revoked))
     for damaged in (token[:-7], token[:20] + f"{int(token[20], 16) ^ 1:x}" + token[21:], "token"):
         assert "the invitation is invalid or incomplete" in refused(server.join([addresses, damaged]))
-    assert f"afloat forget {first.name}" in refused(server.join(good, first.name))
-    assert f"afloat forget {first.name}" in refused(server.join(good, first.name.upper()))
+    assert f"invite --replace {first.name}" in refused(server.join(good, first.name))
+    assert f"invite --replace {first.name}" in refused(server.join(good, first.name.upper()))
     assert "core member" in refused(server.join(good, "n2")) and "core member" in refused(server.join(good, "N2"))
     time.sleep(max(0, ended - time.monotonic()))
     assert "expired" in refused(server.join(short))

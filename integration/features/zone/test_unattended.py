@@ -85,6 +85,7 @@ def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     zone.reload(cluster={"forget_after": "5s"})
     for server in servers[:2]:
         server.kill()
+        server.application.stop()
     time.sleep(8)
     assert len(zone.rows()) == 4
     servers[1].start()
@@ -96,7 +97,7 @@ def test_vanished_servers_are_forgotten_unless_half_are_gone(zone):
     zone.reload()
 
 
-def test_one_of_two_servers_is_forgotten_unless_it_is_drained(zone):
+def test_one_of_two_servers_is_forgotten_unless_it_is_drained_or_still_serves(zone):
     first, second = zone.add(2)
     zone.reload(cluster={"forget_after": "5s"})
     succeeded(first.afloat("drain"))
@@ -104,6 +105,30 @@ def test_one_of_two_servers_is_forgotten_unless_it_is_drained(zone):
     time.sleep(10)
     assert len(zone.rows()) == 2
     succeeded(zone["n1"].afloat("undrain", first.name))
+    time.sleep(5)
+    assert len(zone.rows()) == 2, "its application passes the checks"
+    first.application.stop()
     zone.wait_for_state(first.name, None)
     assert set(zone.rows()) == {second.name}
     zone.reload()
+
+
+def test_a_reboot_does_not_end_an_operators_drain(zone):
+    server, _ = zone.add(2)
+    reboot, repair = ["--until-healthy", "--reason", "updates"], ["--reason", "bad RAM"]
+    for node in (server, zone["n3"]):
+        for order in ([repair, reboot], [reboot, repair]):
+            for options in order:
+                succeeded(node.afloat("drain", "--detach", *options))
+            (drain,) = ask(zone["n1"], "drains")
+            assert drain["reason"] == "bad RAM" and not drain["until_reboot"] and not drain.get("until_healthy")
+            succeeded(node.afloat("undrain"))
+
+
+def test_a_replacement_that_joins_drained_stays_drained(zone):
+    old, _ = zone.add(2)
+    succeeded(old.afloat("drain", "--until-healthy"))
+    old.kill()
+    succeeded(zone.server().join([*zone.invite(options=["--replace", old.name]), "--wait", "20s", "--drained"], old.name))
+    wait_until(lambda: "--drained" in ask(zone["n1"], "drains")[0]["reason"], 10, "the new drain")
+    assert not ask(zone["n1"], "drains")[0].get("until_healthy")

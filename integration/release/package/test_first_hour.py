@@ -47,6 +47,11 @@ def test_the_tutorial_works_as_written(machines):
     assert nodes["n1"].run("afloat", "init", "--vip", "192.0.2.101", "--app", "8080", check=False).returncode == 3
     shell(nodes["n2"], "afloat key rotate && afloat members remove n3")
     wait_until(lambda: nodes["n3"].run("systemctl", "is-active", "afloat", check=False).stdout == "inactive\n", 20, "the end of n3")
+    # One join is enough for a server that was forgotten while its agent was stopped.
+    invitation = shell(nodes["n1"], "afloat invite")
+    shell(nodes["n3"], invitation + "systemctl stop afloat")
+    shell(nodes["n1"], "afloat forget n3")
+    assert "connected to n1" in shell(nodes["n3"], invitation)
 
 
 def test_the_third_join_starts_the_database(stage, package):

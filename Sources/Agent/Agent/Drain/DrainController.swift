@@ -35,6 +35,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     var steps = existing == nil ? [] : ["\(node) has already been draining since \(time(existing))"]
     if intent == existing, isForeign(intent, to: origin) {
       steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member can change it")
+    } else if request.endsAfterReboot, !intent.endsByItself {
+      steps.append(
+        "the earlier drain by \(Self.author(of: intent)) stays, also after a reboot, until you run afloat undrain")
     }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
@@ -160,6 +163,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       && request.deadlineMilliseconds == nil && request.onDeadline != .force
     // A server must not put its words or terms under an operator's name.
     if let existing, !takesOver, isForeign(existing, to: origin) { return existing }
+    // An unattended reboot must not return a node that an operator has taken out, whichever of the two came first.
+    if let existing, !takesOver, !existing.endsByItself, request.endsAfterReboot { return existing }
+    if request.reason ?? intent.reason != intent.reason { (intent.untilReboot, intent.untilHealthy) = (false, nil) }
     if existing == nil || takesOver, let by = request.by, !by.isEmpty { intent.by = "\(by)@\(origin)" }
     if let reason = request.reason { intent.reason = reason }
     if let deadline = request.deadlineMilliseconds {
@@ -222,4 +228,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   private func time(_ drain: DrainIntent?) -> String {
     drain.map { APITime(unixNanoseconds: $0.sinceUnixNanoseconds).description } ?? "-"
   }
+}
+
+extension APIDrainRequest {
+  fileprivate var endsAfterReboot: Bool { untilReboot == true || untilHealthy == true }
 }

@@ -91,7 +91,16 @@ struct JoinCommand: ParsableCommand {
       report.missing = ["the agent is not running yet (start it with: afloat agent\(folder))"]
       return try show(report)
     }
-    watch(&report, since: started)
+    watch(&report, local, since: started)
+    // The cluster forgot this server while its agent was stopped, and the agent has just discarded the old key.
+    if report.heardBy.isEmpty, !Files.exists(local.keyPath) {
+      _ = try attempt(order, port: ZoneTerms.usualPort, join)
+      _ = try connection.client().ask(Endpoints.join)
+      watch(&report, local, since: started)
+    }
+    if drained, report.isServing {
+      connection.warn(["--drained has no effect, because this server had joined already (run afloat drain)"])
+    }
     try show(report)
     if report.heardBy.isEmpty { throw ExitCode(1) }
   }
@@ -166,14 +175,14 @@ struct JoinCommand: ParsableCommand {
     }
   }
 
-  private func watch(_ report: inout JoinReport, since started: Instant) {
+  private func watch(_ report: inout JoinReport, _ local: LocalNode, since started: Instant) {
     let (client, first) = (connection.client(timeout: .seconds(5)), Clock.monotonic)
     repeat {
       do {
         let membership = try client.get(Endpoints.membership)
         report.take(membership, elapsed: Clock.monotonic - started)
       } catch { report.missing = ["\(error)"] }
-      if report.missing.isEmpty { return }
+      if report.missing.isEmpty || !Files.exists(local.keyPath) { return }
       Terminal.pause(Self.lookInterval)
     } while Clock.monotonic - first < (report.isSettled ? Self.shortPatience : Self.patience)
   }

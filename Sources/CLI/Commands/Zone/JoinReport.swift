@@ -28,6 +28,8 @@ package struct JoinReport: Encodable {
     self.name = name
   }
 
+  var isServing: Bool { servingMilliseconds != nil }
+
   /// Every pool's checks have come to a result.
   var isSettled: Bool { pools?.values.contains(.starting) == false }
 

@@ -27,7 +27,7 @@ package struct AlertSurvey {
   }
 
   package var facts: [Fact] {
-    [outages, moves, members, zone, sites, servers, certificates, files, duplicates].flatMap { $0 }
+    [outages, moves, members, reboots, zone, sites, servers, certificates, files, duplicates].flatMap { $0 }
   }
 
   private var sites: [Fact] { status.dns?.facts(mayJudgeOutages: uptime >= Self.startGrace) ?? [] }
@@ -134,6 +134,15 @@ package struct AlertSurvey {
         .memberGone, member.name, state: hasOtherKey ? "key" : "bad",
         text: "member \(member.name) is gone: \(member.fault ?? cause)",
         recovery: "member \(member.name) is no longer missing")
+    }
+  }
+
+  private var reboots: [Fact] {
+    if uptime < Self.startGrace { return [.unknown(.memberGone, "reboot/")] }
+    return status.conditions.compactMap { condition in
+      guard condition.code == .rebootOverdue, let node = condition.nodes.first else { return nil }
+      return Fact(
+        .memberGone, "reboot/\(node)", text: condition.text, recovery: "the reboot of \(node) is no longer overdue")
     }
   }
 

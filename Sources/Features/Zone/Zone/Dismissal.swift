@@ -29,7 +29,8 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
     case .full:
       "the zone has reached its limit of \(ZoneRegister.maximumServerCount) servers (to remove one, run afloat forget NAME)"
     case .nameTaken(let name):
-      "another server is called \(name) (join with --node NAME, or run afloat forget \(name) on a core member first)"
+      "another server is called \(name) (join with --node NAME; if this machine replaces that server, "
+        + "run `afloat invite --replace \(name)` on a core member for a new invitation)"
     case .stillReachable(let name): "the server \(name) is still reachable, so it cannot be replaced (stop it first)"
     case .nameOfCore(let name): "\(name) is the name of a core member (join with --node NAME)"
     case .promoted(let name):

@@ -58,6 +58,13 @@ import Testing
     #expect(found == ["member_gone/n3"])
   }
 
+  @Test("an overdue reboot is a problem") func overdue() throws {
+    let found = try problems {
+      $0.conditions = [Condition(.degraded, .rebootOverdue, .node("s1"), "late", nodes: ["s1"])]
+    }
+    #expect(found == ["member_gone/reboot/s1"])
+  }
+
   @Test("another file on one member is a problem") func files() throws {
     #expect(try problems { $0.view.elector?.members[2].configurationDigest = 1 } == ["configuration/files"])
   }

@@ -28,10 +28,16 @@ final class ServerExpiry: AgentPart, ClusterReading {
 
   var cluster: Cluster { orders.cluster }
 
+  /// A server must be down in all its pools. Otherwise it has only lost its agent, or an operator has taken it out.
   private var expired: [Serial] {
-    board.configuration.cluster?.forgetAfter.map {
-      orders.core.zone.desk.roster.expired(after: $0, now: Clock.monotonic)
-    } ?? []
+    guard let span = board.configuration.cluster?.forgetAfter,
+      case let serials = orders.core.zone.desk.roster.expired(after: span, now: Clock.monotonic), !serials.isEmpty
+    else { return [] }
+    let view = orders.core.zoneView()
+    let records = serials.compactMap { view.desk.register.records[$0] }
+    return zip(records, view.rows(records)).filter { record, row in
+      record.drain.value == nil && row.pools.values.allSatisfy { $0 == .down }
+    }.map(\.0.serial)
   }
 
   func step(_ step: inout ClusterStep) {
@@ -57,9 +63,7 @@ final class ServerExpiry: AgentPart, ClusterReading {
           await peers.request(Command.tellExpired, of: peer, timeout: .seconds(2))?.decoded(as: [Serial].self) ?? [])
       }
       let register = orders.core.zone.register
-      // A drained server is in maintenance, and could not return without its record.
-      let records = serials.filter(register.counts).compactMap { register.records[$0] }.filter { $0.drain.value == nil }
-      var order = APIZoneOrder(names: records.map(\.name.text))
+      var order = APIZoneOrder(names: serials.filter(register.counts).compactMap { register.records[$0]?.name.text })
       order.by = "cluster.forget_after"
       if !order.names.isEmpty { _ = try? await orders.forget(order) }
     }

@@ -31,6 +31,7 @@ final class HealthyDrains: AgentPart, ClusterReading {
   func step(_ step: inout ClusterStep) { if !waiting.isEmpty { wakeUps.continuation.yield() } }
 
   func contribute(to sources: inout APISources) {
+    sources.conditions += OverdueReboots.conditions(core.drainView.all, cluster.drainClock, now: Clock.monotonic)
     let known = reasons.withLock { $0 }
     for name in known.isEmpty ? [] : waiting.keys.sorted() {
       sources.warn(

@@ -1,0 +1,24 @@
+// A drain hides its node's absence. So a drain that should have ended by itself long ago needs a condition of its own.
+
+package import APIModel
+package import AgentKit
+package import Intents
+package import Primitives
+
+package enum OverdueReboots {
+  /// Covers the drain, updates and a slow boot.
+  private static let minutes: Int64 = 30
+
+  package static func conditions(_ drains: [NodeName: DrainIntent], _ clock: DrainClock, now: Instant) -> [Condition] {
+    let limit: TimeSpan = .seconds(60 * minutes)
+    let overdue = drains.filter { $0.value.endsByItself && clock.elapsed(of: $0.key, now: now) >= limit }
+    return overdue.sorted { $0.key < $1.key }.map { name, drain in
+      let state = drain.untilReboot ? "has not come back" : "is still unhealthy"
+      return Condition(
+        .degraded, .rebootOverdue, .node(name.text),
+        "\(name) was drained for a reboot more than \(minutes) minutes ago, and \(state)",
+        remedy: "check that machine; to keep it out of service, run `afloat drain \(name) --reason TEXT`",
+        nodes: [name.text])
+    }
+  }
+}
