@@ -4,12 +4,34 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/openat2.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+// Stands in for openat2, which systemd's RestrictSUIDSGID and some containers forbid. The kernel tells where the path has led,
+// and only then is that same file opened for reading.
+static int open_if_beneath(int folder, const char *path, int flags) {
+  int found = openat(folder, path, O_PATH | O_CLOEXEC);
+  if (found < 0) return -1;
+  char link[32], above[PATH_MAX], place[PATH_MAX];
+  snprintf(link, sizeof link, "/proc/self/fd/%d", folder);
+  ssize_t above_count = readlink(link, above, sizeof above);
+  snprintf(link, sizeof link, "/proc/self/fd/%d", found);
+  ssize_t count = readlink(link, place, sizeof place);
+  int is_beneath = above_count > 0 && count >= above_count && count < PATH_MAX && memcmp(above, place, above_count) == 0 &&
+                   (above_count == 1 || count == above_count || place[above_count] == '/');
+  int file = is_beneath ? open(link, flags) : -1;
+  int code = is_beneath ? errno : EXDEV;
+  close(found);
+  errno = code;
+  return file;
+}
 
 int afloat_open_beneath(const char *root, const char *path) {
   int folder = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -24,6 +46,7 @@ int afloat_open_beneath(const char *root, const char *path) {
     file = (int)syscall(SYS_openat2, folder, path, &how, sizeof how);
     if (file >= 0 || (errno != EAGAIN && errno != EINTR)) break;
   }
+  if (file < 0 && (errno == ENOSYS || errno == EPERM)) file = open_if_beneath(folder, path, (int)how.flags);
   int code = errno;
   close(folder);
   return file >= 0 ? file : -code;

@@ -143,3 +143,14 @@ def test_commands_work_and_hooks_that_the_sandbox_stops_say_so(stage, package):
 
     names = {one["commandName"] for one in json.loads(own.run("afloat", "--experimental-dump-help").stdout)["command"]["subcommands"]}
     assert names == {command.split()[0] for command in COMMANDS} | {"rolling", "doctor"} | ELSEWHERE
+
+
+def test_static_files_are_served_and_no_link_leads_out(machines):
+    (machine,) = machines()
+    machine.run("sh", "-ec", "umask 022; mkdir -p /srv/www/sub /srv/www2; cd /srv/www; echo home > index.html; echo secret > ../www2/x;"
+                "ln -s ../index.html sub/inside; ln -s ../www2/x beside; ln -s /etc outside; ln -s www /srv/current")
+    machine.path(FILE).write_text('listeners: {web: {bind: ["*:80"], routes: [{static: {root: /srv/current}}]}}\n')
+    machine.run("systemctl", "start", "afloat")
+    assert served(machine) == "home\n"
+    for path, status in {"sub/inside": "200", "sub": "301", "beside": "404", "outside/passwd": "404", "none": "404"}.items():
+        assert machine.run("curl", "-so", "/dev/null", "-w", "%{http_code}", f"http://127.0.0.1/{path}").stdout == status, path
