@@ -106,7 +106,10 @@ extension Configuration {
     let ofSite = (dns?.localAddresses ?? []).filter { !$0.isLoopback && !brought.contains($0) }.map {
       "address \($0) of site \(dns?.site ?? "") is not an address of this machine (check dns.site; behind NAT, set dns.address)"
     }
-    return ofSite
+    let ofAPI: [String] = api.listen.flatMap { $0.endpoints(own: []) }.filter {
+      !$0.address.isUnspecified && !$0.address.isLoopback && !brought.contains($0.address)
+    }.map { "the API listens on \($0), which is not an address of this machine (check api.listen)" }
+    return ofSite + ofAPI
       + listeners.flatMap { listener in
         listener.bind.filter { bind in
           !bind.address.isUnspecified && !bind.address.isLoopback && !brought.contains(bind.address)

@@ -1,6 +1,6 @@
 """`api.tls: auto` and a read-only token come with one edit, and outlast a new key of the cluster."""
 
-from lab.zone import succeeded
+from lab.zone import refused, succeeded
 
 
 def test_one_authority_verifies_every_member_and_a_reader_changes_nothing(members):
@@ -24,3 +24,19 @@ def test_one_authority_verifies_every_member_and_a_reader_changes_nothing(member
     cluster["n2"].start()
     cluster.wait_until_calm()
     assert status("/v1/status", "read.token") == "200"
+
+
+def test_a_rollback_revives_no_retired_token(members):
+    cluster = members(count=1)
+
+    def text(token, seconds):
+        return cluster.text + f"balancer: {{stop_timeout: {seconds}s}}\napi: {{listen: 127.0.0.1:7780, token: file:{token}.token}}\n"
+
+    for version in (text("old", 7), text("new", 8)):
+        succeeded(cluster.apply(version, "--watch", "0"))
+    succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
+    written = cluster.file("n1").read_text()
+    assert "stop_timeout: 7s" in written and "new.token" in written and "old.token" not in written
+    succeeded(cluster.apply(text("third", 7), "--watch", "0"))
+    assert "only API tokens" in refused(cluster["n1"].afloat("config", "rollback", "--all"))
+    assert "192.0.2.111:7780, which is not" in cluster.apply(text("third", 7).replace("127.0.0.1", "192.0.2.111"), "--check").stderr

@@ -11,7 +11,7 @@ extension ApplyOrders {
     let running = try await running(agent)
     let own = try place.directory.read(place.directory.mainName) ?? Bundle.File(running)
     let installed = place.store.installed
-    func draft(_ text: [UInt8], _ files: [String: Bundle.File]) throws -> Draft {
+    func draft(_ text: [UInt8], _ bundle: Bundle?) throws -> Draft {
       var main = own
       main.bytes = try withPresentMembers(text, of: running.bytes)
       var draft = try Draft(main: main, path: "the earlier configuration", request)
@@ -19,7 +19,10 @@ extension ApplyOrders {
       let secrets = named.secrets.compactMap(place.directory.name)
       let former = try parse(text).namedFiles(in: text, file: place.directory.file).secrets.compactMap(
         place.directory.name)
-      draft.files = files.filter { !(secrets + former).contains($0.key) }
+      draft.files = (bundle?.files ?? [:]).filter { !(secrets + former).contains($0.key) }
+      // These were added to a directory that the earlier version sent too.
+      draft.removed = (installed?.files ?? [:]).keys.filter { bundle?.removes($0) == true && !secrets.contains($0) }
+        .sorted()
       keepCertificates(in: &draft, running: running.bytes, installed: installed)
       return draft
     }
@@ -28,25 +31,42 @@ extension ApplyOrders {
       let text = try agent.configurations.acceptedFile(number: number).bytes
       let entry = entries.first { $0.configuration == StableHash.hash(text) }
       return try await submit(
-        try draft(text, entry.flatMap { place.store.bundle($0.version.content)?.files } ?? [:]), agent)
+        try draft(text, entry.flatMap { place.store.bundle($0.version.content) }), agent)
     }
-    let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map { ($0.main.bytes, $0.files) }
+    let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map {
+      ($0.main.bytes, Optional($0))
+    }
     // The files from before the first version are only in this member's own history.
     let texts = agent.configurations.acceptedNumbers().reversed().compactMap {
       try? agent.configurations.acceptedFile(number: $0)
     }
     // A version that waits for a restart is the one to go back from.
     let present = try parse(driver.worker.restartReason == nil ? running.bytes : installed?.main.bytes ?? running.bytes)
-    for (text, files) in Array(bundles) + texts.map({ ($0.bytes, [:]) }) {
-      let candidate = try draft(text, files)
-      let hasOtherFiles = candidate.files.contains { installed?.files[$0.key] != $0.value }
+    for (text, bundle) in Array(bundles) + texts.map({ ($0.bytes, nil) }) {
+      let candidate = try draft(text, bundle)
+      let hasOtherFiles =
+        !candidate.removed.isEmpty || candidate.files.contains { installed?.files[$0.key] != $0.value }
       if try hasOtherFiles || !present.changes(to: try parse(candidate.main.bytes)).isEmpty {
         return try await submit(candidate, agent)
+      }
+      // Going further back would undo a change that the operator does not mean.
+      if let bundle, let installed, try tokens(of: bundle) != tokens(of: installed) {
+        throw Refusal(
+          .conflict, "the last change replaced only API tokens, which a rollback never restores",
+          advice: "edit them and run afloat apply, or choose a NUMBER from `afloat config list`")
       }
     }
     throw Refusal(
       .conflict, "there is no earlier configuration to roll back to (changes to members and keys are never rolled back)"
     )
+  }
+
+  private func tokens(of bundle: Bundle) throws -> [[UInt8]] {
+    let api = try parse(bundle.main.bytes).api
+    return (api.token + api.readToken).map { token in
+      let name = place.directory.name(of: LoadedConfiguration.resolve(token.path, besides: place.directory.file))
+      return name.flatMap { bundle.files[$0]?.bytes } ?? Array(token.path.utf8)
+    }
   }
 
   /// A renewal often rides along with another change, and the earlier certificate may have expired. So certificates go back only
@@ -55,9 +75,13 @@ extension ApplyOrders {
     let differing = draft.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes }
     let replaced = differing.filter { $0.value.isPEM && installed?.files[$0.key] != nil }.keys
     let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
-    guard !replaced.isEmpty, !isSameText || !differing.values.allSatisfy(\.isPEM) else { return }
+    let added = draft.removed.filter { installed?.files[$0]?.isPEM == true }
+    guard !replaced.isEmpty || !added.isEmpty,
+      !isSameText || !differing.values.allSatisfy(\.isPEM) || added != draft.removed
+    else { return }
+    draft.removed.removeAll(where: added.contains)
     for name in replaced { draft.files[name] = installed?.files[name] }
-    draft.warnings.append("the rollback keeps the current certificates: \(replaced.sorted().shortList)")
+    draft.warnings.append("the rollback keeps the current certificates: \((replaced.sorted() + added).shortList)")
   }
 
   private func withPresentMembers(_ text: [UInt8], of running: [UInt8]) throws -> [UInt8] {
@@ -74,6 +98,18 @@ extension ApplyOrders {
     for (key, isSame) in [("members", isAlike(old).members), ("key", isAlike(old).keys)] where !isSame {
       editor.replace(key, in: ["cluster"], by: present.value(of: key, in: ["cluster"]) ?? "")
     }
+    // An earlier token may have been retired because it leaked.
+    let tokens = [("token", \Configuration.API.token), ("read_token", \.readToken)].filter { _, files in
+      !wanted.api.listen.isEmpty && !old.api[keyPath: files].isEmpty
+    }
+    func hasPresent(_ files: KeyPath<Configuration.API, [Configuration.KeyFile]>, _ one: Configuration?) -> Bool {
+      one?.api[keyPath: files].map(\.path) == wanted.api[keyPath: files].map(\.path)
+    }
+    for (key, files) in tokens where !hasPresent(files, old) {
+      editor.remove(key, from: ["api"])
+      let items = wanted.api[keyPath: files].map { "\"file:\($0.path)\"" }
+      if !items.isEmpty { editor.append(key, "[\(items.joined(separator: ", "))]", to: ["api"]) }
+    }
     editor.dropPreferences(of: old, except: wanted.cluster?.members ?? [])
     if old.cluster?.apply != true {
       editor.remove("apply", from: ["cluster"])
@@ -82,9 +118,9 @@ extension ApplyOrders {
     // The join of the third voter has added the database, which is no content to go back from.
     if !wanted.services.isEmpty { editor.activateWaitingLines() }
     let parsed = try? Configuration.parse(editor.bytes, file: place.directory.file)
-    guard isAlike(parsed) == (true, true) else {
+    guard isAlike(parsed) == (true, true), tokens.allSatisfy({ hasPresent($0.1, parsed) }) else {
       throw Refusal(
-        .conflict, "the earlier configuration is incompatible with the current members and keys",
+        .conflict, "the earlier configuration is incompatible with the current members, keys and tokens",
         advice: "save it to a file with `afloat config show`, edit that file, and run afloat apply FILE")
     }
     return editor.bytes

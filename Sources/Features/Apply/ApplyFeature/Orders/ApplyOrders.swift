@@ -197,6 +197,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     var bundle = collector.bundle
     bundle.files.merge(draft.files) { $1 }
     bundle.owned += draft.removed
+    for name in draft.removed { bundle.files[name] = nil }
     for path in named.generated.subtracting(known.generated) where !Files.exists(path) {
       if let name = place.directory.name(of: path), bundle.files[name] == nil { bundle.files[name] = .newKey() }
     }
