@@ -45,6 +45,7 @@ extension Condition {
     case hostProblem = "host_problem"
     // Certificates
     case certificateUnusable = "certificate_unusable"
+    case certificatesDiffer = "certificates_differ"
     // Members
     case failureMargin = "failure_margin"
     case memberRefused = "member_refused"

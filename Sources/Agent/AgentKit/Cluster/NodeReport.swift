@@ -60,6 +60,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var keyIDs: [UInt32]?
   /// Of its register of servers. Nil from versions that know no zone.
   package var zoneDigest: UInt64?
+  /// Of the certificate files of its listeners; nil without such a listener.
+  package var certificateNameCount: Int?
   /// The kernel's boot id. Nil from versions that do not know the command `reboot`.
   package var boot: String?
   /// Nil from versions that do not know the command `reload`.

@@ -43,6 +43,7 @@ final class CertificateKeeper: AgentPart {
   private let work: Mutex<Work>
   private let shown = Mutex(CertificateView())
   private let lostNames = Mutex(LostNames())
+  private let comparison = Mutex(CertificateComparison())
   private let renewals = Mutex<[String: Renewal]>([:])
   private let context: FeatureContext
 
@@ -68,7 +69,14 @@ final class CertificateKeeper: AgentPart {
     }
   }
 
+  func step(_ step: inout ClusterStep) {
+    guard let cluster = context.cluster else { return }
+    step.report.certificateNameCount = shown.withLock { $0.nameCount }
+    comparison.withLock { [now = step.now] in $0.note(cluster, now: now) }
+  }
+
   func contribute(to sources: inout APISources) {
+    if let condition = comparison.withLock({ $0.condition }) { sources.conditions.append(condition) }
     let view = view
     (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
     sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }

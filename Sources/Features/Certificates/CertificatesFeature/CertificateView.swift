@@ -3,6 +3,7 @@
 internal import APIModel
 internal import Certificates
 internal import Control
+internal import Settings
 
 struct CertificateView: Sendable {
   /// The verdict is one line, so it names only a few.
@@ -14,10 +15,17 @@ struct CertificateView: Sendable {
   var reasons: [String] = []
   var warnings: [String] = []
 
+  /// Of the listeners' certificate files; nil without any.
+  var nameCount: Int?
+
   init() {}
 
   init(_ survey: CertificateSurvey) {
     rows = survey.rows
+    let files = rows.filter {
+      $0.use == .listener && $0.acmeName == nil && $0.listener != Configuration.API.listenerName
+    }
+    nameCount = files.isEmpty ? nil : Set(files.flatMap(\.names)).count
     summaries = APICertificateSummary.all(of: rows)
     reasons = survey.findings.filter(\.failsClients).lines(limit: Self.maximumReasons)
     warnings = survey.findings.filter { !$0.failsClients }.lines()

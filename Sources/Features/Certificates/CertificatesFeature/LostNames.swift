@@ -1,4 +1,4 @@
-// Notices a certificate that was replaced by one for entirely different names. That is usually the wrong file.
+// Notices a certificate that was replaced by one that lacks some of its names. That is usually a mistake.
 
 internal import APIModel
 package import Primitives
@@ -16,14 +16,17 @@ package struct LostNames: Sendable {
   /// `served` has the names of each certificate file.
   package mutating func note(_ served: [String: [String]], now: Instant) {
     let all = Set(served.values.joined())
-    func isAnyCovered(_ names: [String]) -> Bool {
-      names.flatMap(APICertificate.names(covering:)).contains(where: all.contains)
+    func uncovered(_ names: [String]) -> [String] {
+      names.filter { !APICertificate.names(covering: $0).contains(where: all.contains) }
     }
     lost = lost.filter { now - $0.value.at < Self.lifetime }
-    for (file, before) in names where lost[file] == nil && served[file] != before && !before.isEmpty {
-      lost[file] = (before, now)
+    for (file, before) in names where served[file] != before {
+      // The return of the right file also takes the wrong one's names away.
+      if let earlier = lost[file]?.names, uncovered(earlier).isEmpty { continue }
+      if !uncovered(before).isEmpty { lost[file] = ((lost[file]?.names ?? []) + before, now) }
     }
-    lost = lost.filter { served[$0.key]?.isEmpty == false && !isAnyCovered($0.value.names) }
+    lost = lost.mapValues { (uncovered($0.names), $0.at) }
+    lost = lost.filter { served[$0.key]?.isEmpty == false && !$0.value.names.isEmpty }
     names = served
   }
 

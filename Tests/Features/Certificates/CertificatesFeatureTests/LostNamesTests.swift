@@ -20,14 +20,14 @@ import Testing
   }
 
   @Test(arguments: [
-    ["a.pem": ["shop.example.org"]], ["a.pem": ["*.example.org"]], [:],
-    ["a.pem": ["example.net"], "b.pem": ["shop.example.org"]],
+    ["a.pem": ["old.example.org", "shop.example.org"]], ["a.pem": ["*.example.org"]], [:],
+    ["a.pem": ["example.net"], "b.pem": ["*.example.org"]],
   ])
-  func `causes no warning if it is removed, or one of its names is still covered`(served: [String: [String]]) {
+  func `causes no warning if it is removed, or its names are still covered`(served: [String: [String]]) {
     #expect(after(served).messages(now: start).isEmpty)
   }
 
   @Test func `causes no warning once it is restored`() {
-    #expect(after(["a.pem": ["example.net"]], ["a.pem": ["shop.example.org"]]).messages(now: start).isEmpty)
+    #expect(after(["a.pem": ["example.net"]], ["a.pem": ["*.example.org"]]).messages(now: start).isEmpty)
   }
 }

@@ -29,6 +29,7 @@ struct TrialWatch: Sendable {
   private let place: ApplyPlace
   private let changed: Set<String>
   private let known: Set<Key>
+  private let lostNames: [String: String]
   private let hadPeers: Bool
   private let vips: Set<String>
   private let errors: ErrorRate
@@ -44,7 +45,9 @@ struct TrialWatch: Sendable {
     errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
     let moved = next.map { Self.movedListeners(from: place.board.configuration, to: $0) }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
-    known = Set(agent.status(of: await agent.sources()).conditions.map(Key.init))
+    let sources = await agent.sources()
+    lostNames = sources.lostCertificateNames
+    known = Set(agent.status(of: sources).conditions.map(Key.init))
     vips = Set(place.board.configuration.vips.map(\.name))
     (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
   }
@@ -88,7 +91,9 @@ struct TrialWatch: Sendable {
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
     problems += sources.certificates.filter { isChanged($0.file) }
       .compactMap(\.fault)
-    problems += sources.lostCertificateNames.filter { !isCatchingUp && isChanged($0.key) }.map {
+    problems += sources.lostCertificateNames.filter {
+      !isCatchingUp && isChanged($0.key) && lostNames[$0.key] != $0.value
+    }.map {
       $0.value + " (if this is expected, skip the trial with --watch 0)"
     }
     let figures = try? await place.controls.figures()
