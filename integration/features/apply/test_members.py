@@ -128,3 +128,11 @@ def test_status_is_not_ok_while_a_firewall_separates_the_agents(members):
     assert cluster["n2"].afloat("status").stdout.startswith("DEGRADED")
     host.run("nft", "delete table inet wall")
     cluster.wait_until_calm()
+
+
+def test_the_only_member_that_reaches_both_others_is_not_removed(members):
+    cluster = members()
+    cluster["n1"].host.run("nft", "table inet wall { chain input { type filter hook input priority 0; ip saddr 192.0.2.13 drop; }; }")
+    wait_until(lambda: "link_broken" in cluster.codes("n2"), 30, "the broken link", every=0.5)
+    assert "not ready to lose n2" in refused(cluster["n1"].afloat("members", "remove", "n2"))
+    assert cluster.have(cluster.text) and cluster["n1"].query("status")["drains"] == []

@@ -69,3 +69,14 @@ def test_the_third_join_starts_the_database(stage, package):
     shell(witness, shell(first, "afloat invite --member --witness"))
     wait_until(lambda: second.run("afloat", "status", check=False).stdout.startswith("OK"), 90, "a leader and its replica", every=1)
     assert shell(second, "runuser -u postgres -- psql -Atc 'select number, pg_is_in_recovery() from kept'") == "7|t\n"
+
+
+def test_init_and_join_enable_the_unit_and_name_a_firewall(machines):
+    first, second = machines(2, packages=["nftables"])
+    for machine in (first, second):
+        shell(machine, "systemctl disable afloat")
+    second.run("nft", "table inet wall { chain input { type filter hook input priority 0; tcp dport 80 drop; }; }")
+    shell(first, "afloat init --vip 192.0.2.100 --app 8080")
+    done = second.run(*shell(first, "afloat invite --member").split(), check=False)
+    assert done.returncode == 1 and "allow TCP port 80" in done.stderr, done.stdout + done.stderr
+    assert [shell(machine, "systemctl is-enabled afloat") for machine in (first, second)] == ["enabled\n"] * 2

@@ -1,6 +1,7 @@
 // The end of a member's `afloat join`: it starts the agent, and waits until the agent works with the other members.
 
 internal import APIModel
+internal import Doctor
 internal import Kernel
 internal import Primitives
 
@@ -40,7 +41,7 @@ struct MemberStart {
     // An agent without a cluster runs here if the machine was a server before.
     let runs =
       try local.agent?.cluster == cluster && local.agent?.members.isEmpty == false
-      || isUsual && local.controlUnit(local.agent == nil ? "start" : "restart")
+      || isUsual && local.startUnit(local.agent == nil ? "start" : "restart")
     if runs {
       try watch(&report)
     } else {
@@ -58,6 +59,21 @@ struct MemberStart {
       throw CommandFailure(
         "this member is not connected to the others (run `afloat doctor` to check the network and the firewall)")
     }
+    if runs, local.agent == nil { try checkFirewall() }
+  }
+
+  /// The other members notice a closed port only later, and not at all once they are gone.
+  private func checkFirewall() throws {
+    let doctor = Doctor(
+      configurationFile: order.configurationFile, node: order.name.text, duration: Doctor.shortest, stateDirectory: nil,
+      agent: try connection.client().get(Endpoints.status), agentFault: nil)
+    guard let finding = doctor.examine().findings.first(where: { $0.area == .firewall && $0.level == .failure }) else {
+      return
+    }
+    throw CommandFailure(
+      Words.printable(
+        "this machine has joined, but its firewall is in the way: \(finding.message) (\(finding.remedy ?? "run afloat doctor"))"
+      ))
   }
 
   private func watch(_ report: inout Report) throws {

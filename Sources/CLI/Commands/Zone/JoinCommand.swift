@@ -166,7 +166,7 @@ struct JoinCommand: ParsableCommand {
   /// False if the operator has to start the agent.
   private func wakeAgent(_ local: LocalNode, _ report: JoinReport) throws -> Bool {
     do {
-      guard local.agent != nil else { return try local.controlUnit("start") }
+      guard local.agent != nil else { return try local.startUnit() }
       _ = try connection.client().ask(Endpoints.join)
       return true
     } catch {

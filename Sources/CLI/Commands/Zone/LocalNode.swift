@@ -44,6 +44,9 @@ struct LocalNode {
     do { return try Files.lock(path) == nil } catch { return false }
   }
 
+  /// As `controlUnit`, and the agent also starts at each boot. Images and presets often disable new units.
+  func startUnit(_ verb: String = "start") throws -> Bool { try controlUnit(verb) && controlUnit("enable") }
+
   /// False if systemd does not run this node's agent.
   func controlUnit(_ verb: String) throws -> Bool {
     guard isUsual, Files.exists("/run/systemd/system"),

@@ -126,6 +126,12 @@ extension ApplyOrders {
     if isReachable, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
     }
+    if isReachable, intents.drain(of: member.name) == nil, let problem = problem(without: member.name) {
+      throw Refusal(
+        .conflict, "the cluster is not ready to lose \(member.name): \(problem)",
+        advice:
+          "fix that; to remove the member anyway, first run `afloat drain \(member.name) \(Refusal.drainOverride)`")
+    }
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
@@ -143,6 +149,19 @@ extension ApplyOrders {
           + "(wipe that machine; if it is out of your control, replace the cluster's keys)")
     }
     return answer
+  }
+
+  /// Unlike a drain, a removal cannot be taken back. So problems count here before they have lasted.
+  private func problem(without name: NodeName) -> String? {
+    let (state, reachable) = (cluster.state, place.reachable.union([plan.node]))
+    if let link = controls.view.links.first(where: { $0.hearer == name && $0.isHeard && !reachable.contains($0.other) })
+    {
+      return "\(name) reaches \(link.other), but \(plan.node) does not"
+    }
+    if let link = state.networkFaults.links.first(where: { !$0.nodes.isEmpty && !$0.nodes.contains(name) }) {
+      return link.message
+    }
+    return state.suspicions.filter { $0.key != name }.map { "\($0.key) cannot serve clients: \($0.value)" }.min()
   }
 
   // MARK: The key
