@@ -69,6 +69,7 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     cluster["n3"].stop()
     done = cluster["n1"].afloat("key", "rotate")
     assert done.returncode == 5 and "n3: " in done.stderr, done.stderr
+    assert "key rotation is unfinished" in cluster["n2"].afloat("status").stdout
     new_key = cluster.file("n2", "cluster.key").read_text()
     cluster["n3"].start()
     succeeded(cluster["n2"].afloat("key", "rotate"))

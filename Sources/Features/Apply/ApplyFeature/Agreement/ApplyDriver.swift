@@ -229,6 +229,11 @@ actor ApplyDriver: AgentPart, ClusterReading {
         "afloat apply replaced hand-edited files, and saved the edited copies in \(kept.shortList) (merge or delete them)"
       )
     }
+    if sources.configuration.cluster?.keyFiles.last?.path.hasSuffix(".previous") == true {
+      sources.warn(
+        .configurationWarning, .cluster,
+        "a key rotation is unfinished, so the old key is still valid (run afloat key rotate)")
+    }
     sources.conditions += node.conditions
   }
 }

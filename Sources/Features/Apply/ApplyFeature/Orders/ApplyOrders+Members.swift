@@ -116,14 +116,13 @@ extension ApplyOrders {
       throw Refusal(.conflict, "a member cannot remove itself", advice: "run this on another member")
     }
     let isReachable = place.reachable.contains(member.name)
-    if !isReachable,
-      controls.view.elector?.members.contains(where: { $0.name == member.name && $0.state != .dead }) == true
-    {
+    let state = controls.view.elector?.members.first { $0.name == member.name }?.state
+    if !isReachable, state ?? .dead != .dead {
       throw Refusal(
         .conflict, "\(member.name) sends heartbeats, but its agent is unreachable",
         advice: "stop Afloat on that member, or fix the network")
     }
-    if isReachable, request.check != true, intents.drain(of: member.name) == nil {
+    if isReachable, state != .dead, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
     }
     if isReachable, intents.drain(of: member.name) == nil, let problem = problem(without: member.name) {
