@@ -128,7 +128,7 @@ package struct Doctor: Sendable {
     }
   }
 
-  private static func read(_ path: String, _ limit: Int) throws(FileFault) -> FileContents {
+  static func read(_ path: String, _ limit: Int) throws(FileFault) -> FileContents {
     do throws(SystemError) {
       let file = try Files.readWithMode(path, limit: limit)
       return FileContents(bytes: file.bytes, mode: file.mode)

@@ -77,12 +77,14 @@ package struct APIMemberRemoval: Codable, Equatable, Sendable, OperatorOrder {
   package var check: Bool?
   /// The operator promises that this unreachable one of two voters never starts again.
   package var isLost: Bool?
+  /// The operator accepts that the remaining members may be unable to serve.
+  package var force: Bool?
   package var by: String?
 
   package init(name: String) { self.name = name }
 
   enum CodingKeys: String, CodingKey {
-    case name, check, by
+    case name, check, force, by
     case isLost = "lost"
   }
 }

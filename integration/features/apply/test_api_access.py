@@ -39,4 +39,5 @@ def test_a_rollback_revives_no_retired_token(members):
     assert "stop_timeout: 7s" in written and "new.token" in written and "old.token" not in written
     succeeded(cluster.apply(text("third", 7), "--watch", "0"))
     assert "only API tokens" in refused(cluster["n1"].afloat("config", "rollback", "--all"))
-    assert "192.0.2.111:7780, which is not" in cluster.apply(text("third", 7).replace("127.0.0.1", "192.0.2.111"), "--check").stderr
+    mistyped = text("third", 7).replace("127.0.0.1:7780", "192.0.2.111:7780, tls: auto")
+    assert "192.0.2.111:7780, which is not" in cluster.apply(mistyped, "--check").stderr

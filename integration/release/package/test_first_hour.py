@@ -79,4 +79,5 @@ def test_init_and_join_enable_the_unit_and_name_a_firewall(machines):
     shell(first, "afloat init --vip 192.0.2.100 --app 8080")
     done = second.run(*shell(first, "afloat invite --member").split(), check=False)
     assert done.returncode == 1 and "allow TCP port 80" in done.stderr, done.stdout + done.stderr
+    assert second.run("afloat", "members", "remove", "n1", check=False).returncode == 3
     assert [shell(machine, "systemctl is-enabled afloat") for machine in (first, second)] == ["enabled\n"] * 2

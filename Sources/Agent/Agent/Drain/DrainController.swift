@@ -39,6 +39,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       steps.append(
         "the earlier drain by \(Self.author(of: intent)) stays, also after a reboot, until you run afloat undrain")
     }
+    if existing != nil, intent.endsByItself, !request.endsAfterReboot {
+      steps.append("this drain ends by itself after a reboot (to keep \(node) drained, repeat it with a new --reason)")
+    }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
     if intent != existing { steps += recorded(missing: try await record(drain: intent, of: node)) }

@@ -77,7 +77,8 @@ struct InitCommand: ParsableCommand {
         "this is a virtual machine, so the configuration uses `profile: vm` (slower failover that tolerates VM pauses)")
     }
     if local.agent == nil { try examine() }
-    report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.startUnit()
+    report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
+    if config == LocalNode.usualConfiguration { local.enableUnit(connection) }
     if report.started { try awaitHolder(file) } else { say("start the agent with: afloat agent --config \(config)") }
     say(
       "next, add \(postgresql ? "two more members to start the database" : "members"): "

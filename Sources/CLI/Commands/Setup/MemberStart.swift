@@ -41,7 +41,8 @@ struct MemberStart {
     // An agent without a cluster runs here if the machine was a server before.
     let runs =
       try local.agent?.cluster == cluster && local.agent?.members.isEmpty == false
-      || isUsual && local.startUnit(local.agent == nil ? "start" : "restart")
+      || isUsual && local.controlUnit(local.agent == nil ? "start" : "restart")
+    if isUsual { local.enableUnit(connection) }
     if runs {
       try watch(&report)
     } else {
@@ -59,21 +60,9 @@ struct MemberStart {
       throw CommandFailure(
         "this member is not connected to the others (run `afloat doctor` to check the network and the firewall)")
     }
-    if runs, local.agent == nil { try checkFirewall() }
-  }
-
-  /// The other members notice a closed port only later, and not at all once they are gone.
-  private func checkFirewall() throws {
-    let doctor = Doctor(
-      configurationFile: order.configurationFile, node: order.name.text, duration: Doctor.shortest, stateDirectory: nil,
-      agent: try connection.client().get(Endpoints.status), agentFault: nil)
-    guard let finding = doctor.examine().findings.first(where: { $0.area == .firewall && $0.level == .failure }) else {
-      return
+    if runs, let rule = Doctor.ruleAgainstClients(file: order.configurationFile, node: order.name.text) {
+      throw CommandFailure(Words.printable("this machine has joined, but cannot serve clients: \(rule)"))
     }
-    throw CommandFailure(
-      Words.printable(
-        "this machine has joined, but its firewall is in the way: \(finding.message) (\(finding.remedy ?? "run afloat doctor"))"
-      ))
   }
 
   private func watch(_ report: inout Report) throws {

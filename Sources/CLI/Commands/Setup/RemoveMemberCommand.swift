@@ -2,6 +2,7 @@
 
 internal import APIModel
 internal import ArgumentParser
+internal import Doctor
 internal import Kernel
 internal import Primitives
 
@@ -22,11 +23,14 @@ struct RemoveMemberCommand: ParsableCommand {
     help: "In a cluster with two voters, confirm without a prompt that the unreachable voter will never start again.")
   var yesItNeverStartsAgain = false
 
+  @Flag(help: "Remove the member even if the remaining ones cannot reach each other, or cannot serve clients.")
+  var force = false
+
   @OptionGroup var connection: ConnectionOptions
 
   func run(_ openVoters: (_ stateDirectory: String) throws -> OfflineVoters) throws {
     var request = APIMemberRemoval(name: member)
-    (request.check, request.by) = (true, Operator.name)
+    (request.check, request.force, request.by) = (true, force ? true : nil, Operator.name)
     var checked = try connection.change(Endpoints.removeMember, request)
     let members = try connection.client().get(Endpoints.members)
     let isDead = members.contains { $0.name == member && $0.state == .dead }
@@ -37,6 +41,13 @@ struct RemoveMemberCommand: ParsableCommand {
     }
     var answer = checked
     if checked.outcome == .checked {
+      if !isDead, !force, let own = members.first(where: \.isSelf),
+        connection.client().socket == AgentClient.defaultSocket,
+        let rule = Doctor.ruleAgainstClients(file: LocalNode.usualConfiguration, node: own.name)
+      {
+        throw ChangeStatus.refused.failure(
+          "this node could not take over from \(member): \(rule); --force overrides this")
+      }
       if !isDead { try drain() }
       request.check = nil
       answer = try connection.change(Endpoints.removeMember, request)

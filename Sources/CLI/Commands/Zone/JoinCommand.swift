@@ -86,6 +86,7 @@ struct JoinCommand: ParsableCommand {
     try refuseCoreMember(local)
     var report = JoinReport(cluster: try attempt(order, port: ZoneTerms.usualPort, join), name: name.text)
     report.isDrained = drained
+    local.enableUnit(connection)
     guard try wakeAgent(local, report) else {
       let folder = local.isUsual ? "" : " --state-dir \(local.stateDirectory)"
       report.missing = ["the agent is not running yet (start it with: afloat agent\(folder))"]
@@ -166,7 +167,7 @@ struct JoinCommand: ParsableCommand {
   /// False if the operator has to start the agent.
   private func wakeAgent(_ local: LocalNode, _ report: JoinReport) throws -> Bool {
     do {
-      guard local.agent != nil else { return try local.startUnit() }
+      guard local.agent != nil else { return try local.controlUnit("start") }
       _ = try connection.client().ask(Endpoints.join)
       return true
     } catch {

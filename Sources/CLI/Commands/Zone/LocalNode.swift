@@ -44,8 +44,10 @@ struct LocalNode {
     do { return try Files.lock(path) == nil } catch { return false }
   }
 
-  /// As `controlUnit`, and the agent also starts at each boot. Images and presets often disable new units.
-  func startUnit(_ verb: String = "start") throws -> Bool { try controlUnit(verb) && controlUnit("enable") }
+  /// Images and presets often disable new units.
+  func enableUnit(_ connection: ConnectionOptions) {
+    do { _ = try controlUnit("enable") } catch { connection.warn(["the agent will not start at boot: \(error)"]) }
+  }
 
   /// False if systemd does not run this node's agent.
   func controlUnit(_ verb: String) throws -> Bool {

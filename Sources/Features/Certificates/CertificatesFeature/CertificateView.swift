@@ -15,7 +15,7 @@ struct CertificateView: Sendable {
   var reasons: [String] = []
   var warnings: [String] = []
 
-  /// Of the listeners' certificate files; nil without any.
+  /// The distinct first names of the listeners' certificate files; nil without any. Aliases may differ between members.
   var nameCount: Int?
 
   init() {}
@@ -25,7 +25,7 @@ struct CertificateView: Sendable {
     let files = rows.filter {
       $0.use == .listener && $0.acmeName == nil && $0.listener != Configuration.API.listenerName
     }
-    nameCount = files.isEmpty ? nil : Set(files.flatMap(\.names)).count
+    nameCount = files.isEmpty ? nil : Set(files.filter { $0.state != .superseded }.compactMap(\.names.first)).count
     summaries = APICertificateSummary.all(of: rows)
     reasons = survey.findings.filter(\.failsClients).lines(limit: Self.maximumReasons)
     warnings = survey.findings.filter { !$0.failsClients }.lines()

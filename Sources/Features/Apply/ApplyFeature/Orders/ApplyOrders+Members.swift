@@ -30,19 +30,26 @@ extension ApplyOrders {
         .conflict, "\(path) on \(plan.node) has changes that are not in effect",
         advice: "run afloat apply on that member first")
     }
-    let others = controls.view.elector?.members.filter { place.reachable.contains($0.name) } ?? []
-    let node = await driver.node
-    // Heartbeats tell of a new file a moment after the agreement does.
-    if !node.isSettled || place.store.entries.last?.configuration != plan.cluster.digest,
-      let other = others.first(where: { $0.configurationDigest ?? plan.cluster.digest != plan.cluster.digest })
-    {
+    if let other = try await memberWithOtherFile() {
       throw Refusal(
-        .unavailable, "\(other.name) is running a different configuration from \(plan.node)",
+        .unavailable, "\(other) is running a different configuration from \(plan.node)",
         advice: "run afloat apply first")
     }
     var draft = Draft(main: main, path: path)
     (draft.by, draft.base) = (by, record.committed?.serial ?? 0)
     return draft
+  }
+
+  /// Heartbeats and reports tell of a new file a moment after it is committed.
+  private func memberWithOtherFile() async throws -> NodeName? {
+    let deadline = Clock.monotonic + .seconds(2)
+    while await !driver.node.isSettled || place.store.entries.last?.configuration != plan.cluster.digest {
+      let others = controls.view.elector?.members.filter { place.reachable.contains($0.name) } ?? []
+      let other = others.first { $0.configurationDigest ?? plan.cluster.digest != plan.cluster.digest }
+      guard other != nil, Clock.monotonic < deadline else { return other?.name }
+      try await Task.sleep(for: .milliseconds(50))
+    }
+    return nil
   }
 
   /// Throws unless the edited text has exactly these members.
@@ -125,11 +132,11 @@ extension ApplyOrders {
     if isReachable, state != .dead, request.check != true, intents.drain(of: member.name) == nil {
       throw Refusal(.conflict, "\(member.name) is not drained", advice: "run afloat drain \(member.name) first")
     }
-    if isReachable, intents.drain(of: member.name) == nil, let problem = problem(without: member.name) {
+    if isReachable, request.force != true, let problem = problem(without: member.name) {
       throw Refusal(
         .conflict, "the cluster is not ready to lose \(member.name): \(problem)",
         advice:
-          "fix that; to remove the member anyway, first run `afloat drain \(member.name) \(Refusal.drainOverride)`")
+          "fix that, or override with --force")
     }
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)

@@ -30,7 +30,7 @@ extension ApplyOrders {
     if let number = request.number {
       let text = try agent.configurations.acceptedFile(number: number).bytes
       let entry = entries.first { $0.configuration == StableHash.hash(text) }
-      return try await submit(
+      return try await submitRollback(
         try draft(text, entry.flatMap { place.store.bundle($0.version.content) }), agent)
     }
     let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map {
@@ -47,7 +47,7 @@ extension ApplyOrders {
       let hasOtherFiles =
         !candidate.removed.isEmpty || candidate.files.contains { installed?.files[$0.key] != $0.value }
       if try hasOtherFiles || !present.changes(to: try parse(candidate.main.bytes)).isEmpty {
-        return try await submit(candidate, agent)
+        return try await submitRollback(candidate, agent)
       }
       // Going further back would undo a change that the operator does not mean.
       if let bundle, let installed, try tokens(of: bundle) != tokens(of: installed) {
@@ -59,6 +59,17 @@ extension ApplyOrders {
     throw Refusal(
       .conflict, "there is no earlier configuration to roll back to (changes to members and keys are never rolled back)"
     )
+  }
+
+  /// The files that a rollback removes may be the operator's only copies.
+  private func submitRollback(_ draft: Draft, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    let files = (place.store.installed?.files ?? [:]).filter { draft.removed.contains($0.key) }
+    var answer = try await submit(draft, agent)
+    guard [.applied, .unfinished].contains(answer.outcome), !files.isEmpty else { return answer }
+    let kept = "rolled-back-\(answer.serial)"
+    for (name, file) in files { try place.directory.write(file, to: "\(kept)/\(name)", directoryModes: [kept: 0o700]) }
+    answer.warnings.append("the removed files are saved in \(place.directory.root)/\(kept) on \(plan.node)")
+    return answer
   }
 
   private func tokens(of bundle: Bundle) throws -> [[UInt8]] {

@@ -6,14 +6,16 @@ package import Intents
 package import Primitives
 
 package enum OverdueReboots {
-  /// Covers the drain, updates and a slow boot.
+  /// Counts from the drain's deadline, and covers updates and a slow boot.
   private static let minutes: Int64 = 30
 
   package static func conditions(_ drains: [NodeName: DrainIntent], _ clock: DrainClock, now: Instant) -> [Condition] {
     let limit: TimeSpan = .seconds(60 * minutes)
-    let overdue = drains.filter { $0.value.endsByItself && clock.elapsed(of: $0.key, now: now) >= limit }
+    let overdue = drains.filter {
+      $0.value.endsByItself && clock.elapsed(of: $0.key, now: now) >= limit + ($0.value.span ?? .zero)
+    }
     return overdue.sorted { $0.key < $1.key }.map { name, drain in
-      let state = drain.untilReboot ? "has not come back" : "is still unhealthy"
+      let state = drain.untilReboot ? "has not finished that reboot" : "is still unhealthy"
       return Condition(
         .degraded, .rebootOverdue, .node(name.text),
         "\(name) was drained for a reboot more than \(minutes) minutes ago, and \(state)",

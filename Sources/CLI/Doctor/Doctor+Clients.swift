@@ -1,0 +1,21 @@
+// The one finding that a change of members needs at once. The other members' probes of a new member take some seconds.
+
+internal import Control
+internal import Primitives
+internal import Settings
+
+extension Doctor {
+  /// A rule of this machine's firewall that blocks a listener, with the remedy. Nil too on a member that never holds a VIP.
+  package static func ruleAgainstClients(file: String, node: String) -> String? {
+    guard let name = NodeName(node), var loaded = try? LoadedConfiguration.load(path: file, read: read) else {
+      return nil
+    }
+    loaded.configuration.localize(for: name)
+    guard let cluster = loaded.configuration.elector(node: name, keys: loaded.keys),
+      cluster.members.contains(where: { $0.name == name && $0.role == .voter })
+    else { return nil }
+    let others = FirewallLook.look(cluster, listeners: [], zonePort: nil, silent: [])
+    return FirewallLook.look(cluster, listeners: loaded.configuration.listeners, zonePort: nil, silent: [])
+      .first { $0.level == .failure && !others.contains($0) }.map { $0.message + ($0.remedy.map { " (\($0))" } ?? "") }
+  }
+}
