@@ -54,7 +54,7 @@ extension Verdict {
       if pool.servers.contains(where: { $0.state == .up || $0.state == .backup }) {
         "takes no new clients: all its healthy servers have weight 0"
       } else if pool.servers.isEmpty, let label = pool.label {
-        "has no server: none has the label \(label) (to add one, run afloat invite --label \(label))"
+        "has no server: no joined server has the label \(label) (to add a server, run afloat invite --label \(label))"
       } else if sources.configuration.pools.contains(where: { $0.name == pool.name && $0.ofService?.role == .replica })
       {
         "has no usable replica: each one is drained, not streaming or lagging too far"

@@ -55,7 +55,7 @@ package struct DrainAdmission: Sendable {
       return Refusal(
         ofDrain: node, "service \(service) has `strict: yes`, and would have no synchronous replica without \(node)",
         advice:
-          "set `strict: no` for now, or override with \(Refusal.drainOverride), but then commits will block while \(node) is off"
+          "set `strict: no` to allow unreplicated writes; with \(Refusal.drainOverride), commits block while \(node) is off"
       )
     }
     return PoolLoss.refusal(ofDrain: node, losses, remedy: "override with \(Refusal.drainOverride)")

@@ -51,8 +51,8 @@ struct Forwarding {
     }
     restriction?.note(
       .changed,
-      "Only headers with _ in their names are now restricted: Afloat removes them, "
-        + "and never rejects the request because of them.")
+      "Afloat removes headers with _ in their names, and forwards all other valid names. "
+        + "It never rejects a request because of such a header.")
     keys["underscores"] = restriction == nil ? "yes" : nil
     return keys.value
   }

@@ -104,7 +104,7 @@ extension HAProxyTranslator {
         "A POST may now get 502 if its server closes a keep-alive connection just as Afloat reuses it. "
           + "To prevent that, set `reuse: never` in the pool.",
         "After a client half-closes its connection, the server now has only one second to respond. "
-          + "A slow body now times out unless a whole KiB arrives within each timeout period.",
+          + "Also, an upload now times out if less than 1 KiB arrives within `timeouts.client_body`.",
       ]
       : [
         "Clients now get a TCP reset instead of a normal close when no server is available or their "
@@ -121,8 +121,8 @@ extension HAProxyTranslator {
     for line in lines {
       line.note(
         .changed,
-        "Afloat refuses excess clients instead of queueing them, so a maxconn below its default of 20,000 "
-          + "per listener is ignored. To limit the load on a server, set that server's `max_connections`."
+        "Afloat refuses excess clients instead of queueing them, so the limit of each listener is at least 20,000, "
+          + "even if maxconn is lower. To limit the load on a server, set that server's `max_connections`."
       )
     }
     let connections = lines.compactMap { $0.number($0[1], 1...1_000_000)?.integer }.min() ?? 0

@@ -150,7 +150,7 @@ extension HAProxyTranslator {
         server.line.note(
           .incomplete,
           "This template becomes a single server. "
-            + "To use all addresses of a DNS name, create a separate pool with `servers: {dns, port}`."
+            + "To use all addresses of a DNS name, create a separate pool with `servers: {dns: NAME, port: PORT}`."
         )
       }
       let options = server.options

@@ -38,7 +38,8 @@ extension ServiceView {
     var reasons = causes.compactMap { $0 }.filter { !$0.isEmpty }
     if node.holdsForeignData {
       reasons.append(
-        "its data is unrelated to the leader's, and Afloat does not overwrite it: remove the data to make this node a replica"
+        "its data is unrelated to the leader's, and Afloat does not overwrite it "
+          + "(to make that node a replica, stop its agent and move the service's data directory aside)"
       )
     }
     if node.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
