@@ -251,6 +251,7 @@ actor ApplyWorker: ClusterReading {
     flags.withLock { $0.restartReason = restart }
     // The version runs now, so an error of the disk only postpones the rest.
     do {
+      try StaticContent(of: bundle, place.board.configuration, in: place.directory).openDirectories()
       let kept = try installer.finish(bundle, version, over: installed)
       try place.store.note(entry)
       let edits = kept.isEmpty ? "" : "; hand edits are kept as \(kept.shortList)"

@@ -33,6 +33,13 @@ package struct ErrorRate: Sendable {
       }
     }
 
+    /// Static routes refuse by 403 and 404, which no listener counts.
+    init(_ figures: BalancerFigures?, staticRoutes: Set<String>) {
+      for route in figures?.routes ?? [] where staticRoutes.contains(route.name) {
+        listeners[route.name] = (route.requests, [.refused: route.responses.dropFirst(3).first ?? 0])
+      }
+    }
+
     var total: UInt64 { listeners.values.reduce(0) { $0 + $1.total } }
 
     fileprivate func since(_ earlier: Self, _ kind: Kind) -> (errors: UInt64, share: Double) {

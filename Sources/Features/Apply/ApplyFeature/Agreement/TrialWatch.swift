@@ -33,6 +33,8 @@ struct TrialWatch: Sendable {
   private let hadPeers: Bool
   private let vips: Set<String>
   private let errors: ErrorRate
+  private let staticRoutes: Set<String>
+  private let staticErrors: ErrorRate
   private var clients: LostClients
   private var firstSeen: [Key: Instant] = [:]
 
@@ -43,6 +45,11 @@ struct TrialWatch: Sendable {
     let second = try? await place.controls.figures()
     let mayRefuse = !changed.isEmpty || next?.listeners != place.board.configuration.listeners
     errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
+    let routes = Set(place.board.configuration.staticRoutes.map(\.name)).intersection(
+      next?.staticRoutes.map(\.name) ?? [])
+    staticRoutes = routes
+    staticErrors = ErrorRate(
+      from: .init(first, staticRoutes: routes), to: .init(second, staticRoutes: routes), countsRefusals: mayRefuse)
     let moved = next.map { Self.movedListeners(from: place.board.configuration, to: $0) }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     let sources = await agent.sources()
@@ -97,7 +104,10 @@ struct TrialWatch: Sendable {
       $0.value + " (if this is expected, skip the trial with --watch 0)"
     }
     let figures = try? await place.controls.figures()
-    problems += [problem, errors.jump(to: ErrorRate.Count(figures))].compactMap(\.self)
+    problems += [
+      problem, errors.jump(to: ErrorRate.Count(figures)),
+      staticErrors.jump(to: .init(figures, staticRoutes: staticRoutes)),
+    ].compactMap(\.self)
     let arrivals = clients.judge(figures, now: now)
     if case .lost(let message) = arrivals { problems.append(message) }
     guard problems.isEmpty else { return .failed(problems.fittingFrame) }

@@ -1,6 +1,8 @@
 // Compares this member's named files with those of the version that it has installed.
 
 internal import Apply
+internal import Primitives
+internal import Settings
 
 struct LocalFiles {
   /// A certificate and its key with these names belong together through their directory.
@@ -33,6 +35,15 @@ struct LocalFiles {
     return generalStems.contains(stem) ? parts.dropLast().joined(separator: "/") + "/" : String(stem)
   }
 
+  /// Files in a distributed directory that no version has.
+  private func strays(beside bundle: Bundle) -> [String] {
+    guard !bundle.owned.isEmpty, let configuration = try? Configuration.parse(bundle.main.bytes, file: directory.file),
+      let own = try? BundleCollector(
+        main: bundle.main, configuration.namedFiles(in: bundle.main.bytes, file: directory.file), in: directory)
+    else { return [] }
+    return own.bundle.files.keys.filter { bundle.removes($0) && installed[$0] == nil }.sorted()
+  }
+
   /// The files that differ here although the bundle does not change them. A change restores one, and a warning keeps one.
   func findings(for bundle: Bundle) -> ApplyFindings {
     let renewed = renewed(beside: bundle)
@@ -40,7 +51,7 @@ struct LocalFiles {
       installed[name]?.bytes == file.bytes && renewed[name] == nil && directory.path(of: name) != nil
         && (try? directory.read(name))?.bytes != file.bytes
     }
-    return ApplyFindings(
+    var findings = ApplyFindings(
       changes: restored.keys.sorted().map {
         "file \($0) differs from the cluster's copy, and will be restored from that copy"
       }
@@ -49,5 +60,11 @@ struct LocalFiles {
         "\($0) differs from the cluster's copy, but is kept because it may have been renewed locally "
           + "(to replace the file, delete it on that member, then run `afloat apply` on another member)"
       }.fittingFrame)
+    if case let strays = strays(beside: bundle), !strays.isEmpty {
+      findings.warnings +=
+        ["files that were never applied: \(strays.shortList) (delete them, or run afloat apply on that member)"]
+        .fittingFrame
+    }
+    return findings
   }
 }

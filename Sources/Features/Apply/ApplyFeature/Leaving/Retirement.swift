@@ -15,19 +15,20 @@ struct Retirement {
     let kept = "\(directory.mainName).removed-\(version.serial)"
     if let main = try directory.read(directory.mainName) { try directory.write(main, to: kept, directoryModes: [:]) }
     let keys = place.keyNames(of: place.board.configuration).compactMap(\.self).filter { directory.path(of: $0) != nil }
-    for name in [directory.mainName, Bundle.privateKeyName, ApplyKeys.publicName] + keys + distributedSecrets {
+    for name in [directory.mainName, Bundle.privateKeyName, ApplyKeys.publicName] + keys + distributedFiles {
       try directory.write(nil, to: name, directoryModes: [:])
     }
     return "\(directory.root)/\(kept)"
   }
 
-  /// Tokens and TLS keys as `apply` has sent them. A file that was changed here may be the only copy, so it stays.
-  private var distributedSecrets: [String] {
+  /// Tokens, TLS keys and the contents of directories, as `apply` has sent them. A later join would publish the latter again.
+  /// A file that was changed here may be the only copy, so it stays.
+  private var distributedFiles: [String] {
     guard let bundle = place.store.installed else { return [] }
     let named = place.board.configuration.namedFiles(in: bundle.main.bytes, file: place.directory.file)
     let secrets = named.secrets.compactMap(place.directory.name)
     return bundle.files.filter { name, file in
-      (secrets.contains(name) || file.holds("PRIVATE KEY-----"))
+      (secrets.contains(name) || bundle.owned.contains { name.hasPrefix($0 + "/") } || file.holds("PRIVATE KEY-----"))
         && (try? place.directory.read(name))?.bytes == file.bytes
     }.keys.sorted()
   }

@@ -23,6 +23,7 @@ extension ApplyOrders {
       // These were added to a directory that the earlier version sent too.
       draft.removed = (installed?.files ?? [:]).keys.filter { bundle?.removes($0) == true && !secrets.contains($0) }
         .sorted()
+      draft.isRollback = true
       keepCertificates(in: &draft, running: running.bytes, installed: installed)
       return draft
     }

@@ -25,6 +25,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     var watch: TimeSpan?
     var by: String?
     var warnings: [String] = []
+    /// Files that an operator has put into a distributed directory, and has never applied, stay on this member.
+    var isRollback: Bool = false
   }
 
   let place: ApplyPlace
@@ -90,7 +92,18 @@ struct ApplyOrders: ClusterReading, Sendable {
     if let problem = bundle.problem { throw Refusal(.invalid, problem) }
     let (installed, node) = (place.store.installed, await driver.node)
     bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
-    if node.isSettled, running.bytes == bundle.main.bytes, installed?.main.bytes == running.bytes,
+    let content = StaticContent(of: bundle, after, in: place.directory)
+    let earlier = installed.map { StaticContent(of: $0, before, in: place.directory) }
+    if case let closed = Set(content.unreadable).subtracting(earlier?.unreadable ?? []).sorted(), !closed.isEmpty {
+      let problem = "the balancer has no permission to read \(closed.shortList), so clients would get 403"
+      guard draft.terms.isForced || draft.base != nil else {
+        throw Refusal(
+          .conflict, problem, advice: "run `chmod a+rX` on them, or override with --force", override: "--force")
+      }
+      warnings.append(problem)
+    }
+    if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
+      installed?.main.bytes == running.bytes,
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : []
     {
       let serial = node.record.committed?.serial ?? 0
@@ -195,6 +208,9 @@ struct ApplyOrders: ClusterReading, Sendable {
     let named = configuration.namedFiles(in: draft.main.bytes, file: place.directory.file)
     let collector = try BundleCollector(main: draft.main, named, in: place.directory)
     var bundle = collector.bundle
+    if draft.isRollback, let installed = place.store.installed {
+      bundle.files = bundle.files.filter { !installed.removes($0.key) }
+    }
     bundle.files.merge(draft.files) { $1 }
     bundle.owned += draft.removed
     for name in draft.removed { bundle.files[name] = nil }
