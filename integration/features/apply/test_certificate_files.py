@@ -16,7 +16,7 @@ def test_an_added_certificate_is_reported_until_it_is_applied_and_can_be_rolled_
     wait_until(lambda: "certificates_differ" not in cluster.codes("n2"), 10, "its end")
     succeeded(cluster["n2"].afloat("config", "rollback", "--all", "--watch", "1s"))
     assert cluster.have(text) and not any(cluster.file(name, "certs/blog.pem").exists() for name in ("n1", "n2"))
-    assert cluster.file("n2", "rolled-back-3/certs/blog.pem").exists()
+    assert cluster.file("n2", "rolled-back-2/certs/blog.pem").exists()
 
     whole = cluster.file("n1", "certs/site.pem").read_text()
     pki.self_signed("www.example.org").write(cluster.file("n2", "certs/site.pem"))

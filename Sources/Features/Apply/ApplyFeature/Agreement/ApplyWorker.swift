@@ -251,7 +251,8 @@ actor ApplyWorker: ClusterReading {
     flags.withLock { $0.restartReason = restart }
     // The version runs now, so an error of the disk only postpones the rest.
     do {
-      try StaticContent(of: bundle, place.board.configuration, in: place.directory).openDirectories()
+      try StaticContent(of: bundle, place.board.configuration, in: place.directory).openDirectories(
+        changedSince: installed)
       let kept = try installer.finish(bundle, version, over: installed)
       try place.store.note(entry)
       let edits = kept.isEmpty ? "" : "; hand edits are kept as \(kept.shortList)"

@@ -45,8 +45,7 @@ struct TrialWatch: Sendable {
     let second = try? await place.controls.figures()
     let mayRefuse = !changed.isEmpty || next?.listeners != place.board.configuration.listeners
     errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
-    let routes = Set(place.board.configuration.staticRoutes.map(\.name)).intersection(
-      next?.staticRoutes.map(\.name) ?? [])
+    let routes = Self.changedStaticRoutes(place, next, files: changed)
     staticRoutes = routes
     staticErrors = ErrorRate(
       from: .init(first, staticRoutes: routes), to: .init(second, staticRoutes: routes), countsRefusals: mayRefuse)
@@ -57,6 +56,18 @@ struct TrialWatch: Sendable {
     known = Set(agent.status(of: sources).conditions.map(Key.init))
     vips = Set(place.board.configuration.vips.map(\.name))
     (self.place, self.changed, hadPeers) = (place, Set(changed), !place.reachable.isEmpty)
+  }
+
+  /// Scanners may be a static route's only clients, and their 404s must not undo an unrelated change.
+  private static func changedStaticRoutes(_ place: ApplyPlace, _ next: Configuration?, files: [String]) -> Set<String> {
+    let before = place.board.configuration
+    let (old, new) = (before.listeners.flatMap(\.routes), next?.listeners.flatMap(\.routes) ?? [])
+    let changed = (next?.staticRoutes ?? []).filter { name, root in
+      let prefix = place.directory.name(of: root).map { $0 + "/" }
+      return old.first { $0.name == name } != new.first { $0.name == name }
+        || files.contains { prefix.map($0.hasPrefix) ?? false }
+    }
+    return Set(before.staticRoutes.map(\.name)).intersection(changed.map(\.name))
   }
 
   private static func movedListeners(from before: Configuration, to after: Configuration) -> Set<String> {

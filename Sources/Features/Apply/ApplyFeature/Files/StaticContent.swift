@@ -29,9 +29,9 @@ struct StaticContent {
     return (Array(files.keys) + directoryModes.filter { $0.value & 0o001 == 0 }.keys).sorted()
   }
 
-  /// Other directories may protect keys, so only these ever gain permissions.
-  func openDirectories() throws {
-    for (name, mode) in directoryModes {
+  /// Other directories may protect keys, so only these gain permissions, and only when a version changes their mode.
+  func openDirectories(changedSince installed: Bundle?) throws {
+    for (name, mode) in directoryModes where installed?.directoryModes[name] ?? mode != mode {
       guard let path = directory.path(of: name), let present = try FolderFacts.look(path)?.mode,
         mode & 0o055 & ~present != 0
       else { continue }

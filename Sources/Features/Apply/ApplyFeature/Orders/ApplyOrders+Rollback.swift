@@ -65,11 +65,12 @@ extension ApplyOrders {
   /// The files that a rollback removes may be the operator's only copies.
   private func submitRollback(_ draft: Draft, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     let files = (place.store.installed?.files ?? [:]).filter { draft.removed.contains($0.key) }
-    var answer = try await submit(draft, agent)
-    guard [.applied, .unfinished].contains(answer.outcome), !files.isEmpty else { return answer }
-    let kept = "rolled-back-\(answer.serial)"
+    guard !files.isEmpty, !draft.terms.isCheck else { return try await submit(draft, agent) }
+    let kept = "rolled-back-\(place.store.entries.last?.version.serial ?? 0)"
     for (name, file) in files { try place.directory.write(file, to: "\(kept)/\(name)", directoryModes: [kept: 0o700]) }
-    answer.warnings.append("the removed files are saved in \(place.directory.root)/\(kept) on \(plan.node)")
+    var answer = try await submit(draft, agent)
+    answer.warnings.append(
+      "the files that this rollback removes are saved in \(place.directory.root)/\(kept) on \(plan.node)")
     return answer
   }
 

@@ -98,7 +98,9 @@ struct ApplyOrders: ClusterReading, Sendable {
       let problem = "the balancer has no permission to read \(closed.shortList), so clients would get 403"
       guard draft.terms.isForced || draft.base != nil else {
         throw Refusal(
-          .conflict, problem, advice: "run `chmod a+rX` on them, or override with --force", override: "--force")
+          .conflict, problem,
+          advice: "run `chmod a+rX` on public files, and move secrets out of the static root; or override with --force",
+          override: "--force")
       }
       warnings.append(problem)
     }
