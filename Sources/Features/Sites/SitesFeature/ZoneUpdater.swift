@@ -81,10 +81,13 @@ final class ZoneUpdater: Sendable {
           (state.jobs[place].number, state.jobs[place].due, state.jobs[place].isRepeat) = (state.lastNumber, now, false)
         }
       }
+      let before = state.jobs
       state.jobs.removeAll { !records.contains($0.record) }
       for record in records where update != nil && !state.jobs.contains(where: { $0.record == record }) {
         state.lastNumber += 1
-        state.jobs.append(Job(record: record, number: state.lastNumber, due: now))
+        // An error stands until an update succeeds, or the status would be OK during the first try for a new target.
+        let fault = before.first { $0.record.name == record.name }?.fault
+        state.jobs.append(Job(record: record, number: state.lastNumber, due: now, fault: fault))
       }
       guard !state.isBusy, let job = state.jobs.filter({ $0.due <= now }).min(by: { $0.urgency < $1.urgency }) else {
         return nil
