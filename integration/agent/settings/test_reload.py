@@ -392,6 +392,7 @@ def test_a_removed_vip_is_told_to_its_hook(stage):
     wait_until(lambda: lines()[1:] == ["second lost 192.0.2.101/24"], 10, "the loss")
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("before, after", [("1s", "10ms"), ("10ms", "1s")])
 def test_another_heartbeat_interrupts_nothing(stage, before, after):
     cluster = stage.cluster(nodes=3, heartbeat=before, start=False)

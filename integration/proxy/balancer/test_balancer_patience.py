@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from lab import wait_until
 from support.proxy.balancer_backends import Backend, Client, Reader
 from support.proxy.balancer_harness import Balancer, http_check, listener, no_check, pool, route, server
 
@@ -305,7 +306,8 @@ def test_a_worker_that_stands_still_ends_the_process():
             with open(f"{tasks}/{task}/comm", encoding="ascii") as file:
                 return file.read()
 
-        worker = next(int(task) for task in os.listdir(tasks) if name(task).startswith("worker"))
+        # A thread names itself when it first runs, which may be after the balancer reports that it is ready.
+        worker = wait_until(lambda: [int(task) for task in os.listdir(tasks) if name(task).startswith("worker")], 10, "a worker")[0]
         assert libc.ptrace(0x4206, worker, 0, 0) == 0, "PTRACE_SEIZE"
         assert libc.ptrace(0x4207, worker, 0, 0) == 0, "PTRACE_INTERRUPT"
         os.waitpid(worker, WALL)
