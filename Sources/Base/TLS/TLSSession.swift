@@ -33,6 +33,8 @@ package struct TLSSession {
     /// The certificates for the client's name, the best first, until one is chosen. Each is parsed at its first use.
     var choices: [() -> PEMContents?] = []
     var certificateField: UnsafeMutableBufferPointer<UInt8>?
+    var clientSubject: UnsafeMutableBufferPointer<UInt8>?
+    var clientCommonName: UnsafeMutableBufferPointer<UInt8>?
     /// Towards a server: the keeper of its tickets.
     var server: SecureServer?
   }
@@ -69,6 +71,8 @@ package struct TLSSession {
     if !isEstablished { state.pointee.server?.forgetTicket() }
     SSL_free(ssl)
     state.pointee.certificateField?.deallocate()
+    state.pointee.clientSubject?.deallocate()
+    state.pointee.clientCommonName?.deallocate()
     state.deinitialize(count: 1)
     state.deallocate()
   }

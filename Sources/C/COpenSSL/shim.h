@@ -16,6 +16,7 @@
 static const uint64_t afloat_tls_options = SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION;
 static const uint64_t afloat_tls_listener_options = SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA;
 static const uint64_t afloat_tls_no_ticket = SSL_OP_NO_TICKET;
+static const unsigned long afloat_name_rfc2253 = XN_FLAG_RFC2253;
 
 static inline void afloat_tls_on_name(SSL_CTX *context, int (*callback)(SSL *, int *, void *)) {
   SSL_CTX_set_tlsext_servername_callback(context, callback);
