@@ -28,6 +28,8 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var proofTime = TimeSpan.zero
   /// On the boot clock. From then on the name is unknown, so that a hanging agent leaves no old answer behind.
   package var until = Instant(nanoseconds: 0)
+  /// Only in the order named `DNSChallenge.label`: the TXT values for ACME.
+  package var challenges: [String]?
 
   package init(name: String) { self.name = name }
 }

@@ -8,18 +8,17 @@ package enum TLSVersion: String, Codable, Sendable {
   case v13 = "1.3"
 }
 
-package struct ACMEConfiguration: Codable, Hashable, Sendable {
-  package var contact: String
-  /// In lower case. Each name gets a certificate of its own.
-  package var names: [String]
-  package var directory = "https://acme-v02.api.letsencrypt.org/directory"
-  /// The file with the authorities that sign the directory's own certificate; nil: the system's.
-  package var authorities: String?
+/// Lists in OpenSSL's syntax; nil: the defaults.
+package struct TLSCiphers: Codable, Hashable, Sendable {
+  /// Follows every list for TLS 1.2. A cipher without a certificate would bypass verification.
+  package static let exclusions = ":!aNULL:!eNULL:!PSK:!SRP"
 
-  package init(contact: String, names: [String]) {
-    self.contact = contact
-    self.names = names
-  }
+  /// `ciphers`.
+  package var v12: String?
+  /// `ciphersuites`.
+  package var v13: String?
+
+  package init() {}
 }
 
 package struct ListenerTLS: Codable, Hashable, Sendable {
@@ -27,6 +26,8 @@ package struct ListenerTLS: Codable, Hashable, Sendable {
     /// Folders and files.
     case paths([String])
     case acme(ACMEConfiguration)
+    /// `position` is the number of paths before the word `acme`.
+    case both(ACMEConfiguration, paths: [String], position: Int)
   }
 
   /// The terms for certificates of clients.
@@ -36,6 +37,8 @@ package struct ListenerTLS: Codable, Hashable, Sendable {
     /// The file of `client_crl`.
     package var revocations: String?
     package var isRequired = true
+    /// Only these hosts ask for a certificate; nil: all. `*.example.org` covers any number of labels, as in routes.
+    package var names: [String]?
 
     package init(authorities: String) { self.authorities = authorities }
   }
@@ -48,10 +51,26 @@ package struct ListenerTLS: Codable, Hashable, Sendable {
   package var hsts: TimeSpan?
   package var minimumVersion = TLSVersion.v12
   package var clients: Clients?
+  package var ciphers: TLSCiphers?
 
   package init(certificates: Source) { self.certificates = certificates }
 
-  package var acme: ACMEConfiguration? { if case .acme(let acme) = certificates { acme } else { nil } }
+  package var acme: ACMEConfiguration? {
+    switch certificates {
+    case .acme(let acme), .both(let acme, _, _): acme
+    case .paths: nil
+    }
+  }
+
+  package var paths: [String] {
+    switch certificates {
+    case .paths(let paths), .both(_, let paths, _): paths
+    case .acme: []
+    }
+  }
+
+  /// The number of `paths` that come before the certificates by ACME.
+  package var acmePosition: Int { if case .both(_, _, let position) = certificates { position } else { 0 } }
 }
 
 package struct ServerTLS: Codable, Hashable, Sendable {
@@ -62,6 +81,16 @@ package struct ServerTLS: Codable, Hashable, Sendable {
   package var authorities: String?
   /// The file with the certificate that the balancer shows to the server.
   package var certificate: String?
+  /// The request's host takes the place of `name`, which remains for checks and for requests without a host name.
+  package var followsHost: Bool?
+  package var ciphers: TLSCiphers?
 
   package init() {}
+}
+
+extension PoolConfiguration {
+  /// Some server's TLS name is the request's host.
+  package var takesTLSNameFromHost: Bool {
+    (servers.map(\.tls) + [discovery?.tls, labelled?.tls]).contains { $0?.followsHost == true }
+  }
 }

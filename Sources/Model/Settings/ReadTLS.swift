@@ -6,12 +6,14 @@ import Primitives
 
 extension Reader {
   private static let maximumCertificatePaths = 1024
-  private static let maximumACMENames = 1000
+  private static let maximumClientNames = 1000
   private static let longestHSTSDays: Int64 = 3650
   private static let folderExample = "/etc/afloat/certificates"
-  private static let acmeShape = "{contact: admin@example.org, names: [www.example.org]}"
   private static let listenerTLSKeys = Keys(
-    ["certificates", "acme", "ports", "redirect", "hsts", "min_version", "client_ca", "client_auth", "client_crl"])
+    [
+      "certificates", "acme", "ports", "redirect", "hsts", "min_version", "client_ca", "client_auth", "client_crl",
+      "client_names", "ciphers", "ciphersuites",
+    ])
 
   // MARK: Listeners
 
@@ -25,6 +27,7 @@ extension Reader {
     tls.ports = ports(fields, usual: tls.ports, bound: listener.bind.map(\.port))
     if listener.mode == .tcp {
       refuseHTTPOnly(fields, ["redirect", "hsts"])
+      refuseHTTPOnly(fields, ["client_names"], remedy: "give these names a listener of their own, or use mode: http")
       tls.redirects = false
     } else {
       tls.redirects = flag(fields["redirect"]) ?? true
@@ -32,33 +35,15 @@ extension Reader {
     }
     tls.minimumVersion = minimumVersion(fields["min_version"])
     tls.clients = clients(fields)
+    tls.ciphers = ciphers(fields, needsECDSA: tls.acme != nil)
     let plain = listener.bind.first { !tls.ports.contains($0.port) }
-    if let plain, tls.clients?.isRequired == true, !tls.redirects {
+    if let plain, tls.clients?.isRequired == true, tls.clients?.names == nil, !tls.redirects {
       let effect = listener.mode == .tcp ? "resets every connection" : "responds with 403"
       remarks.append(
         "listener \"\(listener.name)\" requires client certificates, so its plain port \(plain.port) \(effect) "
           + "(add the port to `tls.ports`, or remove it from `bind`)")
     }
     return source == nil ? nil : tls
-  }
-
-  /// An authority asks by plain HTTP, so each name needs a listener that can answer. `places`: each listener's `tls:`.
-  func checkChallengePorts(_ listeners: [ListenerConfiguration], places: [String: Field]) {
-    let answering = listeners.filter { listener in
-      listener.mode == .http && listener.bind.contains { listener.tls?.ports.contains($0.port) == false }
-    }
-    let answered = Set(answering.flatMap { $0.tls?.acme?.names ?? [] })
-    for listener in listeners {
-      guard let name = listener.tls?.acme?.names.first(where: { !answered.contains($0) }),
-        let field = places[listener.name]
-      else { continue }
-      add(
-        field.keyPosition,
-        "\(field.path): the ACME CA verifies \(name) over plain HTTP, but this listener has no plain HTTP port",
-        listener.mode == .http
-          ? "add \"*:80\" to its bind" : "list the name in acme.names of an http listener too, or use certificate files"
-      )
-    }
   }
 
   func remarkOnDoubleTLS(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) {
@@ -77,15 +62,23 @@ extension Reader {
   func isNo(_ field: Field) -> Bool { ["no", "false", "off", "none"].contains(field.word?.lowercased()) }
 
   private func source(_ field: Field, _ fields: Fields) -> ListenerTLS.Source? {
-    if field.text == "acme" { return required(fields, "acme", Self.acmeShape) { acme($0) }.map { .acme($0) } }
-    let paths = certificatePaths(field)
-    if paths != nil, let acme = fields["acme"] {
+    // No path is empty, so the empty text can stand for the keyword.
+    let entries = distinct(field, atMost: Self.maximumCertificatePaths, item: Self.folderExample) {
+      $0.text == "acme" ? "" : certificatePath($0)
+    }
+    guard var paths = entries else { return nil }
+    if let position = paths.firstIndex(of: "") {
+      paths.remove(at: position)
+      guard let acme = required(fields, "acme", Self.acmeShape, { self.acme($0) }) else { return nil }
+      return paths.isEmpty ? .acme(acme) : .both(acme, paths: paths, position: position)
+    }
+    if let acme = fields["acme"] {
       add(
-        acme.keyPosition, "\(acme.path) has no meaning with certificate files",
-        "write `certificates: acme`, or remove the `acme` section"
+        acme.keyPosition, "\(acme.path) has no meaning with certificate files alone",
+        "write `certificates: acme` or `certificates: [acme, PATH]`, or remove the `acme` section"
       )
     }
-    return paths.map { .paths($0) }
+    return .paths(paths)
   }
 
   func certificatePaths(_ field: Field) -> [String]? {
@@ -97,7 +90,7 @@ extension Reader {
     let name = text.split(separator: "/").last ?? ""
     if text.lowercased() == "acme" {
       add(
-        field.position, "\(field.path): the keyword `acme` must be in lower case and cannot be part of a list",
+        field.position, "\(field.path): the keyword `acme` must be in lower case, and works only in listeners",
         "write `certificates: acme`, or ./\(text) for a directory of that name")
       return nil
     }
@@ -109,7 +102,7 @@ extension Reader {
     return tlsPath(field, for: .listener, example: Self.folderExample)
   }
 
-  private func tlsPath(_ field: Field, for use: APICertificate.Use?, example: String) -> String? {
+  func tlsPath(_ field: Field, for use: APICertificate.Use?, example: String) -> String? {
     guard let text = self.text(field, "a path", example: example) else { return nil }
     guard text.utf8.count < 4096, !text.utf8.contains(where: { $0 < 32 }), !text.contains("-----") else {
       // The text may be a pasted key, which must not appear in a message.
@@ -187,7 +180,7 @@ extension Reader {
 
   private func clients(_ fields: Fields) -> ListenerTLS.Clients? {
     guard let authorities = fields["client_ca"] else {
-      for field in ["client_auth", "client_crl"].compactMap({ fields[$0] }) {
+      for field in ["client_auth", "client_crl", "client_names"].compactMap({ fields[$0] }) {
         add(field.keyPosition, "\(field.path) needs client_ca", "add the file of the CA that signs client certificates")
       }
       return nil
@@ -198,64 +191,22 @@ extension Reader {
     clients.revocations = fields["client_crl"].flatMap {
       tlsPath($0, for: .clientRevocations, example: "/etc/afloat/clients.crl")
     }
+    clients.names = fields["client_names"].flatMap {
+      distinct($0, atMost: Self.maximumClientNames, item: "admin.example.org") { clientName($0) }
+    }
     return clients
   }
 
-  // MARK: ACME
-
-  private func acme(_ field: Field) -> ACMEConfiguration? {
-    guard let fields = self.fields(field, Keys(["contact", "names", "directory", "ca"]), shape: Self.acmeShape) else {
+  private func clientName(_ field: Field) -> String? {
+    guard let name = field.text, HostName.isValid(name.dropFirst(name.hasPrefix("*.") ? 2 : 0)) else {
+      wrongType(field, "a host name", example: "admin.example.org or \"*.internal.example.org\"")
       return nil
     }
-    let contact = required(fields, "contact", "a contact mail address for the ACME CA") { mailAddress($0) }
-    let names = required(fields, "names", "for instance [www.example.org]") {
-      distinct($0, atMost: Self.maximumACMENames, item: "www.example.org") { orderedName($0) }
-    }
-    var acme = ACMEConfiguration(contact: contact ?? "", names: names ?? [])
-    if let field = fields["directory"], let url = text(field, "a URL", example: acme.directory) {
-      let rest = url.dropFirst("https://".count)
-      if !url.hasPrefix("https://") || rest.first ?? "/" == "/" || !HTTPWords.isVisible(url) || url.utf8.count > 1024 {
-        add(
-          field.position, "\(field.path): \"\(url.abbreviated)\" is not an https URL", "for instance \(acme.directory)")
-      }
-      acme.directory = url
-    }
-    acme.authorities = fields["ca"].flatMap { tlsPath($0, for: nil, example: "/etc/afloat/acme-ca.pem") }
-    return contact == nil || names == nil ? nil : acme
-  }
-
-  /// Returns the address without `mailto:`.
-  private func mailAddress(_ field: Field) -> String? {
-    guard let text = self.text(field, "a mail address", example: "admin@example.org") else { return nil }
-    let address = text.hasPrefix("mailto:") ? String(text.dropFirst("mailto:".count)) : text
-    let parts = address.split(separator: "@", omittingEmptySubsequences: false)
-    guard parts.count == 2, HTTPWords.isToken(String(parts[0])), parts[0].count <= 64, HostName.isValid(parts[1]) else {
-      wrongType(field, "a mail address", example: "admin@example.org")
-      return nil
-    }
-    return address
-  }
-
-  private func orderedName(_ field: Field) -> String? {
-    guard let text = self.text(field, "a host name", example: "www.example.org") else { return nil }
-    let subject = "\(field.path): \"\(text.abbreviated)\""
-    if text.hasPrefix("*") {
-      add(
-        field.position,
-        "\(subject) is a wildcard, which needs the ACME DNS challenge; Afloat supports only the HTTP challenge",
-        "use certificate files, or list each name")
-    } else if !text.allSatisfy(\.isASCII) {
-      add(field.position, "\(subject) is not ASCII", "write its xn-- form, which the program idn2 prints")
-    } else if !HostName.isValid(text) || text.contains("_") {
-      add(field.position, "\(subject) is not a host name that a CA can certify", "for instance www.example.org")
-    } else {
-      return Self.certifiedName(text)
-    }
-    return nil
+    return Self.certifiedName(name)
   }
 
   /// Certificates and SNI hold names in lower case and without a final dot.
-  private static func certifiedName(_ name: some StringProtocol) -> String {
+  static func certifiedName(_ name: some StringProtocol) -> String {
     name.dropLast(name.hasSuffix(".") ? 1 : 0).lowercased()
   }
 
@@ -268,14 +219,11 @@ extension Reader {
     var tls = inherited ?? ServerTLS()
     if ["yes", "true", "on"].contains(field.word?.lowercased()) { return tls }
     let shape = "yes, no or {name: app.example, ca: /etc/afloat/servers.pem}"
-    guard let fields = self.fields(field, Keys(["verify", "name", "ca", "certificate"]), shape: shape) else {
-      return nil
-    }
+    let keys = Keys(["verify", "name", "ca", "certificate", "ciphers", "ciphersuites"])
+    guard let fields = self.fields(field, keys, shape: shape) else { return nil }
     tls.verifies = flag(fields["verify"]) ?? tls.verifies
-    if let field = fields["name"], let name = text(field, "a host name", example: "app.example") {
-      if !HostName.isValid(name), IPAddress(name) == nil { wrongType(field, "a host name", example: "app.example") }
-      tls.name = Self.certifiedName(name)
-    }
+    tls.ciphers = ciphers(fields, inherited: tls.ciphers)
+    if let field = fields["name"] { tlsName(field, &tls) }
     if let field = fields["ca"] {
       tls.authorities =
         field.word == "system" ? nil : tlsPath(field, for: .serverAuthorities, example: "/etc/afloat/servers.pem")
@@ -285,6 +233,21 @@ extension Reader {
       tls.certificate = tlsPath(field, for: .serverCertificate, example: "/etc/afloat/balancer.pem")
     }
     return tls
+  }
+
+  private func tlsName(_ field: Field, _ tls: inout ServerTLS) {
+    let shape = "{template: \"{host}\"}"
+    if case .mapping(let pairs) = field.value.content {
+      guard pairs.count == 1, pairs[0].key == "template", case .scalar("{host}", _) = pairs[0].value.content else {
+        return add(field.position, "\(field.path) allows only one template", "write \(shape), or a host name")
+      }
+      tls.followsHost = true
+    } else if let name = text(field, "a host name", example: "app.example") {
+      if !HostName.isValid(name), IPAddress(name) == nil {
+        wrongType(field, "a host name", example: name.contains("{") ? shape : "app.example")
+      }
+      (tls.name, tls.followsHost) = (Self.certifiedName(name), nil)
+    }
   }
 
   /// Fills in the name where the file gives none. `host` may have a port.
