@@ -11,42 +11,71 @@ package final class SecureListener: Sendable {
     let isHTTP: Bool
     let offersHTTP2: Bool
     let minimumVersion: TLSVersion
-    let clients: ListenerTLS.Clients?
+    let ciphers: TLSCiphers?
+    var clients: ListenerTLS.Clients?
   }
 
   let name: String
   let terms: Terms
   let orderedNames: Set<String>
+  let ordersWildcards: Bool
+  package let clientNames: ClientNames?
+  /// Changes with `clientNames`; 0 without them.
+  let namesPolicy: Int
 
   package init?(_ listener: ListenerConfiguration) {
     guard let tls = listener.tls else { return nil }
     name = listener.name
+    var clients = tls.clients
+    clients?.names = nil
+    clientNames = tls.clients?.names.map { ClientNames($0) }
+    namesPolicy = clientNames?.hashValue ?? 0
     terms = Terms(
       isHTTP: listener.mode == .http, offersHTTP2: listener.http2 != .no, minimumVersion: tls.minimumVersion,
-      clients: tls.clients)
+      ciphers: tls.ciphers, clients: clients)
     orderedNames = Set(tls.acme?.names ?? [])
+    ordersWildcards = orderedNames.contains { $0.hasPrefix("*.") }
+  }
+
+  /// The terms for a client that asks for this name.
+  func terms(for name: String) -> Terms {
+    var terms = terms
+    if clientNames?.contains(name) == false { terms.clients = nil }
+    return terms
   }
 }
 
 package final class SecureServer: Sendable {
+  /// Beyond it any one ticket gives way.
+  private static let largestTicketCount = 256
+
   /// Without the name: servers with equal terms share a context.
   let terms: ServerTLS
-  private let name: String
+  package let name: String
+  /// The request's host takes the place of `name`.
+  package let followsHost: Bool
   private let speaksHTTP2: Bool
-  /// The server's latest ticket, with the context that verified it.
-  private let latest = Mutex<(context: TLSContext?, ticket: Parsed?)>((nil, nil))
+  /// The server's latest ticket for each name, with the context that verified them.
+  private let latest = Mutex<(context: TLSContext?, tickets: [String: Parsed])>((nil, [:]))
 
   /// `tls` comes from `PoolConfiguration.named`.
   package init(_ tls: ServerTLS, speaksHTTP2: Bool = false) {
     self.speaksHTTP2 = speaksHTTP2
     var terms = tls
-    terms.name = nil
+    (terms.name, terms.followsHost) = (nil, nil)
+    followsHost = tls.followsHost == true
     self.terms = terms
     name = tls.name ?? ""
   }
 
+  /// The name for a request with this value of Host. SNI cannot carry an address, so the usual name stands in for one.
+  package func name(forHost host: UnsafeBufferPointer<UInt8>) -> String {
+    let text = String(decoding: host.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self)
+    return HostName.isValid(text) ? text.dropLast(text.hasSuffix(".") ? 1 : 0).lowercased() : name
+  }
+
   /// Has the session ask for the name, and expect it in the certificate.
-  func address(_ session: TLSSession) -> Bool {
+  func address(_ session: TLSSession, as name: String) -> Bool {
     session.state.pointee.name = name
     if speaksHTTP2 && SSL_set_alpn_protos(session.ssl, "\u{2}h2", 3) != 0 { return false }
     let checks = SSL_get0_param(session.ssl)
@@ -63,8 +92,8 @@ package final class SecureServer: Sendable {
   func resume(_ session: TLSSession, _ context: TLSContext) {
     session.state.pointee.server = self
     latest.withLock { latest in
-      if latest.context !== context { latest = (context, nil) }
-      guard let copy = latest.ticket.flatMap({ SSL_SESSION_dup($0.raw) }) else { return }
+      if latest.context !== context { latest = (context, [:]) }
+      guard let copy = latest.tickets[session.name].flatMap({ SSL_SESSION_dup($0.raw) }) else { return }
       SSL_set_session(session.ssl, copy)
       SSL_SESSION_free(copy)
     }
@@ -72,11 +101,18 @@ package final class SecureServer: Sendable {
 
   func keep(_ ticket: OpaquePointer?, of ssl: OpaquePointer?) {
     let copy = Parsed(SSL_SESSION_dup(ticket), free: SSL_SESSION_free)
-    latest.withLock { if $0.context?.raw == SSL_get_SSL_CTX(ssl) { $0.ticket = copy } }
+    let name = TLSSession(of: ssl).name
+    latest.withLock { latest in
+      guard latest.context?.raw == SSL_get_SSL_CTX(ssl) else { return }
+      if latest.tickets[name] == nil, latest.tickets.count >= Self.largestTicketCount {
+        _ = latest.tickets.popFirst()
+      }
+      latest.tickets[name] = copy
+    }
   }
 
   /// Some servers fail a handshake with a ticket that they do not like.
-  func forgetTicket() { latest.withLock { $0.ticket = nil } }
+  func forgetTicket(of name: String) { latest.withLock { $0.tickets[name] = nil } }
 }
 
 extension PoolConfiguration {

@@ -33,7 +33,9 @@ final class TLSContext: @unchecked Sendable {
     self.init(isListener: true, terms.minimumVersion)
     SSL_CTX_set_options(raw, afloat_tls_listener_options)
     let names = ["ECDSA", "RSA"].flatMap { key in Self.ciphers.map { "ECDHE-\(key)-\($0)" } }
-    guard SSL_CTX_set_cipher_list(raw, names.joined(separator: ":")) == 1 else { return nil }
+    guard SSL_CTX_set_cipher_list(raw, names.joined(separator: ":")) == 1, use(terms.ciphers) else { return nil }
+    // Without parameters OpenSSL would skip the DHE ciphers of an operator's list.
+    if terms.ciphers?.v12 != nil { set(SSL_CTRL_SET_DH_AUTO, 1) }
     // TLS 1.2 accepts a client's certificate only if its curve is among these groups.
     let groups = "X25519:P-256:P-384" + (terms.clients == nil ? "" : ":P-521")
     if !setGroups("X25519MLKEM768:" + groups) { _ = setGroups(groups) }
@@ -63,6 +65,7 @@ final class TLSContext: @unchecked Sendable {
 
   convenience init?(_ terms: ServerTLS, files: [String: String]) {
     self.init(isListener: false, .v12)
+    guard use(terms.ciphers) else { return nil }
     set(SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL_STORE)
     SSL_CTX_sess_set_new_cb(raw) { ssl, ticket in
       TLSSession(of: ssl).state.pointee.server?.keep(ticket, of: ssl)
@@ -82,6 +85,17 @@ final class TLSContext: @unchecked Sendable {
   }
 
   private func set(_ command: Int32, _ value: some BinaryInteger) { SSL_CTX_ctrl(raw, command, Int(value), nil) }
+
+  private func use(_ ciphers: TLSCiphers?) -> Bool {
+    if let list = ciphers?.v12, SSL_CTX_set_cipher_list(raw, list + TLSCiphers.exclusions) != 1 { return false }
+    return ciphers?.v13.map { SSL_CTX_set_ciphersuites(raw, $0) == 1 } ?? true
+  }
+
+  /// Browsers end an HTTP/2 connection whose cipher lacks AEAD or forward secrecy (RFC 9113, section 9.2.2).
+  private static func allowsHTTP2(_ ssl: OpaquePointer?) -> Bool {
+    guard let cipher = SSL_get_pending_cipher(ssl) else { return true }
+    return SSL_CIPHER_is_aead(cipher) == 1 && SSL_CIPHER_get_kx_nid(cipher) != NID_kx_rsa
+  }
 
   private func setGroups(_ list: String) -> Bool {
     list.withCString { SSL_CTX_ctrl(raw, SSL_CTRL_SET_GROUPS_LIST, 0, UnsafeMutableRawPointer(mutating: $0)) == 1 }
@@ -109,9 +123,11 @@ final class TLSContext: @unchecked Sendable {
   private func offer(_ protocols: StaticString) {
     SSL_CTX_set_alpn_select_cb(
       raw,
-      { _, chosen, chosenCount, offered, offeredCount, list in
-        let ours = list!.assumingMemoryBound(to: UInt8.self)
-        let count = UInt32(strlen(list!.assumingMemoryBound(to: CChar.self)))
+      { ssl, chosen, chosenCount, offered, offeredCount, list in
+        var ours = list!.assumingMemoryBound(to: UInt8.self)
+        // h2 is the only name of two letters.
+        if ours[0] == 2 && !TLSContext.allowsHTTP2(ssl) { ours += 3 }
+        let count = UInt32(strlen(UnsafeRawPointer(ours).assumingMemoryBound(to: CChar.self)))
         var found: UnsafeMutablePointer<UInt8>?
         let result = SSL_select_next_proto(&found, chosenCount, ours, count, offered, offeredCount)
         guard result == OPENSSL_NPN_NEGOTIATED else { return SSL_TLSEXT_ERR_ALERT_FATAL }

@@ -68,7 +68,7 @@ package struct TLSSession {
   }
 
   package func deallocate() {
-    if !isEstablished { state.pointee.server?.forgetTicket() }
+    if !isEstablished { state.pointee.server?.forgetTicket(of: name) }
     SSL_free(ssl)
     state.pointee.certificateField?.deallocate()
     state.pointee.clientSubject?.deallocate()
@@ -86,10 +86,11 @@ package struct TLSSession {
   package var status: Status { state.pointee.status }
   package var isEstablished: Bool { state.pointee.isEstablished }
   package var isResumed: Bool { SSL_session_reused(ssl) == 1 }
+  package var verifiesPeer: Bool { SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE }
   package var holdsPartOfRecord: Bool { SSL_has_pending(ssl) == 1 }
   /// The name in the ClientHello.
   package var name: String { state.pointee.name }
-  /// `TLSVault.clientPolicy` at the time of the handshake.
+  /// One of `TLSVault.clientPolicies` at the time of the handshake.
   package var clientPolicy: Int { state.pointee.clientPolicy }
 
   /// ALPN has chosen h2, the only name of two letters that we offer.
@@ -186,7 +187,7 @@ package struct TLSSession {
   /// Nil unless the handshake failed over the peer's certificate.
   package var refusal: Refusal? {
     if ERR_GET_REASON(state.pointee.errorCode) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE { return .missing }
-    if SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE { return nil }
+    if !verifiesPeer { return nil }
     return switch Int32(SSL_get_verify_result(ssl)) {
     case X509_V_OK: nil
     case X509_V_ERR_CERT_HAS_EXPIRED, X509_V_ERR_CERT_NOT_YET_VALID: .outOfDate

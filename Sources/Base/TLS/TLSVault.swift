@@ -70,7 +70,8 @@ package final class TLSVault: Sendable {
 
   /// Makes the contexts of a configuration, before any worker gets it. A context stays for good: removed servers may still need it.
   package func prepare(_ configuration: BalancerConfiguration) {
-    var wanted = Set(configuration.listeners.compactMap { SecureListener($0).map { Terms.listener($0.terms) } })
+    let listeners = configuration.listeners.compactMap { SecureListener($0) }
+    var wanted = Set(listeners.flatMap { [Terms.listener($0.terms), .listener($0.terms(for: ""))] })
     for pool in configuration.pools {
       for tls in pool.servers.map(\.tls) + [pool.discovery?.tls ?? pool.labelled?.tls]
       where tls != nil || pool.check.usesTLS == true {
@@ -101,7 +102,8 @@ package final class TLSVault: Sendable {
       if !covering.isEmpty { return (covering, shelf.ticketKeys) }
       return (shelf.fallback(unixTime: now), name.isEmpty ? shelf.ticketKeys : [])
     }
-    guard let prepared = prepared(.listener(listener.terms)), let context = prepared.context,
+    let terms = listener.terms(for: name)
+    guard let prepared = prepared(.listener(terms)), let context = prepared.context,
       let session = TLSSession(context, wire)
     else { return nil }
     guard let best = entries.firstIndex(where: { contents(of: $0, worker)?.show(in: session.ssl) == true }) else {
@@ -113,23 +115,23 @@ package final class TLSVault: Sendable {
     }
     // A resumed session would skip the check of the client's certificate. In mode tcp a client may never read:
     // an unread ticket turns its close into a reset, which destroys its last bytes.
-    if keys.isEmpty || !listener.terms.isHTTP || listener.terms.clients != nil {
+    if keys.isEmpty || !terms.isHTTP || terms.clients != nil {
       Tickets.forbid(session.ssl)
     } else {
       session.state.pointee.ticketKeys = keys
     }
     session.state.pointee.name = name
-    session.state.pointee.clientPolicy = prepared.clientPolicy
+    session.state.pointee.clientPolicy = prepared.clientPolicy ^ listener.namesPolicy
     SSL_set_accept_state(session.ssl)
     return session
   }
 
   /// A session with a server, whose ClientHello lies on the wire; nil if a file of its terms is unusable.
-  package func connect(to server: SecureServer, resumes: Bool, _ wire: TLSWire) -> TLSSession? {
+  package func connect(to server: SecureServer, name: String? = nil, resumes: Bool, _ wire: TLSWire) -> TLSSession? {
     guard let context = prepared(.server(server.terms))?.context, let session = TLSSession(context, wire) else {
       return nil
     }
-    guard server.address(session) else {
+    guard server.address(session, as: name ?? server.name) else {
       session.deallocate()
       return nil
     }
@@ -139,16 +141,20 @@ package final class TLSVault: Sendable {
     return session
   }
 
-  /// A number that changes with the terms for clients' certificates; 0: none are asked for.
-  package func clientPolicy(of listener: SecureListener) -> Int {
-    prepared(.listener(listener.terms))?.clientPolicy ?? 0
+  /// Numbers that change with the terms for clients' certificates: of the names that ask for one, and of the others.
+  package func clientPolicies(of listener: SecureListener) -> (asked: Int, other: Int) {
+    let asked = (prepared(.listener(listener.terms))?.clientPolicy ?? 0) ^ listener.namesPolicy
+    return (asked, listener.clientNames == nil ? asked : listener.namesPolicy)
   }
 
   /// False while the listener, or a name that it orders by ACME, waits for its first certificate.
   package func isReady(_ listener: SecureListener, for name: String) -> Bool {
     shelves.withLock { shelves in
       guard let shelf = shelves[listener.name], !shelf.isEmpty else { return false }
-      return !listener.orderedNames.contains(name) || !shelf.covering(name, unixTime: 0).isEmpty
+      let isOrdered =
+        listener.orderedNames.contains(name)
+        || listener.ordersWildcards && listener.orderedNames.contains("*" + name.drop { $0 != "." })
+      return !isOrdered || !shelf.covering(name, unixTime: 0).isEmpty
     }
   }
 

@@ -138,15 +138,16 @@ extension Worker {
   @inline(never)
   mutating func endOutdatedSessions() {
     let policies = snapshot.listeners.map { [shared] in
-      $0.tls.map { shared.vault.clientPolicy(of: $0.pointee.listener) } ?? 0
+      $0.tls.map { shared.vault.clientPolicies(of: $0.pointee.listener) } ?? (asked: 0, other: 0)
     }
     for index in clients.indices {
       let client = clients[index]
       guard client.pointee.isOpen else { continue }
       let listener = Int(client.pointee.listener)
+      let (asked, other) = policies[listener]
       // Where certificates are required, a plain port passes nothing to a server.
       let isOutdated =
-        secureSession(of: client).map { $0.clientPolicy != policies[listener] }
+        secureSession(of: client).map { $0.clientPolicy != asked && $0.clientPolicy != other }
         ?? (client.pointee.exchange.pool.exists
           && snapshot.listeners[listener].tls?.pointee.requiresCertificates == true)
       guard isOutdated else { continue }

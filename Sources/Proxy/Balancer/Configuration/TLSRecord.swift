@@ -13,7 +13,9 @@ struct TLSRecord {
   let hsts: Text
   let hstsName: UnsafeBufferPointer<Text>
   let asksForCertificates: Bool
+  /// Of every client, whatever its host is.
   let requiresCertificates: Bool
+  let hasClientNames: Bool
   let answersChallenges: Bool
   /// Routes answer the health path of sites, and all below it. Empty without sites.
   let healthPath: Text
@@ -31,7 +33,8 @@ struct TLSRecord {
       tls.hsts.map { memory.text("Strict-Transport-Security: max-age=\($0.nanoseconds / 1_000_000_000)\r\n") } ?? .empty
     hstsName = memory.keep([Text("strict-transport-security")])
     asksForCertificates = tls.clients != nil
-    requiresCertificates = tls.clients?.isRequired ?? false
+    hasClientNames = tls.clients?.names != nil
+    requiresCertificates = tls.clients?.isRequired == true && tls.clients?.names == nil
     answersChallenges = tls.acme != nil
     let hasSites = listener.routes.contains { $0.name == DNSConfiguration.healthRoute }
     healthPath = hasSites ? memory.text(DNSConfiguration.healthPath) : .empty

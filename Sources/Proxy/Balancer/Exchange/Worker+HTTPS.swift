@@ -20,6 +20,11 @@ extension Worker {
       return true
     }
     if let session = secureSession(of: client) {
+      if tls.pointee.hasClientNames {
+        guard crossesClientNames(head, session, tls) else { return false }
+        refuseMisdirected(index, client, head, count)
+        return true
+      }
       let isStrict = tls.pointee.requiresCertificates
       guard isStrict || tls.pointee.asksForCertificates && client.pointee.carrier.exists,
         namesAnotherHost(head, than: session),
@@ -28,14 +33,15 @@ extension Worker {
       refuseMisdirected(index, client, head, count)
       return true
     }
+    let isGuarded = tls.pointee.requiresCertificates || tls.pointee.hasClientNames && mayBeClientName(head, tls)
     guard let target = tls.pointee.redirect else {
-      if tls.pointee.requiresCertificates {
+      if isGuarded {
         refuse(index, client, head, count, status: 403, "this listener requires a client certificate: use https://")
       }
-      return tls.pointee.requiresCertificates
+      return isGuarded
     }
     // A listener that requires certificates serves nothing in plain text, not even before its own first one.
-    if !tls.pointee.requiresCertificates {
+    if !isGuarded {
       if cameByHTTPS(client, head) || !shared.vault.isReady(tls.pointee.listener, for: hostName(head)) { return false }
     }
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea), !head.flags.contains(.asteriskForm) else {
@@ -53,6 +59,17 @@ extension Worker {
       : "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\nLocation: "
     redirect(index, client, head, count, Text(start), target, path, TargetHost(head, of: receiveStart))
     return true
+  }
+
+  private func mayBeClientName(_ head: RequestHead, _ tls: UnsafePointer<TLSRecord>) -> Bool {
+    let host = TargetHost(head, of: receiveStart).name
+    let letters = Text(start: receiveStart + host.offset, count: host.count)
+    return ClientNames.isAmbiguous(letters) || tls.pointee.listener.clientNames?.contains(letters) == true
+  }
+
+  /// A connection that was asked for a certificate serves its own name only, and no other connection serves such a name.
+  private func crossesClientNames(_ head: RequestHead, _ session: TLSSession, _ tls: UnsafePointer<TLSRecord>) -> Bool {
+    session.verifiesPeer ? namesAnotherHost(head, than: session) : mayBeClientName(head, tls)
   }
 
   /// Browsers send the requests for all names of a certificate over one connection of HTTP/2.

@@ -33,11 +33,16 @@ final class SharedIdle: @unchecked Sendable {
   }
 
   /// The one used last, which then is the caller's. Those that their server has closed,
-  /// and those that have been idle since before `notBefore`, are closed.
-  func take(_ server: ServerSlot, notBefore: Instant) -> (descriptor: Int32, session: TLSSession?)? {
+  /// and those that have been idle since before `notBefore`, are closed. With `name`, only connections with that TLS name count.
+  func take(_ server: ServerSlot, named name: String? = nil, notBefore: Instant) -> (
+    descriptor: Int32, session: TLSSession?
+  )? {
     if loads[server].sharedIdle.load(ordering: .sequentiallyConsistent) == 0 { return nil }
     let taken: Entry? = entries.withLock { entries in
-      while let entry = entries[server]?.popLast() {
+      func fits(_ entry: Entry) -> Bool { name == nil || entry.session?.name == name }
+      while let place = entries[server]?.suffix(Worker.longestIdleSearch).lastIndex(where: fits),
+        let entry = entries[server]?.remove(at: place)
+      {
         loads[server].sharedIdle.wrappingSubtract(1, ordering: .sequentiallyConsistent)
         if entry.since >= notBefore && !StreamSocket.hasInput(entry.descriptor) { return entry }
         end(entry, server)

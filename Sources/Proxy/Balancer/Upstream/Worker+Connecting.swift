@@ -25,7 +25,9 @@ extension Worker {
       return
     }
     guard let server = snapshot.servers[upstream.pointee.server].tls else { return upstreamIsOpen(index, upstream) }
-    if let session = shared.vault.connect(to: server.takeUnretainedValue(), resumes: true, wire) {
+    if let session = shared.vault.connect(
+      to: server.takeUnretainedValue(), name: tlsName(of: upstream), resumes: true, wire)
+    {
       upstream.pointee.stream.begin(session, area: receiveStart, &buffers)
     }
     shakeHands(index, upstream)
@@ -38,6 +40,7 @@ extension Worker {
     case .failed:
       let client = clients[upstream.pointee.client]
       if client.pointee.phase == .tunnel { client.pointee.exchange.notes.ending = .serverHandshakeFailed }
+      if followsHost(upstream.pointee.server) { excuseHandshake(upstream) }
       serverFailed(index, upstream, .handshake)
     }
   }

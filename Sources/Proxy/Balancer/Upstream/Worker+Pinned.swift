@@ -52,7 +52,7 @@ extension Worker {
   mutating func takePinned(_ client: Client, for server: ServerSlot, mayReuse: Bool) -> UpstreamIndex {
     let index = client.pointee.pinned
     let upstream = upstreams[index]
-    if upstream.pointee.server != server { return .nobody }
+    if upstream.pointee.server != server || tlsName(of: upstream) != tlsName(for: client, at: server) { return .nobody }
     if !mayReuse || !upstream.pointee.stream.isQuiet(&buffers) {
       dropPinned(client)
       return .nobody

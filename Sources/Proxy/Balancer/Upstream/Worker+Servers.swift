@@ -48,7 +48,10 @@ extension Worker {
     if snapshot.servers[server].speaksHTTP2 {
       return connectStream(index, client, to: server, mayReuse: reuse != .none)
     }
-    if !found.exists && reuse != .none && snapshot.servers[server].isReused {
+    let takesIdle = !found.exists && reuse != .none && snapshot.servers[server].isReused
+    if takesIdle && followsHost(server) {
+      found = takeNamedIdle(server, for: client, reuse)
+    } else if takesIdle {
       let next = idleHeads[server]
       if reuse == .any && next.exists && !upstreams[next].pointee.stream.holdsPartOfRecord || hasFreshIdle(server) {
         found = idleHeads[server]
@@ -92,9 +95,9 @@ extension Worker {
   }
 
   /// An idle connection that some worker has left for all; `nobody`: there is none.
-  private mutating func takeShared(_ server: ServerSlot, _ reuse: Reuse) -> UpstreamIndex {
+  mutating func takeShared(_ server: ServerSlot, _ reuse: Reuse, named name: String? = nil) -> UpstreamIndex {
     let notBefore = reuse == .fresh ? now - .seconds(1) : Instant(nanoseconds: 0)
-    guard let (raw, session) = shared.idle.take(server, notBefore: notBefore) else { return .nobody }
+    guard let (raw, session) = shared.idle.take(server, named: name, notBefore: notBefore) else { return .nobody }
     guard case .upstream(let found) = adopt(raw, server) else {
       session?.deallocate()
       return .nobody

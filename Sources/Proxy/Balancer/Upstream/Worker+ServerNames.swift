@@ -1,0 +1,75 @@
+// Servers whose TLS name is the request's host. A connection was verified for one name, so it carries requests for that name only.
+
+internal import HTTP1
+internal import HTTP2
+internal import TLS
+
+extension Worker {
+  /// A request looks at this many idle connections. If none has its name, the last one is closed in favour of the new one.
+  static let longestIdleSearch = 128
+
+  @inline(__always)  // once per request
+  func followsHost(_ server: ServerSlot) -> Bool {
+    snapshot.servers[server].tls?._withUnsafeGuaranteedRef { $0.followsHost } ?? false
+  }
+
+  /// The name for the client's held request; nil if the server has a fixed one.
+  @inline(__always)  // once per stream
+  func tlsName(for client: Client, at server: ServerSlot) -> String? {
+    followsHost(server) ? requestedName(client, server) : nil
+  }
+
+  @inline(never)
+  private func requestedName(_ client: Client, _ server: ServerSlot) -> String? {
+    let (request, secure) = (client.pointee.exchange.request, snapshot.servers[server].tls?.takeUnretainedValue())
+    if request.isEmpty { return secure?.name }
+    let host = HostField.range(in: request.bytes, count: request.count)
+    return secure?.name(forHost: Text(start: request.bytes + host.offset, count: host.count))
+  }
+
+  /// Before its handshake, a connection has the name of the requests that wait for it.
+  func tlsName(of upstream: Upstream) -> String? {
+    guard followsHost(upstream.pointee.server) else { return nil }
+    if let session = upstream.pointee.stream.tls { return session.name }
+    let first = upstream.pointee.session?.owners.first.map { upstreams[EventToken(rawValue: $0).upstream] } ?? upstream
+    return requestedName(clients[first.pointee.client], upstream.pointee.server)
+  }
+
+  /// This worker's most recently used idle connection with that name, or `nobody`.
+  @inline(never)
+  mutating func findIdle(_ server: ServerSlot, named name: String?) -> UpstreamIndex {
+    var index = idleHeads[server]
+    for _ in 0..<Self.longestIdleSearch {
+      if !index.exists || upstreams[index].pointee.stream.tls?.name == name { return index }
+      index = upstreams[index].pointee.nextIdle
+    }
+    if index.exists { dropIdle(index, upstreams[index]) }
+    return .nobody
+  }
+
+  /// An idle HTTP/1.1 connection for the client's request, or `nobody`.
+  @inline(never)
+  mutating func takeNamedIdle(_ server: ServerSlot, for client: Client, _ reuse: Reuse) -> UpstreamIndex {
+    let name = requestedName(client, server)
+    let index = findIdle(server, named: name)
+    if index.exists {
+      let upstream = upstreams[index]
+      if reuse == .any && !upstream.pointee.stream.holdsPartOfRecord
+        || tick &- upstream.pointee.idleSince < Self.second && upstream.pointee.stream.isQuiet(&buffers)
+      {
+        unlinkIdle(index, upstream)
+        return index
+      }
+      dropIdle(index, upstream)
+    }
+    return snapshot.servers[server].limit > 0 ? takeShared(server, reuse, named: name) : .nobody
+  }
+
+  /// The client has chosen the name, so a failed handshake must not get the server ejected.
+  func excuseHandshake(_ upstream: Upstream) {
+    upstream.pointee.isExcused = true
+    for owner in upstream.pointee.session?.owners ?? [] {
+      upstreams[EventToken(rawValue: owner).upstream].pointee.isExcused = true
+    }
+  }
+}
