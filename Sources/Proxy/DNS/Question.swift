@@ -16,6 +16,7 @@ enum RecordType: UInt16 {
   case ns = 2
   case cname = 5
   case soa = 6
+  case txt = 16
   case aaaa = 28
   case opt = 41
   case tsig = 250

@@ -66,6 +66,7 @@ extension ZoneTable {
       if type == .ns { return writeServers(apex: apex, &out) }
     }
     guard let place = place(of: question, apex: apex) else {
+      if isChallenge(question, apex: apex) { return writeChallenges(type, apex: apex, &out) }
       response.code = .nxdomain
       return writeSOA(.authority, apex: apex, ttl: negativeTTL, &out)
     }
@@ -91,6 +92,18 @@ extension ZoneTable {
       for address in addresses where address.family == family {
         out.point(to: Question.headerByteCount)
         out.record(.answer, address, ttl: ttl)
+      }
+    }
+  }
+
+  /// Nothing may be cached, not even the absence: the next order has another value under the same name.
+  private func writeChallenges(_ type: RecordType?, apex: Int, _ out: inout ResponseWriter) {
+    guard type == .txt, !challenges.isEmpty else { return writeSOA(.authority, apex: apex, ttl: 0, &out) }
+    for value in challenges {
+      out.point(to: Question.headerByteCount)
+      out.record(.answer, .txt, ttl: 0) { out in
+        out.put(UInt64(value.count), byteCount: 1)
+        out.put(value)
       }
     }
   }

@@ -23,6 +23,10 @@ package struct ZoneTable: Sendable {
   /// Of SOA, NS and glue.
   static let fixedTTL: UInt32 = 3_600
 
+  private static let challengeLabel = Array("\u{f}_acme-challenge".utf8)
+
+  /// The TXT values for ACME, each below 256 bytes. A value is of use for one order only, so all challenge names share them.
+  package var challenges: [[UInt8]] = []
   let name: [UInt8]
   let negativeTTL: UInt32
   /// The name servers come first.
@@ -81,6 +85,11 @@ package struct ZoneTable: Sendable {
     return entries.firstIndex {
       $0.labels.count == count && Self.matches($0.labels, question, at: Question.headerByteCount)
     }
+  }
+
+  func isChallenge(_ question: Question, apex: Int) -> Bool {
+    let start = Question.headerByteCount
+    return question.bytes[start] == 15 && apex > start && Self.matches(Self.challengeLabel, question, at: start)
   }
 
   /// Length bytes are below 64, so folding the case leaves them alone.

@@ -27,6 +27,16 @@ import Testing
     return response.map { ($0, Array(out.prefix($0.byteCount))) }
   }
 
+  @Test("a challenge name has all TXT values, and exists without any") mutating func challenges() {
+    let question = query("_ACME-challenge.ha.example", type: 16)
+    #expect(ask(question)?.0.code == .noerror)
+    table.challenges = [[65, 98]]
+    #expect(ask(question)?.1.suffix(15) == [0xc0, 12, 0, 16, 0, 1, 0, 0, 0, 0, 0, 3, 2, 65, 98])
+    table.challenges = Array(repeating: Array(repeating: 65, count: 43), count: 64)
+    #expect(ask(question, by: .stream)?.1[7] == 64)
+    #expect(ask(query("_acme-challengx.ha.example", type: 16))?.0.code == .nxdomain)
+  }
+
   @Test("an address is answered with the question as it came") func golden() {
     let question = query("wWw.Ha.exAMple")
     let head: [UInt8] = [0xab, 0xcd, 0x85, 0, 0, 1, 0, 1, 0, 0, 0, 0]

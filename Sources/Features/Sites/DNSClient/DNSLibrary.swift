@@ -51,12 +51,12 @@ package struct DNSLibrary: Sendable {
   func send(_ job: UpdateJob, until deadline: Instant) -> DNSOutcome {
     let lines = job.records.map { "\($0.name). \(job.ttlSeconds) IN \($0.type.rawValue) \($0.data)" }
     let server = Self.server(job.server, overTCP: true, deadline)
-    // RFC 2136, 2.5.4: class NONE deletes one record, and no name has this one.
-    let trial = "\(job.name). 0 NONE A 0.0.0.0"
+    // RFC 2136, 2.5.4: class NONE deletes one record. No name has the record of the trial.
+    let change = job.text.map { "\($0.isAdded ? "IN" : "NONE") TXT \"\($0.value)\"" } ?? "NONE A 0.0.0.0"
     return Self.take(
       Self.with(job.key) {
         job.target == nil
-          ? afloat_dns_replace(server, $0, job.zone + ".", nil, trial)
+          ? afloat_dns_replace(server, $0, job.zone + ".", nil, "\(job.name). 0 \(change)")
           : afloat_dns_replace(server, $0, job.zone + ".", job.name + ".", lines.joined(separator: "\n"))
       })
   }
@@ -100,7 +100,8 @@ package struct DNSLibrary: Sendable {
       guard fields.count >= 6, fields[3] == "IN", let type = DNSRecord.Kind(rawValue: String(fields[4])) else {
         continue
       }
-      let record = DNSRecord(DNSName.plain(fields[1]), type, DNSName.plain(fields[5]))
+      let value = type == .txt ? String(fields[5].dropFirst().dropLast()) : DNSName.plain(fields[5])
+      let record = DNSRecord(DNSName.plain(fields[1]), type, value)
       switch fields[0] {
       case "1": reply.answers.append(record)
       case "2": reply.authority.append(record)

@@ -21,6 +21,7 @@ package struct DNSRecord: Equatable, Encodable, Sendable {
     case ns = "NS"
     case soa = "SOA"
     case ds = "DS"
+    case txt = "TXT"
 
     var number: UInt16 {
       switch self {
@@ -28,6 +29,7 @@ package struct DNSRecord: Equatable, Encodable, Sendable {
       case .ns: 2
       case .cname: 5
       case .soa: 6
+      case .txt: 16
       case .aaaa: 28
       case .ds: 43
       }

@@ -15,10 +15,10 @@ package struct TSIGKey: Codable, Equatable, Sendable {
   package let name: String
   package let secret: String
 
-  package static func read(_ path: String) throws(DNSFault) -> TSIGKey {
+  package static func read(_ path: String, setting: String = "dns.update.key") throws(DNSFault) -> TSIGKey {
     let file: (bytes: [UInt8], mode: UInt32)
     do { file = try Files.readWithMode(path, limit: maximumByteCount) } catch {
-      throw DNSFault("cannot read the TSIG key \(path): \(error.cause) (check the path in dns.update.key)")
+      throw DNSFault("cannot read the TSIG key \(path): \(error.cause) (check the path in \(setting))")
     }
     guard file.mode & 0o004 == 0 else { throw DNSFault("others can read \(path) (run chmod 600 \(path))") }
     guard file.mode & 0o002 == 0 else { throw DNSFault("others can write \(path) (run chmod 600 \(path))") }

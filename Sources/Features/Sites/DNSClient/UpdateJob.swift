@@ -4,14 +4,21 @@ package import Control
 package import Primitives
 
 package struct UpdateJob: Codable, Sendable {
+  /// One TXT value of an ACME challenge. Other values of the name stay.
+  struct TextChange: Codable {
+    var value: String
+    var isAdded: Bool
+  }
+
   package var name: String
   package var ttlSeconds: Int
-  /// Nil: a trial of the key, which changes nothing.
+  /// Nil without `text`: a trial of the key, which changes nothing.
   package var target: DNSConfiguration.Target?
   package var server: Endpoint
   package var zone: String
   package var key: TSIGKey
   package var keyFile: String
+  var text: TextChange?
 
   package init(
     name: String, ttlSeconds: Int, target: DNSConfiguration.Target?, server: Endpoint, zone: String, key: TSIGKey,
@@ -25,6 +32,8 @@ package struct UpdateJob: Codable, Sendable {
     self.key = key
     self.keyFile = keyFile
   }
+
+  private var section: String { text == nil ? "dns.update" : "acme.dns" }
 
   package var records: [DNSRecord] {
     switch target {
@@ -52,13 +61,13 @@ package struct UpdateJob: Codable, Sendable {
     let reply: DNSReply
     do { reply = try outcome.get() } catch {
       return
-        "no response from \(server): \(error) (check dns.update.server, and that its TCP port is open to this node)"
+        "no response from \(server): \(error) (check \(section).server, and that its TCP port is open to this node)"
     }
     let code = reply.signatureError == .noError ? reply.code : reply.signatureError
     if code != .noError { return "\(server) answers \(code): \(explanation(of: code))" }
     guard !reply.isVerified else { return nil }
     return "the reply of \(server) has no valid signature, so the update may not have been applied "
-      + "(set dns.update.server to the primary server, without a proxy)"
+      + "(set \(section).server to the primary server, without a proxy)"
   }
 
   /// RFC 2136 has a server ignore a CNAME beside other records, and report success. `outcome` answers a question for that CNAME.
@@ -78,13 +87,14 @@ package struct UpdateJob: Codable, Sendable {
       "it does not accept the key in \(keyFile) (give the server a key of that name and algorithm, and allow it to update \(zone))"
     case .badTime: "its clock and this node's differ by more than 5 minutes (synchronise both with NTP)"
     case .refused:
-      "the TSIG key is not allowed to change \(name) (allow A, AAAA and CNAME in BIND's update-policy, or in Knot's acl)"
+      "the TSIG key is not allowed to change \(name) "
+        + "(allow \(text == nil ? "A, AAAA and CNAME" : "TXT") in BIND's update-policy, or in Knot's acl)"
     case .notAuthoritative:
       "it does not serve the DNS zone \(zone), or the TSIG key is not allowed to update that zone "
-        + "(check the zone's name, and set dns.update.server to its primary)"
+        + "(check the zone's name, and set \(section).server to its primary)"
     case .notInZone: "\(name) is not in the DNS zone \(zone) (check the zone's name)"
     case .notImplemented:
-      "it does not accept dynamic updates (set dns.update.server to the primary server, and enable updates on it)"
+      "it does not accept dynamic updates (set \(section).server to the primary server, and enable updates on it)"
     case .serverFailure: "it could not apply the update (see its log; it must be able to write the zone's journal)"
     default: "it did not apply the update (see its log)"
     }

@@ -2,7 +2,7 @@
 
 package import Control
 internal import Kernel
-internal import Primitives
+package import Primitives
 
 package enum ZoneUpdate {
   /// The child ends by itself before this time, unless it hangs.
@@ -19,18 +19,39 @@ package enum ZoneUpdate {
       let job = UpdateJob(
         name: DNSName.plain(name), ttlSeconds: ttlSeconds, target: target, server: update.server,
         zone: DNSName.plain(update.zone), key: try TSIGKey.read(update.keyFile), keyFile: update.keyFile)
-      if let fault = job.fault { return fault }
-      // This path stays the agent's own version when a package upgrade replaces the file.
-      let child = try Program(
-        "/proc/self/exe", arguments: [UpdateProgram.command, user], environment: [],
-        wholeInput: try MessageCoding.encode(job))
-      return try fault(of: ChildRun(child))
+      return try send(job, user: user)
     } catch { return "\(error)" }
   }
 
+  /// Adds or removes the record of an ACME challenge, and otherwise works like `send(name:…)`.
+  package static func send(_ record: ChallengeRecord, isAdded: Bool, to server: Endpoint, keyFile: String, user: String)
+    -> String?
+  {
+    do {
+      var job = UpdateJob(
+        name: record.name, ttlSeconds: 0, target: nil, server: server, zone: record.zone,
+        key: try TSIGKey.read(keyFile, setting: "acme.dns.key"), keyFile: keyFile)
+      job.text = .init(value: record.value, isAdded: isAdded)
+      return try send(job, user: user)
+    } catch { return "\(error)" }
+  }
+
+  private static func send(_ job: UpdateJob, user: String) throws -> String? {
+    if let fault = job.fault { return fault }
+    // This path stays the agent's own version when a package upgrade replaces the file.
+    let child = try Program(
+      "/proc/self/exe", arguments: [UpdateProgram.command, user], environment: [],
+      wholeInput: try MessageCoding.encode(job))
+    return try fault(of: ChildRun(child))
+  }
+
   /// Checks the key file and the library, without traffic.
-  package static func faultOfKey(at path: String) -> String? {
-    do throws(DNSFault) { _ = try library(for: try TSIGKey.read(path), at: path) } catch { return error.description }
+  package static func faultOfKey(at path: String) -> String? { faultOfKey(at: path, setting: "dns.update.key") }
+
+  package static func faultOfKey(at path: String, setting: String) -> String? {
+    do throws(DNSFault) { _ = try library(for: try TSIGKey.read(path, setting: setting), at: path) } catch {
+      return error.description
+    }
     return nil
   }
 

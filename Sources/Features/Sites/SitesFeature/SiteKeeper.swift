@@ -24,6 +24,7 @@ final class SiteKeeper: AgentPart {
   let hurry: WakeUp
   let updater: ZoneUpdater
   let tenures: TenureStore
+  let challenges: ChallengeLink
   private let setup = Mutex<Setup?>(nil)
   /// The setup of the start, until the agent runs.
   private let first: Mutex<Setup?>
@@ -35,6 +36,7 @@ final class SiteKeeper: AgentPart {
   init(_ context: FeatureContext, first: Setup?) throws {
     tenures = TenureStore(directory: context.stateDirectory)
     (controls, events, board) = (context.controls, context.events, context.board)
+    challenges = ChallengeLink(peers: context.cluster?.peers)
     wakeUp = try WakeUp()
     hurry = try WakeUp()
     updater = ZoneUpdater(user: context.plan.user, events: context.events)

@@ -60,7 +60,7 @@ final class SiteLoop {
           keeper.hurry.clear()
           nextAsk = min(nextAsk, lastAsk + Self.shortestPause)
         } else {
-          receive(raw)
+          receive(raw, view)
         }
       }
       if hasPlan {
@@ -124,11 +124,17 @@ final class SiteLoop {
     (lookups, updateCount) = (counted, updated)
   }
 
-  private func receive(_ raw: Int32) {
-    guard let plan = running?.setup.plan else { return }
+  private func receive(_ raw: Int32, _ view: NodeView) {
+    guard let setup = running?.setup else { return }
+    let plan = setup.plan
     for index in 0..<batch.receive(from: raw) {
       let (datagram, source) = batch[index]
-      guard let message = plan.opened(datagram) else {
+      let bytes = plan.opened(datagram)
+      if let message = bytes.flatMap({ ChallengeMessage($0) }) {
+        keeper.challenges.receive(message, setup, view)
+        continue
+      }
+      guard let message = bytes.flatMap({ SiteMessage($0) }) else {
         if let site = plan.peers.first(where: { $0.value.address == source.address })?.key {
           faults.note(
             "its heartbeats are not signed with the local dns.key (use the same key on all sites)", of: site, Clock.boot
@@ -139,7 +145,7 @@ final class SiteLoop {
       // Members are answered on the members' socket, and other sites on the site's.
       guard (message.from == plan.terms.own) == (raw == running?.setup.sockets.member) else { continue }
       for reply in running?.node.receive(message, now: Clock.boot) ?? [] {
-        DatagramSocket.send(plan.sealed(reply), from: raw, to: source)
+        DatagramSocket.send(plan.sealed(reply.bytes), from: raw, to: source)
       }
     }
   }
@@ -148,9 +154,10 @@ final class SiteLoop {
     guard let setup = running?.setup else { return }
     let (plan, now) = (setup.plan, Clock.boot)
     (lastAsk, nextAsk) = (now, now + plan.terms.interval)
+    keeper.challenges.step(setup, view)
     for ask in running?.node.step(now: now) ?? [] {
       if let peer = plan.peers[ask.to] {
-        let refusal = DatagramSocket.send(plan.sealed(ask), from: setup.sockets.link, to: SocketAddress(peer))
+        let refusal = DatagramSocket.send(plan.sealed(ask.bytes), from: setup.sockets.link, to: SocketAddress(peer))
         guard let refusal else { continue }
         let own = plan.dns.localAddresses[0]
         faults.note(
@@ -158,7 +165,7 @@ final class SiteLoop {
           of: ask.to, now)
       } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
         let target = Endpoint(address: speaker, port: plan.dns.linkPort)
-        DatagramSocket.send(plan.sealed(ask), from: raw, to: SocketAddress(target))
+        DatagramSocket.send(plan.sealed(ask.bytes), from: raw, to: SocketAddress(target))
       }
     }
   }
@@ -176,7 +183,7 @@ final class SiteLoop {
     let isDue = isNews || now >= nextPicture
     guard isDue || orders.map(\.provenAt) != lastOrders.map(\.provenAt) else { return }
     lastOrders = orders
-    if !orders.isEmpty { keeper.controls.setNames(orders) }
+    if !orders.isEmpty { keeper.controls.setNames(orders + [keeper.challenges.order].compactMap(\.self)) }
     guard isDue else { return }
     nextPicture = now + plan.terms.interval
     let tenures = running.node.tenures

@@ -12,6 +12,8 @@ struct SitePlan: Sendable {
   let terms: SiteTerms
   /// Empty for a lone server.
   let members: [NodeName: IPAddress]
+  /// The members that may hold the site's address.
+  let voters: [NodeName]
   /// The link addresses of the other sites and of the witness.
   let peers: [SiteID: Endpoint]
   let listeners: [ListenerConfiguration]
@@ -30,6 +32,7 @@ struct SitePlan: Sendable {
     self.dns = dns
     (listeners, pools) = (configuration.listeners, configuration.pools)
     members = Dictionary(uniqueKeysWithValues: (configuration.cluster?.members ?? []).map { ($0.name, $0.address) })
+    voters = configuration.cluster?.leaders ?? []
     movesVIP = Set(configuration.vips.filter { $0.name == dns.vip }.flatMap(\.requires).map(\.kind))
     keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
     let places =
@@ -62,19 +65,18 @@ struct SitePlan: Sendable {
 
   func name(of site: SiteID) -> String { names[site] ?? "an unknown site" }
 
-  func sealed(_ message: SiteMessage) -> [UInt8] {
-    let bytes = message.bytes
-    return bytes + bytes.withUnsafeBytes { keys[0].digest(of: $0).bytes.prefix(AuthenticationKey.tagByteCount) }
+  func sealed(_ bytes: [UInt8]) -> [UInt8] {
+    bytes + bytes.withUnsafeBytes { keys[0].digest(of: $0).bytes.prefix(AuthenticationKey.tagByteCount) }
   }
 
   /// Nil unless one of the keys has signed the datagram. Nothing of it is parsed before.
-  func opened(_ datagram: UnsafeBufferPointer<UInt8>) -> SiteMessage? {
+  func opened(_ datagram: UnsafeBufferPointer<UInt8>) -> ArraySlice<UInt8>? {
     let length = datagram.count - AuthenticationKey.tagByteCount
     let whole = UnsafeRawBufferPointer(datagram)
     guard length > 0,
       keys.contains(where: { $0.verify(.init(rebasing: whole[length...]), of: .init(rebasing: whole[..<length])) })
     else { return nil }
-    return SiteMessage(Array(datagram).prefix(length))
+    return Array(datagram).prefix(length)
   }
 }
 

@@ -43,7 +43,7 @@ extension Housekeeper {
     plane.renewLeases(sites.orders)
     guard let dns = plane.base.dns else { return sites.ways = nil }
     // Routes depend on these fields alone, and a new snapshot is costly.
-    let ways = sites.orders.map { order in
+    let ways = sites.orders.filter { $0.challenges == nil }.map { order in
       var way = NameOrder(name: order.name)
       (way.servesHere, way.forwardTo, way.isWithheld) = (order.servesHere, order.forwardTo, order.isWithheld)
       return way
@@ -62,6 +62,10 @@ extension Housekeeper {
       names: dns.names.map(\.fullName), negativeTTL: dns.names.map(seconds).min() ?? 30,
       until: sites.firstOrdersDue ?? Instant(nanoseconds: 0))
     for order in sites.orders {
+      if let values = order.challenges {
+        table.challenges = values.map { Array($0.utf8) }
+        continue
+      }
       guard let name = dns.names.first(where: { $0.name == order.name }) else { continue }
       let ttl = order.isBrief ? 1 : seconds(name)
       let content: ZoneTable.Content =

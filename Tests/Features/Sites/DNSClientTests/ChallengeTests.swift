@@ -1,0 +1,61 @@
+// The place of an ACME challenge's record, and the judgement of its spread.
+
+import DNSClient
+import Primitives
+import Testing
+
+@Suite struct ChallengeTests {
+  private let start = "_acme-challenge.example.org"
+  private let address = IPAddress("192.0.2.1")!
+  private let value = String(repeating: "v", count: 43)
+
+  private func locate(_ aliases: [String: String], asksServers: Bool = true) throws -> String {
+    let resolvers = [Endpoint(address: address, port: 53)]
+    let locator = ChallengeLocator(resolvers: resolvers, own: nil, asksServers: asksServers) { questions in
+      questions.map { question in
+        #expect((question.way == .resolver) == (!asksServers || question.type != .cname))
+        var known = [
+          DNSRecord("example.org", .ns, "ns"), DNSRecord("example.net", .ns, "ns"), DNSRecord("ns", address),
+        ]
+        if let target = aliases[question.name] ?? aliases["*"] {
+          known.append(DNSRecord(question.name, .cname, target))
+        }
+        let answers = known.filter { $0.name == question.name && $0.type == question.type }
+        return .success(DNSReply(isAuthoritative: true, answers: answers))
+      }
+    }
+    let place = try locator.locate(start)
+    return "\(place.name) in \(place.zone.name)"
+  }
+
+  @Test(arguments: [true, false]) func `a CNAME is followed, unless it is a wildcard's`(asksServers: Bool) throws {
+    #expect(try locate([start: "a.b.example.net"], asksServers: asksServers) == "a.b.example.net in example.net")
+    #expect(try locate(["*": "a.example.net"], asksServers: asksServers) == "\(start) in example.org")
+  }
+
+  @Test func `a loop and an unknown domain are errors`() {
+    #expect(throws: DNSFault.self) { try locate([start: "a.example.net", "a.example.net": start]) }
+    #expect(throws: DNSFault.self) { try locate([start: "a.example.com"]) }
+  }
+
+  @Test func `only an unreachable server can be given up`() {
+    let zone = ServedZone(name: "example.org", servers: ["a": [address], "b": [IPAddress("192.0.2.2")!]])
+    let record = ChallengeRecord(name: start, zone: zone.name, value: value)
+    func has(_ text: String) -> DNSOutcome {
+      .success(DNSReply(isAuthoritative: true, answers: [DNSRecord(start, .txt, text)]))
+    }
+    func verdicts(_ outcomes: DNSOutcome...) -> [Bool] {
+      [true, false].map(zone.spread(of: record) { _ in outcomes }.isComplete)
+    }
+    let dead = DNSOutcome.failure(DNSFault("timed out"))
+    #expect(verdicts(has(value), has(value)) == [true, true])
+    #expect(verdicts(has(value), has("other")) == [false, false])
+    #expect(verdicts(has(value), dead) == [false, true])
+    #expect(verdicts(dead, .success(DNSReply(.refused))) == [false, false])
+  }
+
+  @Test(arguments: ["a b.org", "-a.org", "a\\010.org", "*.org", ""]) func `an odd name is never published`(name: String)
+  {
+    #expect(!ChallengeRecord(name: name, zone: "org", value: value).isValid)
+  }
+}
