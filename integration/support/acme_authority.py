@@ -34,16 +34,18 @@ def problem(status: int, kind: str, **fields: str) -> Answer:
 
 
 class Authority:
-    """It runs on the LAN's client, and every node asks its name server."""
+    """It runs on the LAN's client, and every node asks its name server, or the resolver `dns`. `bindings` are required EAB keys by id."""
 
-    def __init__(self, lan: Any, lifetime: int = 45 * DAY) -> None:
+    def __init__(self, lan: Any, lifetime: int = 45 * DAY, dns: Any = None, bindings: dict[str, str] | None = None) -> None:
         self.host = lan.client
         self.resolver = Resolver(self.host)
-        self.files = [Names(node, self.resolver) for node in lan.nodes]
+        self.files = [Names(node, dns or self.resolver) for node in lan.nodes]
         self.orders: list[dict[str, Any]] = []
         # It may answer a new order in pebble's place.
         self.on_order: Callable[[dict[str, Any]], Answer | None] = lambda _: None
         self.finalize_refusals: list[Answer] = []
+        # It runs before pebble is asked to validate a challenge.
+        self.on_challenge: Callable[[], object] = lambda: None
         # It may change an issued chain.
         self.on_chain: Callable[[bytes], bytes] = lambda chain: chain
         # It gives start and end of the window for a certificate's identifier.
@@ -53,9 +55,10 @@ class Authority:
         self.ca = root.write_certificate(folder / "acme-ca.pem")
         own = root.issue(self.host.address).write(folder / "pebble.pem")
         settings = {"listenAddress": f":{PEBBLE}", "managementListenAddress": f":{MANAGEMENT}", "certificate": own, "privateKey": own,
-                    "httpPort": 80, "tlsPort": 443, "certificateValidityPeriod": lifetime}
+                    "httpPort": 80, "tlsPort": 443, "certificateValidityPeriod": lifetime,
+                    "externalAccountBindingRequired": bool(bindings), "externalAccountMACKeys": bindings or {}}
         (folder / "pebble.json").write_text(json.dumps({"pebble": settings}))
-        self.host.start("pebble", "-strict", "-config", str(folder / "pebble.json"), "-dnsserver", f"{self.host.address}:53",
+        self.host.start("pebble", "-strict", "-config", str(folder / "pebble.json"), "-dnsserver", f"{(dns or self.host).address}:53",
                         log="pebble.log", env={"PATH": os.environ["PATH"], "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "15"})
         self.trust = ssl.create_default_context(cadata=wait_until(self._root, 60, "pebble's start", every=0.1))
         self.front = self._start_front(own)
@@ -109,6 +112,8 @@ class Authority:
             if b"badNonce" not in answer[2]:
                 self.orders.append(order)
             return answer
+        if path.startswith("/chalZ/"):
+            self.on_challenge()
         if path.startswith("/finalize-order/") and self.finalize_refusals:
             return self.finalize_refusals.pop()
         status, kept, text = self._ask(PEBBLE, path, body, fields)

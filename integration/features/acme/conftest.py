@@ -15,7 +15,7 @@ def authority_on(stage: Any, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callab
     monkeypatch.setenv("no_proxy", "*")
     made: list[Authority] = []
 
-    def start(lan: Any, **options: int) -> Authority:
+    def start(lan: Any, **options: Any) -> Authority:
         made.append(Authority(lan, **options))
         return made[-1]
 

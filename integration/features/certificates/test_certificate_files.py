@@ -209,7 +209,7 @@ def test_check_compares_lists_with_authorities(check, tmp_path, words, intermedi
 POOL = "pools: {app: {servers: {s: 192.0.2.1:1}, tls: %s}}\n"
 MISTAKES = [
     ("write `certificates: acme`", 2, configuration("ACME")),
-    ("cannot be part of a list", 2, configuration("[acme, c]")),
+    ("must be in lower case", 2, configuration("[ACME, c]")),
     ("name the directory", 2, configuration("c/*.pem")),
     ("afloat.yaml:5:39: ", 2, configuration("c", "client_ca: c")),
     ("clientAuth", 2, configuration("c") + POOL % "{certificate: c/a.pem}"),

@@ -100,6 +100,9 @@ package struct Attempt: Codable, Equatable, Sendable {
 }
 
 extension String {
+  /// The domain whose control proves this name.
+  package var withoutWildcard: String { hasPrefix("*.") ? String(dropFirst(2)) : self }
+
   /// Causes quote other hosts and end up on terminals, so they are cut to 600 bytes of printable ASCII.
   package var asCause: String {
     String(decoding: utf8.prefix(600).map { (32..<127).contains($0) ? $0 : 32 }, as: UTF8.self)

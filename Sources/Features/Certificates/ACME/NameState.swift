@@ -15,7 +15,7 @@ package struct NameTerms: Equatable, Sendable {
 }
 
 package enum Work: Equatable, Sendable {
-  /// Fetch a random token from the name, as the authority will.
+  /// Rehearse the challenge without the authority.
   case probe
   case order
   /// Ask the authority for the renewal window (RFC 9773).

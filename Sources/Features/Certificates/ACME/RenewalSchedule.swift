@@ -190,7 +190,12 @@ package struct RenewalSchedule: Sendable {
     }
     // Orders go first, while their probes are valid.
     due.sort { ($0.rank, $0.at, $0.name) < ($1.rank, $1.at, $1.name) }
-    let starts = due.prefix(Self.mostRunning - running.count).compactMap { start($0.work, $0.name, now: now) }
+    var starts: [Effect] = []
+    for next in due where running.count < Self.mostRunning {
+      // Some DNS hosts keep only one value for a name.
+      if running.keys.contains(where: { $0.withoutWildcard == next.name.withoutWildcard }) { continue }
+      if let effect = start(next.work, next.name, now: now) { starts.append(effect) }
+    }
     return effects + news(now: now) + starts
   }
 
@@ -205,10 +210,10 @@ package struct RenewalSchedule: Sendable {
   }
 
   /// Only voters that report the name under the same terms are ranked, which leaves out agents of older versions.
-  /// The orderer comes first.
+  /// The orderer comes first. `*.x` and `x` share the record of their challenges, and so their ranking.
   private func ranking(of name: String, _ state: NameState) -> [NodeName] {
     let able = state.peers.filter { $1.report.terms == state.terms.digest }.keys + (voters.contains(node) ? [node] : [])
-    let hash = StableHash.hash(name)
+    let hash = StableHash.hash(name.withoutWildcard)
     let ranking = able.map { (StableHash.combine(hash, StableHash.hash($0.text)), $0) }.sorted { $0 > $1 }
     return ranking.indices.map { ranking[($0 + (state.attempt?.turn ?? 0)) % ranking.count].1 }
   }

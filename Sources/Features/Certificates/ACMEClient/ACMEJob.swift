@@ -1,11 +1,15 @@
 // One piece of work for the child, and its result. Each is one message on the socket between agent and child.
 
 package import ACME
+package import Control
+package import DNSClient
 package import Primitives
 
 package enum ACMEJob: Codable, Sendable {
   /// `own`: the addresses at which this cluster listens, to explain a name that leads elsewhere.
   case probe(name: String, thumbprints: [String], own: [IPAddress])
+  /// Publishes a record as an order would. Its value is derived from `token`.
+  case probeDNS(name: String, DNS, token: String)
   case order(Authority, Order)
   /// `certificate`: its identifier by RFC 9773.
   case askWindow(Authority, certificate: String)
@@ -21,6 +25,44 @@ package enum ACMEJob: Codable, Sendable {
     }
   }
 
+  package struct DNS: Codable, Sendable {
+    var settings: DNSChallenge
+    /// With Afloat's own name servers.
+    var own: ServedZone?
+
+    package init(_ settings: DNSChallenge, own: ServedZone?) { (self.settings, self.own) = (settings, own) }
+  }
+
+  package struct Binding: Codable, Sendable {
+    var id: String
+    var key: [UInt8]
+
+    package init(id: String, key: [UInt8]) { (self.id, self.key) = (id, key) }
+  }
+
+  /// The child's request to the agent, which alone may change DNS. The agent removes the records when the child has ended.
+  package enum Request: Codable, Sendable {
+    case publish(ChallengeRecord)
+    /// Asks which sites have the value.
+    case spread(String)
+  }
+
+  package enum Reply: Codable, Sendable {
+    case done(ChallengeSpread)
+    case failed(String)
+  }
+
+  /// The time that DNS may add to the job.
+  var dnsTime: TimeSpan {
+    let dns: DNS? =
+      switch self {
+      case .probeDNS(_, let dns, _): dns
+      case .order(_, let order): order.dns
+      case .probe, .askWindow: nil
+      }
+    return dns.map { $0.settings.timeout + $0.settings.delay + ChallengeRun.longestSearch } ?? .zero
+  }
+
   package struct Order: Codable, Sendable {
     var name: String
     var contact: String
@@ -29,6 +71,9 @@ package enum ACMEJob: Codable, Sendable {
     var request: String
     /// The identifier of the certificate that is being renewed.
     var replaces: String?
+    /// Nil: the challenge is http-01.
+    package var dns: DNS?
+    package var binding: Binding?
 
     package init(name: String, contact: String, seed: [UInt8], request: String, replaces: String?) {
       self.name = name
@@ -42,6 +87,8 @@ package enum ACMEJob: Codable, Sendable {
   package enum Result: Codable, Sendable {
     /// The name answers challenges with this one of the thumbprints.
     case answers(thumbprint: String)
+    /// The name servers have got the probe's record.
+    case published
     case chain(String)
     case window(ClosedRange<Seconds>?, retryAfter: Seconds?)
     case failed(OrderFailure)

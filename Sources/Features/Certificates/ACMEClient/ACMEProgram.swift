@@ -13,8 +13,15 @@ package enum ACMEProgram {
   package static let longestSeconds: Int64 = 300
   private static let controlDescriptor: Int32 = 3
 
+  private enum ChildMessage: Codable {
+    case request(ACMEJob.Request)
+    case result(ACMEJob.Result)
+  }
+
   /// The agent's side: starts a child as `user`, and blocks until it has a result.
-  package static func perform(_ job: ACMEJob, as user: String) -> ACMEJob.Result {
+  package static func perform(_ job: ACMEJob, as user: String, serve: (ACMEJob.Request) -> ACMEJob.Reply)
+    -> ACMEJob.Result
+  {
     var isStarted = false
     do {
       let pair = try ControlSocket.pair()
@@ -29,12 +36,19 @@ package enum ACMEProgram {
       let poller = try Poller(capacity: 1)
       try poller.add(socket.descriptor.raw, .read, token: 0)
       isStarted = try socket.send(try MessageCoding.encode(job))
-      let deadline = Clock.monotonic + .seconds(longestSeconds)
+      let limit = .seconds(longestSeconds) + job.dnsTime
+      var deadline = Clock.monotonic + limit
       while Clock.monotonic < deadline {
         guard poller.wait(timeout: .seconds(1)) > 0, let packet = try socket.receive() else { continue }
-        return try MessageCoding.decode(ACMEJob.Result.self, from: packet.bytes)
+        switch try MessageCoding.decode(ChildMessage.self, from: packet.bytes) {
+        case .result(let result): return result
+        case .request(let request):
+          let start = Clock.monotonic
+          _ = try socket.send(try MessageCoding.encode(serve(request)))
+          deadline = deadline + (Clock.monotonic - start)
+        }
       }
-      return .failed(OrderFailure("the ACME client timed out after \(longestSeconds) s"))
+      return .failed(OrderFailure("the ACME client timed out after \(limit.milliseconds / 1_000) s"))
     } catch {
       return .failed(OrderFailure("the ACME client failed: \(error) (see the agent's log)", isCounted: isStarted))
     }
@@ -54,25 +68,36 @@ package enum ACMEProgram {
       let socket = ControlSocket(owning: FileDescriptor(owning: controlDescriptor))
       guard let packet = try socket.receive() else { return 1 }
       let job = try MessageCoding.decode(ACMEJob.self, from: packet.bytes)
-      // The agent sends nothing more, so the socket becomes readable only when the agent is gone.
+      // Without events, poll returns only when the agent has hung up.
       try Threads.start("agent-watch") {
-        var event = pollfd(fd: controlDescriptor, events: Int16(POLLIN), revents: 0)
+        var event = pollfd(fd: controlDescriptor, events: 0, revents: 0)
         while poll(&event, 1, -1) <= 0 {}
         _exit(1)
       }
-      return try socket.send(try MessageCoding.encode(result(of: job))) ? 0 : 1
+      let result = result(of: job) { request in
+        guard try socket.send(try MessageCoding.encode(ChildMessage.request(request))),
+          let packet = try socket.receive()
+        else { return .failed("the agent did not respond to its ACME client") }
+        return try MessageCoding.decode(ACMEJob.Reply.self, from: packet.bytes)
+      }
+      return try socket.send(try MessageCoding.encode(ChildMessage.result(result))) ? 0 : 1
     } catch {
       Console.error("afloat \(command): \(error)")
       return 1
     }
   }
 
-  private static func result(of job: ACMEJob) -> ACMEJob.Result {
+  private static func result(of job: ACMEJob, agent: @escaping ChallengeRun.Agent) -> ACMEJob.Result {
     do throws(OrderFailure) {
       switch job {
       case .probe(let name, let thumbprints, let own):
         return .answers(thumbprint: try NameProbe(name: name, thumbprints: thumbprints, own: own).run())
-      case .order(let authority, let order): return .chain(try OrderRun(order, at: Directory(authority)).run())
+      case .probeDNS(let name, let dns, let token):
+        try ChallengeRun(name: name, dns: dns, agent: agent).publish(token, isProbe: true)
+        return .published
+      case .order(let authority, let order):
+        let challenge = order.dns.map { ChallengeRun(name: order.name, dns: $0, agent: agent) }
+        return .chain(try OrderRun(order, at: Directory(authority), dns: challenge).run())
       case .askWindow(let authority, let certificate): return try Directory(authority).window(of: certificate)
       }
     } catch {

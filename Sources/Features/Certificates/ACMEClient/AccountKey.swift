@@ -57,6 +57,14 @@ package final class AccountKey {
     return #"{"protected":"\#(head)","payload":"\#(body)","signature":"\#(halves.base64URL)"}"#
   }
 
+  /// The `externalAccountBinding` of a new account (RFC 8555, section 7.3.4).
+  func proof(of binding: ACMEJob.Binding, url: String) -> String {
+    let head = #"{"alg":"HS256","kid":\#(binding.id.asJSON),"url":\#(url.asJSON)}"#.utf8.base64URL
+    let body = jwk.utf8.base64URL
+    let tag = Array("\(head).\(body)".utf8).withUnsafeBytes { AuthenticationKey(bytes: binding.key).digest(of: $0) }
+    return #"{"protected":"\#(head)","payload":"\#(body)","signature":"\#(tag.bytes.base64URL)"}"#
+  }
+
   private static func digest(_ text: String) -> [UInt8] {
     var digest = [UInt8](repeating: 0, count: 32)
     SHA256(Array(text.utf8), text.utf8.count, &digest)

@@ -12,17 +12,17 @@ struct Problem: Decodable {
 
   var kind: String { type?.split(separator: ":").last.map(String.init) ?? "error" }
 
-  var words: String {
+  /// `refusal` is the remedy for a proof that was not accepted.
+  func words(refusal: String? = nil) -> String {
     let remedy =
       switch kind {
       case "dns": " (check the name's records in public DNS)"
       case "connection": " (the CA must reach port 80 at every address of the name; check DNS and firewalls)"
-      case "unauthorized", "incorrectResponse": " (check that public DNS points to this balancer)"
+      case "unauthorized", "incorrectResponse": " (\(refusal ?? "check that public DNS points to this balancer"))"
       case "caa": " (allow this CA in the name's CAA record)"
       case "invalidContact", "unsupportedContact": " (correct acme.contact)"
       case "rejectedIdentifier": " (remove the name from acme.names)"
-      case "externalAccountRequired":
-        " (Afloat does not support external account binding; use another CA, or certificate files)"
+      case "externalAccountRequired": " (set acme.eab to the key identifier and HMAC key from this CA)"
       default: ""
       }
     // Authorities end a long text with the link to its explanation.
@@ -35,10 +35,10 @@ extension HTTPClient.Answer {
   var problem: Problem? { status < 400 ? nil : try? JSONDecoder().decode(Problem.self, from: Data(body)) }
 
   /// Throws unless the status is 2xx. `subject` names the request.
-  func require(_ subject: String) throws(OrderFailure) {
+  func require(_ subject: String, refusal: String? = nil) throws(OrderFailure) {
     if (200..<300).contains(status) { return }
     throw OrderFailure(
-      "the ACME server refused the request for \(subject): \(problem?.words ?? "status \(status)")",
+      "the ACME server refused the request for \(subject): \(problem?.words(refusal: refusal) ?? "status \(status)")",
       retryAfter: retryAfter)
   }
 

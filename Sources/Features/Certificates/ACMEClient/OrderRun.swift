@@ -1,5 +1,5 @@
-// One order by RFC 8555: account, order, http-01 challenge, signing request, download. The balancers answer every token by
-// themselves, so a challenge needs no preparation.
+// One order by RFC 8555: account, order, challenge, signing request, download. The balancers answer every http-01 token by
+// themselves, so only a dns-01 challenge needs preparation.
 
 internal import ACME
 internal import Kernel
@@ -8,7 +8,7 @@ internal import Primitives
 final class OrderRun {
   /// The fields of accounts, orders, authorizations and challenges that are used here.
   private struct Resource: Decodable {
-    var status, type, url, finalize, certificate: String?
+    var status, type, url, token, finalize, certificate: String?
     var contact, authorizations: [String]?
     var challenges: [Resource]?
     var error: Problem?
@@ -21,12 +21,14 @@ final class OrderRun {
   private let order: ACMEJob.Order
   private let directory: Directory
   private let key: AccountKey
+  private let dns: ChallengeRun?
   /// Polling ends early enough to report the cause before the agent kills the child.
-  private let deadline = Clock.monotonic + .seconds(ACMEProgram.longestSeconds - 90)
+  private var deadline = Clock.monotonic + .seconds(ACMEProgram.longestSeconds - 90)
   private var account: String?
   private var nonce: String?
 
-  init(_ order: ACMEJob.Order, at directory: Directory) {
+  init(_ order: ACMEJob.Order, at directory: Directory, dns: ChallengeRun?) {
+    self.dns = dns
     self.order = order
     self.directory = directory
     key = AccountKey(seed: order.seed)
@@ -67,12 +69,23 @@ final class OrderRun {
   /// The authority returns the existing account for a known key, so no node has to keep its URL.
   private func signIn() throws(OrderFailure) {
     let contact = "mailto:\(order.contact)"
-    let answer = try post(directory.urls.newAccount, #"{"termsOfServiceAgreed":true,"contact":[\#(contact.asJSON)]}"#)
+    let answer = try findAccount(contact: contact)
+    try answer.require("the account", refusal: order.binding == nil ? "ask the CA why" : "check acme.eab")
     let known: Resource = try answer.value("the account")
     let url = try present(answer.fields["location"], "the account's URL")
     account = url
     // An outdated contact is no reason to go without a certificate.
     if let before = known.contact, before != [contact] { _ = try? post(url, #"{"contact":[\#(contact.asJSON)]}"#) }
+  }
+
+  private func findAccount(contact: String) throws(OrderFailure) -> HTTPClient.Answer {
+    let url = directory.urls.newAccount
+    let terms = #""termsOfServiceAgreed":true,"contact":[\#(contact.asJSON)]"#
+    guard let binding = order.binding else { return try post(url, "{\(terms)}") }
+    // Some authorities accept a binding only once.
+    let known = try post(url, #"{"onlyReturnExisting":true}"#)
+    if known.status == 200 { return known }
+    return try post(url, #"{\#(terms),"externalAccountBinding":\#(key.proof(of: binding, url: url))}"#)
   }
 
   private func place() throws(OrderFailure) -> HTTPClient.Answer {
@@ -86,13 +99,30 @@ final class OrderRun {
   }
 
   private func authorize(_ url: String) throws(OrderFailure) {
-    let authorization: Resource = try read(url).value("the authorization")
-    if authorization.status == "valid" { return }
-    let challenge = try present(authorization.challenges?.first { $0.type == "http-01" }, "an http-01 challenge")
-    if challenge.status == "pending" {
-      try post(present(challenge.url, "the challenge's URL"), "{}").require("the challenge")
+    var pending = try pendingChallenge(at: url)
+    if let dns, let challenge = pending {
+      let (token, start) = (try present(challenge.token, "the challenge's token"), Clock.monotonic)
+      // Another site may pass the same challenge meanwhile, and remove the record.
+      try dns.publish("\(token).\(key.thumbprint)", isProbe: false) {
+        do { return try pendingChallenge(at: url) != nil } catch { return true }
+      }
+      deadline = deadline + (Clock.monotonic - start)
+      pending = try pendingChallenge(at: url)
+    }
+    if let pending {
+      let answer = try post(present(pending.url, "the challenge's URL"), "{}")
+      if answer.status >= 300, try pendingChallenge(at: url) != nil { try answer.require("the challenge") }
     }
     _ = try wait(for: "the challenge", at: url, toBe: "valid")
+  }
+
+  /// Nil if the authority has been asked already.
+  private func pendingChallenge(at url: String) throws(OrderFailure) -> Resource? {
+    let authorization: Resource = try read(url).value("the authorization")
+    guard authorization.status == "pending" else { return nil }
+    let (type, title) = dns == nil ? ("http-01", "an http-01 challenge") : ("dns-01", "a dns-01 challenge")
+    let challenge = try present(authorization.challenges?.first { $0.type == type }, title)
+    return challenge.status == "pending" ? challenge : nil
   }
 
   private func wait(for subject: String, at url: String, toBe wanted: String...) throws(OrderFailure) -> Resource {
@@ -104,7 +134,9 @@ final class OrderRun {
       if wanted.contains(status) { return resource }
       guard ["pending", "ready", "processing"].contains(status) else {
         let problem = resource.error ?? resource.challenges?.compactMap(\.error).first
-        throw OrderFailure("the ACME server reports \(subject) as \(status): \(problem?.words ?? "no reason given")")
+        let cause = problem?.words(
+          refusal: dns == nil ? nil : "raise acme.dns.delay, or set a public acme.dns.resolver")
+        throw OrderFailure("the ACME server reports \(subject) as \(status): \(cause ?? "no reason given")")
       }
       guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
         throw OrderFailure(

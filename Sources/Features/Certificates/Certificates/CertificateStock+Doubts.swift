@@ -1,7 +1,8 @@
-// Findings that only `check` and `reload` mention: hosts without a certificate, and an unusable `acme.ca`.
+// Findings that only `check` and `reload` mention: hosts without a certificate, and unusable files under `acme`.
 
 internal import APIModel
 package import Control
+internal import DNSClient
 internal import Kernel
 internal import Primitives
 
@@ -14,35 +15,55 @@ extension CertificateStock {
     var stock = CertificateStock(uses: CertificateUse.all(listeners, pools, stateDirectory: nil))
     stock.look(now: now, budget: .nanoseconds(.max))
     let survey = CertificateSurvey(stock, now: now)
-    // A listener whose files are at fault needs no second message.
+    // A listener whose files are at fault needs no second message, and one with ACME needs no files.
     let explained = Set(survey.findings.filter(\.isError).map(\.subject))
+      .union(listeners.filter { $0.tls?.acme != nil }.map { "listener \($0.name)" })
     return survey.findings.filter { $0.kind != .bare || !explained.contains($0.subject) }
       + stock.doubts(listeners, survey)
   }
 
   package func doubts(_ listeners: [ListenerConfiguration], _ survey: CertificateSurvey) -> [CertificateFinding] {
     listeners.flatMap { Self.uncoveredHosts(of: $0, survey) } + listeners.compactMap(Self.unusableAuthorities)
+      + listeners.flatMap(Self.unusableACMEFiles)
   }
 
   private static func uncoveredHosts(of listener: ListenerConfiguration, _ survey: CertificateSurvey)
     -> [CertificateFinding]
   {
     let served = survey.material.listeners[listener.name]?.certificates.values.flatMap(\.names)
-    let names = Set(listener.tls?.acme?.names ?? served ?? [])
+    let names = Set(listener.tls?.acme?.names ?? []).union(served ?? [])
     guard !names.isEmpty else { return [] }
     let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: "", kind: .served))
     let remedy = listener.tls?.acme == nil ? "add one to tls.certificates" : "add it to tls.acme.names"
     let hosts = Set(listener.routes.flatMap { $0.match.hosts + ($0.match.serverNames ?? []) })
-    return hosts.sorted().compactMap { host in
+    return hosts.union(listener.tls?.clients?.names ?? []).sorted().compactMap { host in
       // A route for a whole domain may be meant for just those of its names that have certificates.
       let isCovered =
         host.hasPrefix("*.")
         ? names.contains { $0.hasSuffix(host.dropFirst()) }
         : APICertificate.names(covering: host.filter { $0 != "[" && $0 != "]" }).contains(where: names.contains)
+      let user = hosts.contains(host) ? "a route" : "tls.client_names"
       return isCovered
         ? nil
-        : CertificateFinding(.doubt, use, .init("no certificate covers \(host), which is used in a route", remedy))
+        : CertificateFinding(.doubt, use, .init("no certificate covers \(host), which is used in \(user)", remedy))
     }
+  }
+
+  private static func unusableACMEFiles(of listener: ListenerConfiguration) -> [CertificateFinding] {
+    guard let acme = listener.tls?.acme else { return [] }
+    var faults: [CertificateFault] = []
+    if let path = acme.binding?.keyFile {
+      do { _ = try BindingKey.read(path) } catch { faults.append(error) }
+    }
+    let cause: String? =
+      switch acme.dns?.provider {
+      case .update(_, let path): ZoneUpdate.faultOfKey(at: path, setting: "acme.dns.key")
+      case .program(let path): Files.faultOfProgram(path).map { "cannot run \(path): \($0)" }
+      case .sites, nil: nil
+      }
+    if let cause { faults.append(.init("acme.dns: \(cause)")) }
+    let use = CertificateUse(purpose: .listener, owner: listener.name, place: .init(path: "", kind: .ordered))
+    return faults.map { CertificateFinding(.doubt, use, $0) }
   }
 
   private static func unusableAuthorities(of listener: ListenerConfiguration) -> CertificateFinding? {

@@ -81,6 +81,7 @@ package struct CertificateStock: Sendable {
   package mutating func change(to next: [CertificateUse]) {
     let ordering = Set(next.filter { $0.orderedName != nil }.map(\.owner))
     for use in uses where use.place.kind == .served && ordering.contains(use.owner) {
+      if next.contains(where: { $0.owner == use.owner && $0.place == use.place }) { continue }
       for (path, entry) in shelves[use.place]?.entries ?? [:] { inherited[use.owner, default: [:]][path] = entry.good }
     }
     uses = next

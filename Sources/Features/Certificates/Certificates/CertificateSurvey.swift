@@ -45,6 +45,8 @@ package struct CertificateSurvey: Sendable {
   package private(set) var findings: [CertificateFinding] = []
   /// The listeners whose paths hold no usable certificate.
   package private(set) var bareListeners: Set<String> = []
+  /// Some listener has ACME, and also paths that hold no certificate.
+  package private(set) var lacksFilesBesideACME = false
   private let now: Int64
   private var nextChange = Int64.max
 
@@ -133,11 +135,16 @@ package struct CertificateSurvey: Sendable {
     }
     addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
-    if served.isEmpty, let use = uses.first, use.orderedName == nil {
+    if served.isEmpty, let use = uses.first, uses.allSatisfy({ $0.orderedName == nil }) {
       let fault = CertificateFault(
         "there is no certificate to serve", "put a certificate and its key into \(use.place.path)")
       findings.append(CertificateFinding(.bare, use, fault))
       bareListeners.insert(name)
+    } else if let use = uses.first(where: { $0.orderedName == nil }), items.allSatisfy({ $0.use.orderedName != nil }) {
+      let fault = CertificateFault(
+        "\(use.path) holds no certificate", "add one, or remove the path from tls.certificates")
+      findings.append(CertificateFinding(.doubt, use, fault))
+      lacksFilesBesideACME = true
     }
   }
 

@@ -58,17 +58,19 @@ package struct CertificateUse: Hashable, Sendable {
   }
 
   private static func certificates(of listener: ListenerConfiguration, stateDirectory: String?) -> [CertificateUse] {
-    if case .paths(let paths)? = listener.tls?.certificates {
-      return paths.enumerated().map { index, path in
-        CertificateUse(
-          purpose: .listener, owner: listener.name, place: .init(path: path, kind: .served),
-          neighbours: [index + 1, index - 1].filter(paths.indices.contains).map { paths[$0] })
-      }
+    guard let tls = listener.tls else { return [] }
+    let paths = tls.paths
+    var uses = paths.enumerated().map { index, path in
+      CertificateUse(
+        purpose: .listener, owner: listener.name, place: .init(path: path, kind: .served),
+        neighbours: [index + 1, index - 1].filter(paths.indices.contains).map { paths[$0] })
     }
-    guard let names = listener.tls?.acme?.names, let stateDirectory else { return [] }
-    return names.map { name in
+    guard let names = tls.acme?.names, let stateDirectory else { return uses }
+    let ordered = names.map { name in
       let place = CertificatePlace(path: "\(stateDirectory)/acme/certificates/\(name).pem", kind: .ordered)
       return CertificateUse(purpose: .listener, owner: listener.name, place: place, orderedName: name)
     }
+    uses.insert(contentsOf: ordered, at: tls.acmePosition)
+    return uses
   }
 }

@@ -26,6 +26,7 @@ struct CertificateView: Sendable {
       $0.use == .listener && $0.acmeName == nil && $0.listener != Configuration.API.listenerName
     }
     nameCount = files.isEmpty ? nil : Set(files.filter { $0.state != .superseded }.compactMap(\.names.first)).count
+    if nameCount == nil, survey.lacksFilesBesideACME { nameCount = 0 }
     summaries = APICertificateSummary.all(of: rows)
     reasons = survey.findings.filter(\.failsClients).lines(limit: Self.maximumReasons)
     warnings = survey.findings.filter { !$0.failsClients }.lines()

@@ -20,6 +20,16 @@ import Testing
     for node in nodes.all { #expect(nodes.orders.count { $0.node == node } == 4) }
   }
 
+  @Test("a wildcard and its domain are ordered one after the other", arguments: [false, true]) func siblings(hang: Bool)
+  {
+    var nodes = Nodes(3)
+    nodes.names = ["*.example.net", "example.net"]
+    nodes.ordersHang = hang
+    for node in nodes.all { nodes.reload(node) }
+    nodes.run(30)
+    #expect(nodes.orders.count == (hang ? 1 : 2))
+  }
+
   @Test("another node renews when the orderer is dead or of an older version", arguments: [false, true])
   func takesOver(isOlder: Bool) {
     var nodes = Nodes(3)

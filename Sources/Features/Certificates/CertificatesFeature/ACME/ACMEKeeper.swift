@@ -26,6 +26,7 @@ final class ACMEKeeper: AgentPart {
   /// Further messages of peers are dropped; the peers repeat them.
   private static let mostWaiting = 4096
 
+  let publisher: ChallengePublisher
   private let outlets: Outlets
   private let store: ACMEStore
   private let queue = DispatchQueue(label: "acme")
@@ -33,12 +34,18 @@ final class ACMEKeeper: AgentPart {
   private let isActive = Atomic(false)
   private let waiting = Atomic(0)
   private let troubles = Mutex<[String]>([])
+  private let orders = Mutex((issued: 0, failed: 0))
 
   /// Call before the supervisor runs, so that the node takes no VIP whose certificates it lacks.
   init(_ plan: SupervisorPlan, stateDirectory: String, _ outlets: Outlets) {
     self.outlets = outlets
     store = ACMEStore(stateDirectory: stateDirectory)
+    publisher = ChallengePublisher(plan, journal: store.challenges)
     configure(ACMEPlan(plan), isStarting: true)
+  }
+
+  func start(_ agent: any RunningAgent) {
+    publisher.start(sites: agent.parts.first(offering: (any ChallengeHosting).self))
   }
 
   /// For `status`.
@@ -47,7 +54,21 @@ final class ACMEKeeper: AgentPart {
     set { troubles.withLock { $0 = newValue } }
   }
 
-  func contribute(to sources: inout APISources) { sources.warn(.acmeFailing, .certificates, warnings) }
+  func contribute(to sources: inout APISources) {
+    sources.warn(.acmeFailing, .certificates, warnings + publisher.warnings)
+  }
+
+  func countOrder(isIssued: Bool) { orders.withLock { if isIssued { $0.issued += 1 } else { $0.failed += 1 } } }
+
+  func addMetrics(to metrics: inout MetricsText, _ sources: APISources) {
+    guard isActive.load(ordering: .relaxed) else { return }
+    let counts = orders.withLock { [("issued", $0.issued), ("failed", $0.failed)] }
+    metrics.each(
+      "acme_orders_total", .counter, "ACME orders that this node has finished.", counts, { [("result", $0.0)] }
+    ) {
+      $0.1
+    }
+  }
 
   func follow(_ plan: SupervisorPlan) {
     let plan = ACMEPlan(plan)

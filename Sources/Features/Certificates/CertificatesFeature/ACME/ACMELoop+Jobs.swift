@@ -2,6 +2,7 @@
 
 internal import ACME
 internal import ACMEClient
+internal import Certificates
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -16,7 +17,7 @@ extension ACMELoop {
     do {
       let (job, key) = try makeJob(work, name, entry)
       try Threads.start("acme-job") {
-        let result = ACMEProgram.perform(job, as: user)
+        let result = keeper.publisher.serving(entry.dns?.provider) { ACMEProgram.perform(job, as: user, serve: $0) }
         keeper.post { $0.finish(work, name, result, directory: directory, key: key) }
       }
     } catch {
@@ -28,8 +29,11 @@ extension ACMELoop {
   /// An order comes with the new certificate's key, which stays in the agent.
   private mutating func makeJob(_ work: Work, _ name: String, _ entry: ACMEPlan.Name) throws -> (ACMEJob, key: String?)
   {
+    let dns = entry.dns.map { ACMEJob.DNS($0, own: $0.provider == .sites ? plan.ownZone : nil) }
     switch work {
     case .probe:
+      // Repeated probes use one value, so a failing clean-up leaves only one record behind.
+      if let dns { return (.probeDNS(name: name, dns, token: "\(keeper.publisher.probeSalt) \(name)"), nil) }
       let addresses =
         plan.vips.isEmpty
         ? NetlinkConnection.ownAddresses().sorted() : plan.vips.flatMap { $0.addresses.map(\.address) }
@@ -48,8 +52,10 @@ extension ACMELoop {
       }
       let request = try SigningRequest(name: name)
       let replaces = files[name].flatMap { $0.certificate.directory == entry.terms.directory ? $0.identifier : nil }
-      let order = ACMEJob.Order(
+      var order = ACMEJob.Order(
         name: name, contact: entry.settings.contact, seed: account.seed, request: request.request, replaces: replaces)
+      order.dns = dns
+      order.binding = try entry.settings.binding.map { .init(id: $0.id, key: try BindingKey.read($0.keyFile)) }
       return (.order(try authority(entry.settings), order), request.key)
     }
   }
@@ -70,6 +76,8 @@ extension ACMELoop {
       switch (work, result, key) {
       case (.probe, .answers(let thumbprint), _):
         answering[name] = thumbprint
+        fallthrough
+      case (.probe, .published, _):
         failedProbes[name] = nil
         schedule.finish(name, .probed(fault: nil), now: Self.now)
       case (.askWindow, .window(let window, let retryAfter), _):
@@ -77,6 +85,7 @@ extension ACMELoop {
       case (.order, .chain(let chain), let key?):
         let file = try IssuedFile(name: name, directory: directory, chain: chain, key: key).checked()
         schedule.finish(name, .issued(file.certificate), now: Self.now)
+        keeper.countOrder(isIssued: true)
         if schedule.certificate(of: name) == file.certificate {
           keep(file, of: name, "certificate_issued", from: directory)
         }
@@ -96,6 +105,7 @@ extension ACMELoop {
       schedule.finish(name, .probed(fault: failure.cause), now: Self.now)
     case .askWindow: schedule.finish(name, .window(nil, retryAfter: failure.retryAfter), now: Self.now)
     case .order:
+      keeper.countOrder(isIssued: false)
       warn("certificate_order_failed", name, failure.cause)
       schedule.finish(name, .failed(failure), now: Self.now)
     }

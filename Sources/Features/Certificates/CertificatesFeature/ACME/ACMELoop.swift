@@ -128,6 +128,7 @@ struct ACMELoop: Sendable {
     diskFault = fault
     carryOut(effects)
     publish()
+    keeper.publisher.removeLeftovers()
     if !plan.names.isEmpty { stepSoon(after: .seconds(schedule.isCalm(now: Self.now) ? 15 : 1)) }
   }
 

@@ -3,19 +3,27 @@
 internal import ACME
 internal import AgentKit
 internal import Control
+internal import DNSClient
 internal import Primitives
 
 struct ACMEPlan: Sendable {
   struct Name: Sendable {
     /// Of the first listener that has the name.
     var settings: ACMEConfiguration
+    /// Nil: the name uses the HTTP challenge.
+    var dns: DNSChallenge?
     /// The addresses that its listeners bind.
     var binds: Set<IPAddress> = []
 
     var terms: NameTerms {
-      NameTerms(
-        directory: StableHash.hash(settings.directory),
-        digest: StableHash.hash("\(settings.directory) \(settings.contact) \(settings.authorities ?? "")"))
+      // Without the newer settings, the digest stays that of older agents.
+      var text = "\(settings.directory) \(settings.contact) \(settings.authorities ?? "")"
+      if let dns {
+        text += " dns \(dns.provider) \(dns.timeout.milliseconds) \(dns.delay.milliseconds) \(dns.checks)"
+        text += " \(dns.resolver?.description ?? "")"
+      }
+      if let binding = settings.binding { text += " eab \(binding.id)" }
+      return NameTerms(directory: StableHash.hash(settings.directory), digest: StableHash.hash(text))
     }
 
     func isServed(at address: IPAddress) -> Bool {
@@ -29,6 +37,8 @@ struct ACMEPlan: Sendable {
   /// The seeds of the accounts: the sites' keys, then the cluster's. Nil for a lone balancer without sites.
   let sharedKeys: [[UInt8]]?
   let vips: [VIPConfiguration]
+  /// The DNS zone of Afloat's own name servers.
+  let ownZone: ServedZone?
   private(set) var listeners: [String] = []
   private(set) var names: [String: Name] = [:]
 
@@ -38,11 +48,16 @@ struct ACMEPlan: Sendable {
     voters = Set(plan.elector?.members.filter { $0.role == .voter }.map(\.name) ?? [plan.node])
     sharedKeys = plan.siteKeys.isEmpty ? plan.elector?.keys : plan.siteKeys + (plan.elector?.keys ?? [])
     vips = plan.elector?.vips ?? []
+    ownZone = plan.balancer?.dns.map { dns in
+      ServedZone(
+        name: dns.zone, servers: dns.sites.reduce(into: [:]) { $0[dns.nameServer(of: $1.name)] = $1.addresses })
+    }
     for listener in plan.balancer?.listeners ?? [] {
       guard let settings = listener.tls?.acme else { continue }
       listeners.append(listener.name)
       for name in settings.names {
-        names[name, default: Name(settings: settings)].binds.formUnion(listener.bind.map(\.address))
+        names[name, default: Name(settings: settings, dns: settings.dns(for: name))].binds.formUnion(
+          listener.bind.map(\.address))
       }
     }
   }

@@ -14,6 +14,8 @@ struct ACMEStore: Sendable {
 
   var attempts: StateFile<[String: Attempt]> { StateFile(folder + "/attempts.json", onDamage: .reset) }
 
+  var challenges: StateFile<[ChallengePublisher.Entry]> { StateFile(folder + "/challenges.json", onDamage: .reset) }
+
   func path(of name: String) -> String { "\(folder)/certificates/\(name).pem" }
 
   func certificate(of name: String) throws -> IssuedFile? {

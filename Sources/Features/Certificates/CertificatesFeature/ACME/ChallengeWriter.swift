@@ -1,0 +1,46 @@
+// Adds and removes one TXT record at a provider outside Afloat. Each call blocks, and has a time limit.
+
+internal import Control
+internal import DNSClient
+internal import Kernel
+internal import Primitives
+
+struct ChallengeWriter: Sendable {
+  /// A program that takes longer is killed.
+  private static let longestSeconds: Int64 = 120
+  /// Only the end of a program's output is kept.
+  private static let keptOutputByteCount = 300
+
+  let user: String
+  let environment: [String]
+
+  /// Returns the cause of a failure.
+  func write(_ record: ChallengeRecord, isAdded: Bool, at provider: DNSChallenge.Provider) -> String? {
+    switch provider {
+    case .update(let server, let keyFile):
+      return ZoneUpdate.send(record, isAdded: isAdded, to: server, keyFile: keyFile, user: user)
+    case .program(let path):
+      do { return try run(path, isAdded ? "present" : "cleanup", record) } catch { return "\(error)" }
+    case .sites: return nil
+    }
+  }
+
+  private func run(_ path: String, _ action: String, _ record: ChallengeRecord) throws -> String? {
+    if let fault = Files.faultOfProgram(path) { return "cannot run \(path): \(fault)" }
+    let child = ChildRun(
+      try Program(
+        path, arguments: [action, record.name + ".", record.value],
+        environment: environment + ["AFLOAT_DNS_ZONE=\(record.zone)"]))
+    var output: [UInt8] = []
+    let outcome = try child.wait(
+      until: Clock.monotonic + .seconds(Self.longestSeconds),
+      output: { bytes, _ in output = (output + bytes).suffix(Self.keptOutputByteCount) })
+    guard case .ended(let ending) = outcome else {
+      child.kill(within: .seconds(2))
+      return "`\(path) \(action)` timed out after \(Self.longestSeconds) s"
+    }
+    if ending == .exited(0) { return nil }
+    let line = output.split(separator: 10).last.map { ": " + String(decoding: $0, as: UTF8.self) }
+    return "`\(path) \(action)` ended with \(ending.words)\(line ?? "")"
+  }
+}
