@@ -144,7 +144,10 @@ let targets: [[Target]] = [
       module("Intents", ["Primitives"]),
       module(
         "Settings",
-        ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", .product(name: "Yams", package: "Yams")]),
+        [
+          "APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL",
+          .product(name: "Yams", package: "Yams"),
+        ]),
       module("Control", ["Primitives", "Quorum"]),
       module("APIModel", ["Primitives", "Control"]),
       tests("APIModelTests", ["APIModel", "Control", "Primitives"]),
@@ -237,13 +240,15 @@ let targets: [[Target]] = [
     "Features/Certificates",
     [
       module("ACME", ["Primitives"]),
-      module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel"]),
+      module("Certificates", ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"]),
       module(
-        "ACMEClient", ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"]),
+        "ACMEClient",
+        ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient"]),
       module(
         "CertificatesFeature",
         [
-          "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "Kernel",
+          "ACME", "ACMEClient", "APIModel", "AgentKit", "Certificates", "Control", "Cryptography", "DNSClient",
+          "Kernel",
           "Primitives", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
       tests("CertificatesFeatureTests", ["ACME", "AgentKit", "CertificatesFeature", "Primitives"]),

@@ -123,12 +123,15 @@ package enum ConfigurationSummary {
       switch tls.certificates {
       case .paths(let paths): "from " + (paths.count == 1 ? paths[0] : Words.count(paths.count, "path"))
       case .acme(let acme): "for \(Words.count(acme.names.count, "name")) from \(acme.directory)"
+      case .both(let acme, let paths, _):
+        "for \(Words.count(acme.names.count, "name")) from \(acme.directory) and from \(Words.count(paths.count, "path"))"
       }
     var parts = ["TLS on port \(tls.ports.map(String.init).joined(separator: " and "))", "certificates \(source)"]
     if tls.redirects, listener.bind.contains(where: { !tls.ports.contains($0.port) }) {
       parts.append("other ports redirect to HTTPS")
     }
     if let clients = tls.clients { parts.append("client certificates \(clients.isRequired ? "required" : "optional")") }
+    if let names = tls.clients?.names { parts[parts.count - 1] += " for \(Words.count(names.count, "name"))" }
     return parts.joined(separator: ", ")
   }
 

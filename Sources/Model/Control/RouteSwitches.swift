@@ -56,6 +56,12 @@ extension PoolConfiguration {
           fault: "pool \"\(name)\" uses cookie affinity, which a tcp listener does not support",
           remedy: "set `affinity: source` in the pool, or `mode: http` in the listener"))
     }
+    if takesTLSNameFromHost {
+      found.append(
+        PoolMisfit(
+          fault: "pool \"\(name)\" takes tls.name from the request's host, but a tcp listener has no requests",
+          remedy: "write a fixed `tls.name` in the pool, or set `mode: http` in the listener"))
+    }
     if `protocol` == .h2 {
       found.append(
         PoolMisfit(

@@ -56,7 +56,8 @@ struct Defaults {
       inherited.remove(Self.httpOnly)
       for (key, inner) in Self.httpOnlyWithin { inherited.update(key) { $0.pairs.remove(inner) } }
     }
-    if let source = own["tls"]?.pairs["certificates"], source.text != "acme" {
+    if let source = own["tls"]?.pairs["certificates"], !([source] + source.items).contains(where: { $0.text == "acme" })
+    {
       inherited.update("tls") { $0.pairs.remove(["acme"]) }
     }
     return own.inheriting(inherited, merging: Self.merged)

@@ -227,11 +227,8 @@ extension Reader {
   private func update(_ field: Field, zone: String) -> DNSConfiguration.Update? {
     let shape = "{server: 192.0.2.53, key: file:tsig.key}"
     guard let fields = self.fields(field, Keys(["server", "key", "zone"]), shape: shape) else { return nil }
-    let server = required(fields, "server", "the address of the DNS zone's primary name server") { field in
-      field.text.flatMap { IPAddress($0) }.flatMap { $0.isHost ? Endpoint(address: $0, port: 53) : nil }
-        ?? (field.text?.contains(":") == true
-          ? endpoint(field, wildcard: false, example: "192.0.2.53:53")
-          : address(field, "an address", example: "192.0.2.53").map { Endpoint(address: $0, port: 53) })
+    let server = required(fields, "server", "the address of the DNS zone's primary name server") {
+      nameServerEndpoint($0)
     }
     let keys = required(fields, "key", "save the output of tsig-keygen and write `key: file:tsig.key`") {
       keyFiles($0, example: "file:tsig.key")

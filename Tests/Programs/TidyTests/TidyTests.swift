@@ -33,7 +33,7 @@ import Testing
     "Patterns": ["CPCRE2"],
     "HTTP2": ["CNGHTTP2", "HTTP1"],
     "Routing": ["Primitives", "HTTP1", "Patterns"],
-    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts"],
+    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
       "Sites", "Apply",
@@ -42,8 +42,10 @@ import Testing
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
     "PostgreSQL": ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"],
-    "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel"],
-    "ACMEClient": ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"],
+    "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"],
+    "ACMEClient": [
+      "APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient",
+    ],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
     "Elector": [
@@ -62,7 +64,7 @@ import Testing
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum"]),
     "ZoneFeature": agentKit.union(["Zone", "Intents", "Cryptography"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
-    "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography"]),
+    "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography"]),
     "AdoptionFeature": agentKit.union(["Wire"]),

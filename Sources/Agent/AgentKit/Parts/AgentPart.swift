@@ -68,6 +68,8 @@ extension [any AgentPart] {
 
 /// The core of the agent, as far as it is built from the parts. So parts get it as an argument, and do not store it.
 package protocol RunningAgent: Sendable {
+  /// A feature finds another one's capability here.
+  var parts: [any AgentPart] { get }
   var drains: any DrainControl { get }
   var plans: any PlanControl { get }
   var configurations: any ConfigurationControl { get }

@@ -91,3 +91,11 @@ package protocol ServiceControl: Sendable {
 }
 
 package enum RoleExclusion: Sendable { case outOfRole, dead }
+
+/// Afloat's own name servers, as the place for the TXT values of ACME challenges.
+package protocol ChallengeHosting: Sendable {
+  func serveChallenge(_ value: String)
+  func withdrawChallenge(_ value: String)
+  /// The sites in which some node has not confirmed the value; nil without sites.
+  func sitesLackingChallenge(_ value: String) -> [(name: String, isReachable: Bool)]?
+}

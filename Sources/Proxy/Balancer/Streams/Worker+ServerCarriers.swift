@@ -19,8 +19,9 @@ extension Worker {
   mutating func connectStream(_ index: ClientIndex, _ client: Client, to server: ServerSlot, mayReuse: Bool)
     -> Connected
   {
-    let place = upstreams.take()
-    let found = place.exists ? carrier(to: server, for: connection(of: index), mayReuse: mayReuse) : .exhausted
+    let (place, name) = (upstreams.take(), tlsName(for: client, at: server))
+    let found =
+      place.exists ? carrier(to: server, named: name, for: connection(of: index), mayReuse: mayReuse) : .exhausted
     guard case .upstream(let carrier) = found, let session = upstreams[carrier].pointee.session else {
       if place.exists { upstreams.give(place) }
       giveBack(server)
@@ -44,18 +45,21 @@ extension Worker {
   }
 
   /// One of the client's own with room for a stream, an idle one, or a new one.
-  private mutating func carrier(to server: ServerSlot, for owner: ClientIndex, mayReuse: Bool) -> Connected {
+  private mutating func carrier(to server: ServerSlot, named name: String?, for owner: ClientIndex, mayReuse: Bool)
+    -> Connected
+  {
     var streamCount = Self.assumedStreamCount
     var index = clients[owner].pointee.upstreamCarriers
     while index.exists {
       if upstreams[index].pointee.server == server, let session = upstreams[index].pointee.session {
-        if session.hasRoom && !upstreams[index].pointee.isOutdated { return .upstream(index) }
+        let hasName = name == nil || name == tlsName(of: upstreams[index])
+        if hasName && session.hasRoom && !upstreams[index].pointee.isOutdated { return .upstream(index) }
         if session.streamLimit > 0 { streamCount = min(streamCount, session.streamLimit) }
       }
       index = upstreams[index].pointee.nextIdle
     }
-    if mayReuse && idleHeads[server].exists {
-      index = idleHeads[server]
+    if mayReuse { index = name == nil ? idleHeads[server] : findIdle(server, named: name) }
+    if index.exists {
       unlinkIdle(index, upstreams[index])
       upstreams[index].pointee.phase = .carrier
     } else {
