@@ -90,6 +90,9 @@ let targets: [[Target]] = [
       .target(name: "CCurl", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CLDNS", linkerSettings: [.linkedLibrary("dl")]),
       .target(name: "CEmptyICU"),
+      .target(name: "CCodecs", linkerSettings: ["isal", "zstd", "brotlienc"].map { .linkedLibrary($0) }),
+      .target(
+        name: "CPasswords", linkerSettings: ["crypt", "crypto", ":libaprutil-1.so.0"].map { .linkedLibrary($0) }),
       .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
     ]),
   layer(
@@ -120,13 +123,15 @@ let targets: [[Target]] = [
       module("Balancing", ["Primitives", "Health"], optimized: .always),
       module("HTTP1", ["Primitives"], optimized: .always),
       module("ProxyProtocol", ["Primitives"]),
-      module("Routing", ["Primitives", "HTTP1", "Patterns"]),
+      module("Routing", ["Primitives", "HTTP1", "Patterns", "Templates"]),
+      module("Compression", ["CCodecs", "HTTP1"]),
+      module("Passwords", ["CPasswords", "Kernel", "Primitives"]),
       module("HTTP2", ["CNGHTTP2", "HTTP1"]),
       module(
         "Balancer",
         [
           "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control",
-          "TLS", "HTTP2", "DNS",
+          "TLS", "HTTP2", "DNS", "Templates", "Compression", "Passwords",
         ]),
       tests("DNSTests", ["DNS", "Primitives"]),
       tests("HealthTests", ["Health", "Primitives"]),
@@ -134,7 +139,7 @@ let targets: [[Target]] = [
       tests("HTTP1Tests", ["HTTP1", "Primitives"]),
       tests("HTTP2Tests", ["HTTP2"]),
       tests("ProxyProtocolTests", ["ProxyProtocol", "Primitives"]),
-      tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives"]),
+      tests("RoutingTests", ["Routing", "HTTP1", "Patterns", "Primitives", "Templates"]),
       tests(
         "BalancerTests", ["Balancer", "Balancing", "Control", "HTTP1", "Health", "Kernel", "Primitives", "Routing"]),
     ]),
@@ -142,10 +147,11 @@ let targets: [[Target]] = [
     "Model",
     [
       module("Intents", ["Primitives"]),
+      module("Templates"),
       module(
         "Settings",
         [
-          "APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL",
+          "APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates",
           .product(name: "Yams", package: "Yams"),
         ]),
       module("Control", ["Primitives", "Quorum"]),

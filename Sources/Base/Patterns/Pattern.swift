@@ -25,8 +25,8 @@ package struct Pattern: @unchecked Sendable {
   /// Longer patterns are refused, in bytes.
   package static let maximumByteCount = 1024
 
-  /// Perl's syntax. Bytes, not characters: "." is one byte. "$" is the very end. Groups without names do not capture.
-  package init(_ text: String) throws(PatternFault) {
+  /// Perl's syntax. Bytes, not characters: "." is one byte. "$" is the very end. Groups without names capture only on request.
+  package init(_ text: String, captures: Bool = false, ignoresCase: Bool = false) throws(PatternFault) {
     let bytes = Array(text.utf8)
     guard bytes.count <= Self.maximumByteCount else {
       throw PatternFault(offset: Self.maximumByteCount, message: "it is longer than \(Self.maximumByteCount) bytes")
@@ -34,7 +34,8 @@ package struct Pattern: @unchecked Sendable {
     var code: Int32 = 0
     var offset = 0
     // The text is any bytes, so the pattern must not ask for UTF.
-    let options = PCRE2_DOLLAR_ENDONLY | PCRE2_NO_AUTO_CAPTURE | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP
+    let chosen: UInt32 = (captures ? 0 : PCRE2_NO_AUTO_CAPTURE) | (ignoresCase ? PCRE2_CASELESS : 0)
+    let options = PCRE2_DOLLAR_ENDONLY | chosen | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP
     let compiled = pcre2_compile_8(bytes, bytes.count, options, &code, &offset, nil)
     guard let compiled else {
       var words = [UInt8](repeating: 0, count: 256)
@@ -46,6 +47,12 @@ package struct Pattern: @unchecked Sendable {
     // Where the system forbids it, matches are interpreted: slower, within the same bounds.
     _ = pcre2_jit_compile_8(compiled, PCRE2_JIT_COMPLETE)
     self.code = compiled
+  }
+
+  package var groupCount: Int {
+    var count: UInt32 = 0
+    _ = pcre2_pattern_info_8(code, UInt32(PCRE2_INFO_CAPTURECOUNT), &count)
+    return Int(count)
   }
 
   package func deallocate() { pcre2_code_free_8(code) }
@@ -63,6 +70,7 @@ package struct PatternMatcher {
   /// Steps of one match. In a hundred microseconds' order.
   private static let stepLimit: UInt32 = 50_000
   private static let memoryLimitKibibytes: UInt32 = 256
+  private static let keptGroupCount: UInt32 = 9
   private static let stackByteCount = 256 * 1024
 
   private let data: OpaquePointer
@@ -71,7 +79,7 @@ package struct PatternMatcher {
 
   package init() {
     // Nil only without memory for a few hundred bytes.
-    data = pcre2_match_data_create_8(1, nil)!
+    data = pcre2_match_data_create_8(Self.keptGroupCount + 1, nil)!
     context = pcre2_match_context_create_8(nil)!
     pcre2_set_match_limit_8(context, Self.stepLimit)
     pcre2_set_depth_limit_8(context, Self.stepLimit)
@@ -94,5 +102,16 @@ package struct PatternMatcher {
     // 0: found, with more groups than there is room for.
     if result >= 0 { return .found }
     return result == PCRE2_ERROR_NOMATCH ? .absent : .tooHard
+  }
+
+  /// The text of a group from 1 to 9, which is empty if the group took no part. Nil if the pattern does not match.
+  package func group(_ number: Int, of pattern: Pattern, in text: UnsafeBufferPointer<UInt8>) -> UnsafeBufferPointer<
+    UInt8
+  >? {
+    precondition((1...Int(Self.keptGroupCount)).contains(number))
+    guard case .found = search(pattern, in: text), let offsets = pcre2_get_ovector_pointer_8(data) else { return nil }
+    let (start, end) = (offsets[2 * number], offsets[2 * number + 1])
+    let isSet = number <= pattern.groupCount && start >= 0 && start <= end && end <= text.count
+    return UnsafeBufferPointer(rebasing: text[isSet ? start..<end : 0..<0])
   }
 }

@@ -122,7 +122,14 @@ extension PoolConfiguration {
   /// The same for the server's checks.
   package func tlsOfCheck(_ server: ServerConfiguration) -> ServerTLS? {
     let isOwnPort = (check.port ?? server.endpoint.port) == server.endpoint.port
-    return check.usesTLS ?? (server.tls != nil && isOwnPort) ? named(server.tls ?? ServerTLS(), for: server) : nil
+    return check.usesTLS ?? (server.tls != nil && isOwnPort) ? named(checked(server.tls), for: server) : nil
+  }
+
+  /// A server's TLS with the check's own `verify`.
+  func checked(_ tls: ServerTLS?) -> ServerTLS {
+    var tls = tls ?? ServerTLS()
+    if check.verifies == false { (tls.verifies, tls.authorities) = (false, nil) }
+    return tls
   }
 
   private func named(_ tls: ServerTLS, for server: ServerConfiguration) -> ServerTLS {

@@ -75,7 +75,7 @@ package final class TLSVault: Sendable {
     for pool in configuration.pools {
       for tls in pool.servers.map(\.tls) + [pool.discovery?.tls ?? pool.labelled?.tls]
       where tls != nil || pool.check.usesTLS == true {
-        wanted.insert(.server(SecureServer(tls ?? ServerTLS()).terms))
+        for one in [tls ?? ServerTLS(), pool.checked(tls)] { wanted.insert(.server(SecureServer(one).terms)) }
       }
     }
     for terms in wanted where prepared(terms) == nil { make(terms) }

@@ -174,6 +174,7 @@ package enum ConfigurationSummary {
     switch balance {
     case .roundRobin: "round robin"
     case .leastConnections: "least connections"
+    case .first: "first server with room"
     case .randomTwo: "less loaded of two random servers"
     case .hash(.source): "hash of the source address"
     case .hash(.header(let name)): "hash of the header \(name)"
@@ -195,6 +196,7 @@ package enum ConfigurationSummary {
     case .none: "no health check"
     case .tcp: "checked by tcp every \(Quantities.text(check.every))"
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
+    case .database(let database, _): "checked by a \(database.rawValue) greeting every \(Quantities.text(check.every))"
     case .grpc: "checked by gRPC every \(Quantities.text(check.every))"
     case .script(let path): "checked by the script \(path) every \(Quantities.text(check.every))"
     }

@@ -24,7 +24,10 @@ struct PoolsCommand: ParsableCommand {
     let pools = try client.get(Endpoints.pools)
     // The table without them is better than none.
     let figures = try? client.get(Endpoints.figures)
-    guard connection.json else { return Terminal.write(connection.views.pools(pools, figures)) }
+    guard connection.json else {
+      let splits = (try? client.get(Endpoints.listeners))?.flatMap { $0.splits ?? [] } ?? []
+      return Terminal.write(connection.views.pools(pools, figures) + connection.views.comparison(of: splits, figures))
+    }
     Terminal.write(
       try JSONLine.text(pools.map { pool in CountedPool(pool, figures?.pools.first { $0.name == pool.name }) }))
   }

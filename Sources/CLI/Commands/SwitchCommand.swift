@@ -13,7 +13,9 @@ struct SwitchCommand: ParsableCommand {
       flight finish where they are. The override survives reloads and restarts.
       To undo it, use --back or switch to the configured pool.
       --back also clears the override of a route that no longer exists.
+      With --to, only a percentage of the clients goes to the pool. Raising it moves no client back.
       Example: afloat switch web/default green
+      Example: afloat switch shop --to canary=25
       """)
 
   @Argument(help: "The route.")
@@ -22,29 +24,45 @@ struct SwitchCommand: ParsableCommand {
   @Argument(help: "The pool.")
   var pool: String?
 
+  @Option(
+    help: .init("Send this percentage of the clients to the pool.", valueName: "pool=percent"), transform: Self.share)
+  var to: APIShare?
+
   @Flag(help: "Switch back to the configured pool.")
   var back = false
 
   @OptionGroup var connection: ConnectionOptions
 
   func validate() throws {
-    if pool == nil && !back {
+    if pool == nil && to == nil && !back {
       throw ValidationError(
         "no pool was given (specify the pool to switch to, or use --back to return to the configured pool)")
     }
     if pool != nil && back { throw ValidationError("give either a pool or --back, not both") }
+    if to != nil && (pool != nil || back) {
+      throw ValidationError("--to names its own pool, so give no other pool and no --back")
+    }
+  }
+
+  @Sendable private static func share(_ text: String) throws -> APIShare {
+    let parts = text.dropLast(text.last == "%" ? 1 : 0).split(separator: "=", omittingEmptySubsequences: false)
+    guard parts.count == 2, !parts[0].isEmpty, let percent = Int(parts[1]), (0...100).contains(percent) else {
+      throw ValidationError("write a pool and a whole percentage from 0 to 100, for instance canary=25")
+    }
+    return APIShare(pool: String(parts[0]), percent: percent)
   }
 
   func run() throws {
     let client = connection.client()
-    let request = APISwitchRequest(route: route, pool: pool, back: back ? true : nil, by: Operator.name)
+    var request = APISwitchRequest(route: route, pool: pool, back: back ? true : nil, by: Operator.name)
+    request.to = to
     let response = try client.ask(Endpoints.switchRoute, request)
     if connection.json { return Terminal.write(connection.line(response.bytes)) }
     let answer: APISwitchAnswer = try response.value()
     let words =
       answer.pool.isEmpty
       ? "there is no route \(answer.route) that goes to a pool; any earlier switch of that route is cleared"
-      : "\(answer.route) goes to \(answer.pool)\(answer.configured ? ", as configured" : "")"
+      : "\(answer.route) goes to \(answer.shares?.words ?? answer.pool)\(answer.configured ? ", as configured" : "")"
     Terminal.write(Words.printable(words) + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }
     for line in answer.unwritten ?? [] { Terminal.write(Words.printable(line) + "\n") }

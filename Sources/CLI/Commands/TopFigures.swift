@@ -85,9 +85,10 @@ package struct TopFigures: Encodable, Equatable, Sendable {
   package var listeners: [TopListener]
   package var pools: [TopPool]
   package var accessLogDroppedPerSecond: Double
+  package var splits: [APISplit]
 
   enum CodingKeys: String, CodingKey {
-    case time, node, verdict, vips, listeners, pools
+    case time, node, verdict, vips, listeners, pools, splits
     case intervalSeconds = "interval_s"
     case accessLogDroppedPerSecond = "access_log_dropped_per_s"
   }
@@ -100,6 +101,7 @@ package struct TopFigures: Encodable, Equatable, Sendable {
     verdict = status.verdict.rawValue
     intervalSeconds = seconds
     vips = status.vips
+    splits = status.listeners.flatMap { $0.splits ?? [] }
     listeners = later.listeners.map { now in
       let before = earlier.listeners.first { $0.name == now.name }
       var endings: [String: Double] = [:]

@@ -61,7 +61,8 @@ package struct Views {
       let words = " route \(route) goes to pool \(pool) (undo with afloat switch \(route) --back)"
       return style.paint("switched", .warning) + Words.printable(words) + "\n"
     }
-    return lines.isEmpty ? "" : "\n" + lines.joined()
+    let text = lines.joined() + splits(listeners.flatMap { $0.splits ?? [] })
+    return text.isEmpty ? "" : "\n" + text
   }
 
   private func memberSummary(_ members: [APIMember]) -> String {

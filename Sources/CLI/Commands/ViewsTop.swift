@@ -15,6 +15,7 @@ extension Views {
       let holder = style.paint(Words.printable(vip.holder ?? "nobody"), tone)
       text += "VIP \(Words.printable(vip.name)): \(holder)\n"
     }
+    text += splits(top.splits)
     if top.accessLogDroppedPerSecond > 0 {
       text +=
         style.paint("warning:", .warning)

@@ -293,6 +293,8 @@ package struct APIListener: Codable, Equatable, Sendable {
   package var refused: UInt64
   /// Routes that operators sent to other pools than the configuration does (`afloat switch`): pool by route.
   package var switched: [String: String]
+  /// Absent unless a route divides its clients between pools.
+  package var splits: [APISplit]?
 
   package init(
     name: String, bind: [String], mode: String, pool: String, connections: Int = 0, accepted: UInt64 = 0,

@@ -265,6 +265,8 @@ package struct APISwitchRequest: Codable, Equatable, Sendable, OperatorOrder {
   package var route: String
   /// Needed unless it goes `back`.
   package var pool: String?
+  /// In place of `pool`: only a part of the clients goes to another pool.
+  package var to: APIShare?
   /// To the pool of the configuration, whichever that is; a switch of a route that is not there is forgotten.
   package var back: Bool?
   package var by: String?
@@ -287,6 +289,8 @@ package struct APISwitchAnswer: Codable, Equatable, Sendable {
   package var pending: [String]
   /// Nodes where it is in force and the disk has not taken it, with the reason; absent where there are none.
   package var unwritten: [String]?
+  /// Absent unless the route divides its clients between pools.
+  package var shares: [APIShare]?
   /// Why the pool takes no new clients, if it does not.
   package var warning: String?
 

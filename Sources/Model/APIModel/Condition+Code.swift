@@ -58,6 +58,7 @@ extension Condition {
     case channelBroken = "channel_broken"
     // The file
     case configurationFallback = "configuration_fallback"
+    case passwordsOutdated = "passwords_outdated"
     case startWouldFail = "start_would_fail"
     case versionNotInstalled = "version_not_installed"
     case versionConflict = "version_conflict"

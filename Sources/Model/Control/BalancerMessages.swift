@@ -15,6 +15,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
     package var idle = TimeSpan.seconds(60)
     package var clientBody = TimeSpan.seconds(30)
     package var tunnel = TimeSpan.seconds(3600)
+    /// In place of `tunnel` once either side has closed its direction.
+    package var halfClosed: TimeSpan?
     package init() {}
   }
   package struct Limits: Codable, Equatable, Sendable {
@@ -53,6 +55,9 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var forwardedVia: Bool?
   /// True: fields with "_" in their names reach servers.
   package var forwardedUnderscores: Bool?
+  /// The header in which trusted peers name their client, in lower case.
+  package var forwardedClient: String?
+  package var compress: CompressionConfiguration?
   /// Single statuses come before classes.
   package var errorPages: [ErrorPage]?
   package var timeouts: Timeouts

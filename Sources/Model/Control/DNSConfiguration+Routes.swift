@@ -38,10 +38,11 @@ extension DNSConfiguration {
     for name in names { for pool in name.pools { own[pool, default: []].insert(name.name) } }
     var (reached, free): ([String: Set<String>], Set<String>) = ([:], [])
     for (listener, original) in zip(switched, configured) {
-      let goesTo = listener.poolsByRoute
-      for (route, written) in original.poolsByRoute {
-        for pool in pools.standIns(behind: goesTo[route] ?? written) {
-          if let names = own[written] {
+      let goesTo = listener.sharesByRoute
+      for (route, written) in original.sharesByRoute {
+        let names = written.flatMap { own[$0.pool] ?? [] }
+        for pool in (goesTo[route] ?? written).pools.flatMap(pools.standIns) {
+          if !names.isEmpty {
             reached[pool.name, default: []].formUnion(names)
           } else {
             free.insert(pool.name)
@@ -56,9 +57,10 @@ extension DNSConfiguration {
     _ listener: ListenerConfiguration, _ original: ListenerConfiguration, _ closed: [String: String?],
     withheld: Set<String>
   ) -> ListenerConfiguration {
-    func diverted(_ route: RouteConfiguration, written: RouteConfiguration.Action) -> [RouteConfiguration]? {
+    let written = original.sharesByRoute
+    func diverted(_ route: RouteConfiguration) -> [RouteConfiguration]? {
       // A route that is switched away from a required pool still belongs to that name.
-      for case .pool(let pool) in [written, route.action] {
+      for pool in (written[route.name] ?? []).map(\.pool) + route.shares.pools {
         guard let site = closed[pool] else { continue }
         let via = detours.first { $0.listener == listener.name && $0.pool == pool && $0.site == site }?.via
         if via != nil || whenSplit == .majority || withheld.contains(pool) {
@@ -68,9 +70,11 @@ extension DNSConfiguration {
       return nil
     }
     var result = listener
-    result.routes = zip(listener.routes, original.routes).flatMap { diverted($0, written: $1.action) ?? [$0] }
+    result.routes = listener.routes.flatMap { diverted($0) ?? [$0] }
+    // A split of the listener's own pool is among the routes.
+    if listener.routes.last?.name == listener.defaultRoute { return result }
     let rest = RouteConfiguration(name: listener.defaultRoute, action: .pool(listener.pool))
-    result.routes += diverted(rest, written: .pool(original.pool)) ?? []
+    result.routes += diverted(rest) ?? []
     return result
   }
 

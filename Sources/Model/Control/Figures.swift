@@ -73,6 +73,12 @@ package struct ListenerFigures: Codable, Equatable, Sendable {
   package var splicedBytes: UInt64
   /// Completed handshakes by their kind, `full` or `resumed`; nil without TLS.
   package var handshakes: [String: UInt64]?
+  /// Nil without `compress`.
+  package var compression: CompressionFigures?
+  /// Requests to routes with `auth`, by result; nil without such routes.
+  package var auth: [String: UInt64]?
+  /// Requests of trusted peers that named no valid client; nil without `forwarded.client`.
+  package var unknownClients: UInt64?
   package var traffic: TrafficFigures
   /// How exchanges ended that were not simply answered: by the name of the cause.
   package var endings: [String: UInt64]
@@ -94,8 +100,20 @@ package struct ListenerFigures: Codable, Equatable, Sendable {
   enum CodingKeys: String, CodingKey {
     case name, connections, accepted, requests, refused, traffic, endings
     case splicedBytes = "spliced_bytes"
-    case handshakes
+    case handshakes, compression, auth
+    case unknownClients = "unknown_clients"
   }
+}
+
+package struct CompressionFigures: Codable, Equatable, Sendable {
+  /// By coding.
+  package var responses: [String: UInt64] = [:]
+  /// Responses that passed uncompressed, by the limit that was reached.
+  package var skipped: [String: UInt64] = [:]
+  /// Before and after compression: `in` and `out`.
+  package var bytes: [String: UInt64] = [:]
+
+  package init() {}
 }
 
 package struct RouteFigures: Codable, Equatable, Sendable {
@@ -212,7 +230,7 @@ package struct AccessLogFigures: Codable, Equatable, Sendable {
 
 /// `log.access` of the configuration.
 package struct AccessLogConfiguration: Codable, Equatable, Sendable {
-  package enum Format: String, Codable, Sendable { case combined, json, hap }
+  package enum Format: String, Codable, Sendable { case combined, json, hap, template }
   package enum Target: Codable, Equatable, Sendable {
     case standardOutput
     case syslog
@@ -223,6 +241,10 @@ package struct AccessLogConfiguration: Codable, Equatable, Sendable {
   }
   package var target: Target
   package var format: Format
+  /// The text for the format `template`.
+  package var template: String?
+  /// True: ordinary requests are not logged.
+  package var onlyErrors: Bool?
 
   package init(target: Target, format: Format = .combined) {
     self.target = target

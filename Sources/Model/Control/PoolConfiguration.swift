@@ -6,6 +6,7 @@ package enum BalanceAlgorithm: Codable, Equatable, Sendable {
   case roundRobin
   case leastConnections
   case randomTwo
+  case first
   case hash(HashSubject)
 }
 
@@ -81,7 +82,10 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
     case grpc(service: String)
     /// A program, by its absolute path, that ends with status 0 while the server works.
     case script(path: String)
+    /// A greeting that needs no password.
+    case database(Database, user: String?)
   }
+  package enum Database: String, Codable, CaseIterable, Sendable { case mysql, postgresql, redis }
   /// Of an answer to an HTTP check.
   package struct Expectation: Codable, Equatable, Sendable {
     package var status: [ClosedRange<Int>]
@@ -107,6 +111,10 @@ package struct HealthCheckConfiguration: Codable, Equatable, Sendable {
   package var port: UInt16?
   /// Nil: the check speaks TLS if the server does, on the server's own port.
   package var usesTLS: Bool?
+  /// False: the check accepts any certificate.
+  package var verifies: Bool?
+  /// Of an HTTP check.
+  package var headers: [FieldText]?
   package var every = TimeSpan.seconds(2)
   package var timeout = TimeSpan.seconds(1)
   package var rise = 2
@@ -227,6 +235,12 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var cookiePrivate: Bool?
   /// The status after the last failed attempt to connect; nil: 502. With 503 the sorry page answers, if there is one.
   package var whenUnreachable: Int?
+  /// They come before the listener's.
+  package var errorPages: [ErrorPage]?
+  /// Responses of servers with these statuses are replaced by the error page.
+  package var interceptErrors: [ClosedRange<Int>]?
+  /// Pools of one group give a client the server of the same name.
+  package var affinityGroup: String?
   /// Nil: connections to servers are reused where that is safe.
   package var reuse: Reuse?
   /// Nil: the servers speak HTTP/1.1.

@@ -6,6 +6,8 @@ package import Primitives
 package struct FieldText: Codable, Equatable, Sendable {
   package var name: String
   package var value: String
+  /// True: the value has placeholders.
+  package var isTemplate: Bool?
 
   package init(name: String, value: String) {
     self.name = name
@@ -50,6 +52,11 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     package var sources: [AddressPrefix] = []
     /// Names in the ClientHello, written like `hosts`; in mode tcp only.
     package var serverNames: [String]?
+    package var serverNamePatterns: [String]?
+    package var query: [Field]?
+    package var cookies: [Field]?
+    /// Common names of verified client certificates; empty: any such certificate.
+    package var clientCertificate: [String]?
 
     package init() {}
     package var isEmpty: Bool { self == Match() }
@@ -57,7 +64,7 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
 
   package enum Action: Codable, Equatable, Sendable {
     case pool(String)
-    /// `to` with placeholders: {host}, {uri}, {path}, {query}, {scheme}, {port}.
+    /// `to` is a template.
     case redirect(to: String, status: Int)
     case respond(status: Int, body: String, fields: [FieldText])
     /// Files below the folder `root`, an absolute path; `index` stands for a path that ends in "/".
@@ -100,7 +107,18 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   package var requestFields = FieldEdits()
   package var responseFields = FieldEdits()
   package var rewrite: PrefixRewrite?
+  /// A template for the whole path.
+  package var pathRewrite: String?
+  /// For `Location` in responses. Both sides are templates.
+  package var locationRewrites: [PrefixRewrite]?
   package var rateLimit: RateLimit?
+  /// With it, `action` names the pool with the largest share.
+  package var split: [PoolShare]?
+  package var auth: AuthConfiguration?
+  /// Nil: the listener's.
+  package var compress: CompressionConfiguration?
+  /// False: its requests stay out of the access log.
+  package var log: Bool?
 
   package init(name: String, action: Action) {
     self.name = name
@@ -126,38 +144,21 @@ extension RouteConfiguration.Match {
     hosts.map { "host \($0)" } + paths.map { "path \($0)" } + pathPrefixes.map { "path_prefix \($0)" }
       + pathPatterns.map { "path_regex \($0)" } + methods.map { "method \($0)" }
       + fields.map { "header \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
-      + patternWords + connectionWords
+      + patternWords + connectionWords + valueWords
   }
 
   private var patternWords: [String] {
     (fieldPatterns ?? []).map { "header_regex \($0.name.lowercased()): \($0.values.joined(separator: "\t"))" }
   }
 
-  private var connectionWords: [String] { sources.map { "source \($0)" } + (serverNames ?? []).map { "sni \($0)" } }
-}
-
-/// `to` of a redirect in its parts.
-package enum RedirectPart: Equatable, Sendable {
-  case text(String)
-  case host, uri, path, query, scheme, port
-
-  package static let placeholders: KeyValuePairs<String, RedirectPart> = [
-    "host": .host, "uri": .uri, "path": .path, "query": .query, "scheme": .scheme, "port": .port,
-  ]
-
-  /// Nil for a brace that belongs to none of the placeholders; an URL holds no others.
-  package static func parts(_ text: String) -> [RedirectPart]? {
-    var parts: [RedirectPart] = []
-    var rest = Substring(text)
-    while let open = rest.firstIndex(where: { $0 == "{" || $0 == "}" }) {
-      guard rest[open] == "{", let close = rest[open...].firstIndex(of: "}"),
-        let part = placeholders.first(where: { $0.key == rest[rest.index(after: open)..<close] })?.value
-      else { return nil }
-      if open > rest.startIndex { parts.append(.text(String(rest[..<open]))) }
-      parts.append(part)
-      rest = rest[rest.index(after: close)...]
+  private var valueWords: [String] {
+    func words(_ key: String, _ fields: [Field]?) -> [String] {
+      (fields ?? []).map { "\(key) \($0.name): \($0.values.joined(separator: "\t"))" }
     }
-    if !rest.isEmpty { parts.append(.text(String(rest))) }
-    return parts
+    var all = words("query", query) + words("cookie", cookies)
+    if let names = clientCertificate { all.append("client_certificate \(names.joined(separator: "\t"))") }
+    return all + (serverNamePatterns ?? []).map { "sni_regex \($0)" }
   }
+
+  private var connectionWords: [String] { sources.map { "source \($0)" } + (serverNames ?? []).map { "sni \($0)" } }
 }

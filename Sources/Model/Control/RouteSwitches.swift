@@ -7,8 +7,14 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package var pool: String
   /// The identity of a route that was meant by its place, LISTENER/INDEX: the place may become another's. Nil for names.
   package var identity: UInt64?
+  /// With it, `pool` or the configured split gets the other clients. A release without splits sends all clients to `pool`.
+  package var share: PoolShare?
 
-  package init(route: String, pool: String, identity: UInt64? = nil) {
+  /// The pool that the operator named.
+  package var target: String { share.map { "\($0.pool) for \($0.percent)% of the clients" } ?? pool }
+
+  package init(route: String, pool: String, identity: UInt64? = nil, share: PoolShare? = nil) {
+    self.share = share
     self.route = route
     self.pool = pool
     self.identity = identity
@@ -19,8 +25,9 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package func obstacle(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) -> SwitchObstacle? {
     guard let listener = listeners.first(where: { $0.poolsByRoute[route] != nil }) else { return .noRoute }
     if let identity, listener.identity(of: route) != identity { return .otherRoute }
-    let line = pools.standIns(behind: pool)
-    return line.isEmpty ? .noPool : line.flatMap { $0.misfits(in: listener.mode) }.first.map { .misfit($0) }
+    let lines = [pool, share?.pool ?? pool].map(pools.standIns)
+    if lines.contains(where: \.isEmpty) { return .noPool }
+    return lines.joined().flatMap { $0.misfits(in: listener.mode) }.first.map { .misfit($0) }
   }
 }
 
@@ -87,7 +94,7 @@ extension [RouteSwitch] {
   ) -> [ListenerConfiguration] {
     var result = listeners
     for change in self where change.obstacle(listeners, pools) == nil {
-      for listener in result.indices { result[listener].send(change.route, to: change.pool) }
+      for listener in result.indices { result[listener].apply(change) }
     }
     return result
   }
@@ -100,8 +107,12 @@ extension [RouteSwitch] {
     if isEmpty { return [pool] }
     var found: Set<String> = []
     for (before, after) in zip(listeners, applied(to: listeners, pools)) {
-      let goesTo = after.poolsByRoute
-      for (route, name) in before.poolsByRoute where name == pool { found.insert(goesTo[route] ?? name) }
+      let goesTo = after.sharesByRoute
+      for (route, shares) in before.sharesByRoute where shares.pools.contains(pool) {
+        // A failed canary must not make a node ineligible while the pool itself still serves.
+        let now = (goesTo[route] ?? shares).pools
+        found.formUnion(now.contains(pool) ? [pool] : now)
+      }
     }
     return found.isEmpty ? [pool] : found
   }
@@ -119,21 +130,34 @@ extension ListenerConfiguration {
     return result
   }
 
+  /// The same with all pools of splits.
+  package var sharesByRoute: [String: [PoolShare]] {
+    var result = pool.isEmpty ? [:] : [defaultRoute: [PoolShare(pool: pool, percent: 100)]]
+    for route in routes where !route.shares.isEmpty { result[route.name] = route.shares }
+    return result
+  }
+
   /// That of its route with this name; nil if the name is not a place, but the route's own or that of the default.
   package func identity(of route: String) -> UInt64? {
-    routes.first { $0.name == route && !$0.hasOwnName }?.identity
+    routes.first { $0.name == route && !$0.hasOwnName && route != defaultRoute }?.identity
   }
 
   /// All that its clients may be sent to.
   package var pools: [String] {
     let usual = pool.isEmpty ? [] : [pool]
-    return usual + routes.compactMap { if case .pool(let name) = $0.action { name } else { nil } }
+    return usual + routes.flatMap(\.shares.pools) + routes.compactMap(\.auth?.pool)
   }
 
-  fileprivate mutating func send(_ route: String, to name: String) {
-    if route == defaultRoute && !pool.isEmpty { pool = name }
-    for index in routes.indices where routes[index].name == route {
-      if case .pool = routes[index].action { routes[index].action = .pool(name) }
+  fileprivate mutating func apply(_ change: RouteSwitch) {
+    if change.route == defaultRoute && !pool.isEmpty {
+      pool = change.pool
+      if change.share != nil { routes.append(RouteConfiguration(name: defaultRoute, action: .pool(pool))) }
+    }
+    for index in routes.indices where routes[index].name == change.route && !routes[index].shares.isEmpty {
+      let written = routes[index].shares
+      let base = written.contains { $0.pool == change.pool } ? written : [PoolShare(pool: change.pool, percent: 100)]
+      routes[index].split = change.share.map(base.setting)
+      routes[index].action = .pool(change.pool)
     }
   }
 }

@@ -86,6 +86,10 @@ package struct RouteIntent: Equatable, Sendable {
   /// What the route was, if it was called by its place (`RouteConfiguration.identity`).
   package var identity: UInt64?
 
+  /// A second pool, and its percentage of the clients.
+  package var sharedWith: String?
+  package var percent: Int?
+
   package init(pool: String, identity: UInt64? = nil) {
     self.pool = pool
     self.identity = identity
@@ -95,6 +99,9 @@ package struct RouteIntent: Equatable, Sendable {
     guard let pool = value["pool"] else { return nil }
     // Of a later version, in a form that this one cannot read: then it is no route that is known here.
     self.init(pool: pool, identity: value["match"].map { UInt64($0, radix: 16) ?? 0 })
+    if let number = value["percent"].flatMap({ Int($0) }), (0...100).contains(number) {
+      (sharedWith, percent) = (value["with"], number)
+    }
   }
 }
 
@@ -162,7 +169,10 @@ extension Intents {
     var value: IntentValue?
     if let intent {
       value = try IntentValue(
-        ["pool": intent.pool, "match": intent.identity.map { String($0, radix: 16) }], key: key)
+        [
+          "pool": intent.pool, "match": intent.identity.map { String($0, radix: 16) }, "with": intent.sharedWith,
+          "percent": intent.percent.map { "\($0)" },
+        ], key: key)
     }
     try set(key, to: value, author: author)
   }

@@ -139,6 +139,8 @@ enum Changes {
     if path == "maximum_draining" { return differences("max_draining", before, after) }
     if path == "local_addresses" { return differences("address", before, after) }
     if path == "match.server_names" { return differences("match.sni", before, after) }
+    // These may hold credentials.
+    if path == "check.headers" { return ["\(path) changes"] }
     if path == "proxy_binds" { return ["the set of bind addresses that use proxy_protocol changes"] }
     if path == "is_automatic" {
       return [left == "true" ? "failover automatic → manual" : "failover manual → automatic"]

@@ -84,6 +84,7 @@ package struct Configuration: Equatable, Sendable {
   package var pools: [PoolConfiguration] = []
   package var checkScripts: [CheckScript] = []
   var errorPagePositions: [String: Position] = [:]
+  var passwordPositions: [String: Position] = [:]
   /// The place where each path under a `tls:` is first named.
   package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   package var alerts: [Receiver] = []

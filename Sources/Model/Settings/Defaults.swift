@@ -7,12 +7,12 @@ struct Defaults {
     "timeouts", "limits", "forwarded", "error_pages", "tls", "retry", "passive", "queue", "check",
   ]
   /// A tcp listener does not inherit these keys.
-  private static let httpOnly = ["served_by_header", "forwarded", "error_pages", "http2"]
+  private static let httpOnly = ["served_by_header", "forwarded", "error_pages", "http2", "compress"]
   private static let httpOnlyWithin = [
     "timeouts": ["request_head", "idle", "client_body"], "limits": ["head_size", "headers", "body_size", "streams"],
     "tls": ["redirect", "hsts"],
   ]
-  private static let checkKinds = ["http", "tcp", "script", "grpc"]
+  private static let checkKinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis"]
   private static let checkTimes = ["every", "timeout", "rise", "fall", "fast", "down"]
 
   var listeners: [YAMLPair] = []
@@ -79,9 +79,9 @@ struct Defaults {
 
   // MARK: Checks
 
-  /// Turns the words `tcp`, `tls` and `grpc` into maps, which can merge.
+  /// Turns a word such as `tcp` into a map, which can merge.
   private static func spellOut(_ check: inout YAMLValue) {
-    guard let word = check.text, ["tcp", "tls", "grpc"].contains(word) else { return }
+    guard let word = check.text, ["tcp", "tls", "grpc", "mysql", "postgresql", "redis"].contains(word) else { return }
     check.content = .mapping(Set([word == "tls" ? "tcp" : word, word]).sorted().map { yes($0, at: check.position) })
   }
 
@@ -91,7 +91,7 @@ struct Defaults {
     let usual = checkKinds.first { check.pairs[$0] != nil }
     let kind = checkKinds.first { own[$0] != nil } ?? usual
     if usual != nil, kind != usual { check.pairs.removeAll { !checkTimes.contains($0.key) } }
-    if usual == nil, kind != "http" { check.pairs.remove(["method", "host", "expect"]) }
+    if usual == nil, kind != "http" { check.pairs.remove(["method", "host", "expect", "headers"]) }
     if usual == nil, kind == "script" { check.pairs.remove(["tls"]) }
     if kind == nil { check.pairs.append(yes("tcp", at: check.position)) }
   }
@@ -119,7 +119,8 @@ struct Defaults {
   private func usedPools(in file: YAMLValue, byTCP: Bool) -> Set<String> {
     var users = (file.pairs["listeners"]?.pairs ?? []).map(\.value).filter { $0.pairs.isTCP == byTCP }
     users += users.flatMap { $0.pairs["routes"]?.items ?? [] }
-    return chains(from: users.map { $0.pairs["pool"]?.text }, in: file)
+    let sides: [String?] = users.flatMap { $0.pairs["split"]?.pairs ?? [] }.map(\.key)
+    return chains(from: users.map { $0.pairs["pool"]?.text } + sides, in: file)
   }
 
   /// The named pools and all their fallback pools.

@@ -29,6 +29,12 @@ extension RouteConfiguration.Match {
       pathPrefixes.isEmpty || !other.paths.isEmpty && other.paths.allSatisfy(isBelow)
       || !other.pathPrefixes.isEmpty && other.pathPrefixes.allSatisfy(isBelow)
     let patternsHold = (fieldPatterns ?? []).allSatisfy { other.fieldPatterns?.contains($0) == true }
+    func isShared<Value: Equatable>(_ condition: KeyPath<Self, Value?>) -> Bool {
+      self[keyPath: condition] == nil || self[keyPath: condition] == other[keyPath: condition]
+    }
+    guard isShared(\.query), isShared(\.cookies), isShared(\.clientCertificate), isShared(\.serverNamePatterns) else {
+      return false
+    }
     return prefixesHold && patternsHold && holds(hosts, other.hosts) && holds(paths, other.paths)
       && holds(pathPatterns, other.pathPatterns) && holds(methods, other.methods)
       && holds(serverNames ?? [], other.serverNames ?? [])

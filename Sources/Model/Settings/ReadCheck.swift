@@ -9,8 +9,8 @@ extension Reader {
   private static let shortest = TimeSpan.milliseconds(10)
   /// Between two runs of a script.
   private static let shortestOfScripts = TimeSpan.milliseconds(100)
-  private static let kinds = ["http", "tcp", "script", "grpc"]
-  private static let ofHTTP = ["method", "host", "expect"]
+  private static let kinds = ["http", "tcp", "script", "grpc", "mysql", "postgresql", "redis"]
+  private static let ofHTTP = ["method", "host", "expect", "headers"]
   private static let checkShape = "{http: /healthz}, {script: PATH}, tcp or none"
   private static let scriptExample = "/usr/local/bin/app-works"
 
@@ -25,6 +25,9 @@ extension Reader {
         return nil
       }
       if field.text == "grpc" { return HealthCheckConfiguration(kind: .grpc(service: "")) }
+      if let database = field.text.flatMap(HealthCheckConfiguration.Database.init) {
+        return HealthCheckConfiguration(kind: .database(database, user: nil))
+      }
       if field.text == "tls" {
         var check = HealthCheckConfiguration(kind: .tcp(send: [], expect: []))
         check.usesTLS = true
@@ -69,14 +72,46 @@ extension Reader {
       case "http": httpCheck(fields)
       case "grpc": fields["grpc"].flatMap { grpcCheck($0) }
       case "script": fields["script"].flatMap { scriptCheck($0) }
-      default: tcpCheck(fields["tcp"], &laterSteps)
+      case "tcp": tcpCheck(fields["tcp"], &laterSteps)
+      default: fields[name].flatMap(databaseCheck)
       }
     guard let kind else { return nil }
     var check = HealthCheckConfiguration(kind: kind)
     check.laterSteps = laterSteps
-    check.usesTLS = flag(fields["tls"])
+    check.headers = fields["headers"].map(checkHeaders)
+    if let tls = fields["tls"], case .mapping = tls.value.content {
+      check.usesTLS = true
+      if flag(self.fields(tls, Keys(["verify"]), shape: "{verify: no}")?["verify"]) == false { check.verifies = false }
+    } else {
+      check.usesTLS = flag(fields["tls"])
+    }
     readTiming(fields, name == "script" ? Self.shortestOfScripts : Self.shortest, into: &check)
     return check
+  }
+
+  private func checkHeaders(_ field: Field) -> [FieldText] {
+    guard let host = field.value.pairs.first(where: { $0.key.lowercased() == "host" }) else {
+      return headerFields(field, isRequest: true, mayForward: true)
+    }
+    add(host.keyPosition, "\(field.path) cannot set Host", "use the check's key `host`")
+    return []
+  }
+
+  private func databaseCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
+    guard let database = HealthCheckConfiguration.Database(rawValue: field.name) else { return nil }
+    if field.isEmpty || ["yes", "true", "on"].contains(field.word?.lowercased()) {
+      return .database(database, user: nil)
+    }
+    guard database != .redis else {
+      wrongType(field, "yes", example: "{redis: yes, every: 1s}")
+      return nil
+    }
+    guard let fields = self.fields(field, Keys(["user"]), shape: "{user: checker}") else { return nil }
+    let user = text(fields["user"], "the name of a user", example: "checker")
+    if let user, user.utf8.count > 63 || !HTTPWords.isFieldValue(user) {
+      add(field.position, "\(field.path).user is not a valid name", "use at most 63 printable ASCII characters")
+    }
+    return .database(database, user: user)
   }
 
   private func scriptCheck(_ field: Field) -> HealthCheckConfiguration.Kind? {
@@ -212,7 +247,7 @@ extension Reader {
     return text
   }
 
-  private func checkPath(_ field: Field) -> String? {
+  func checkPath(_ field: Field) -> String? {
     guard let path = text(field, "a path", example: "/healthz") else { return nil }
     guard path.hasPrefix("/"), HTTPWords.isVisible(path), !path.contains("#"), path.utf8.count <= 2048 else {
       let remedy = "it must start with / and have no spaces, for instance /healthz"

@@ -1,4 +1,4 @@
-// `error_pages:` of a listener, and its files: a body alone, or a whole HTTP answer as HAProxy's error files are.
+// `error_pages:` of a listener or a pool, and its files: a body alone, or a whole HTTP answer as HAProxy's error files are.
 
 import Control
 
@@ -7,12 +7,7 @@ extension Reader {
     let entries =
       named(field, "status", maximum: 32, shape: "{503: /etc/afloat/503.html, 5xx: /etc/afloat/error.html}") ?? []
     let pages = entries.compactMap { name, entry -> ErrorPage? in
-      let single = Int(name).flatMap { (400...599).contains($0) ? $0...$0 : nil }
-      guard let statuses = single ?? ["4xx": 400...499, "5xx": 500...599][name.lowercased()] else {
-        add(
-          entry.keyPosition, "\(field.path): \"\(name)\" is not an HTTP error status", "write 400 to 599, 4xx or 5xx")
-        return nil
-      }
+      guard let statuses = errorStatuses(name, at: entry.keyPosition, in: field) else { return nil }
       guard let text = text(entry, "the path of a file", example: "/etc/afloat/503.html") else { return nil }
       let path = LoadedConfiguration.resolve(text, besides: file)
       errorPagePositions[path] = errorPagePositions[path] ?? entry.position
@@ -20,29 +15,40 @@ extension Reader {
     }
     return pages.sorted { ($0.statuses.count, $0.statuses.lowerBound) < ($1.statuses.count, $1.statuses.lowerBound) }
   }
+
+  func errorStatuses(_ name: String, at position: Position, in field: Field) -> ClosedRange<Int>? {
+    let single = Int(name).flatMap { (400...599).contains($0) ? $0...$0 : nil }
+    if let statuses = single ?? ["4xx": 400...499, "5xx": 500...599][name.lowercased()] { return statuses }
+    add(position, "\(field.path): \"\(name.abbreviated)\" is not an HTTP error status", "write 400 to 599, 4xx or 5xx")
+    return nil
+  }
 }
 
 extension Configuration {
-  /// Of all listeners together. Each listener has a copy of its pages.
+  /// Of all listeners and pools together. Each has a copy of its pages.
   private static let maximumErrorPageByteCount = 8 << 20
 
   mutating func loadErrorPages(mayLackFiles: Bool, read: ReadFile) -> [Problem] {
     var problems: [Problem] = []
     var byteCount = 0
+    typealias Pages = WritableKeyPath<Configuration, [ErrorPage]?>
+    var owners: [Pages] = listeners.indices.map { \.listeners[$0].errorPages }
+    owners += pools.indices.map { index -> Pages in \.pools[index].errorPages }
     for (path, position) in errorPagePositions.sorted(by: { $0.key < $1.key }) {
       do throws(FileFault) {
         let bytes = try read(path, ErrorPage.maximumByteCount).bytes
-        for index in listeners.indices {
-          for (place, page) in (listeners[index].errorPages ?? []).enumerated() where page.path == path {
+        for owner in owners {
+          for (place, page) in (self[keyPath: owner] ?? []).enumerated() where page.path == path {
             byteCount += bytes.count
             guard byteCount <= Self.maximumErrorPageByteCount else {
-              throw FileFault(cause: "the error pages of all listeners total more than 8 MiB", isAbsent: false)
+              throw FileFault(
+                cause: "the error pages of all listeners and pools total more than 8 MiB", isAbsent: false)
             }
-            try listeners[index].errorPages?[place].take(bytes)
+            try self[keyPath: owner]?[place].take(bytes)
           }
         }
       } catch {
-        for index in listeners.indices { listeners[index].errorPages?.removeAll { $0.path == path } }
+        for owner in owners { self[keyPath: owner]?.removeAll { $0.path == path } }
         let words = "cannot use the error page \(path): \(error.cause)"
         if error.isAbsent && mayLackFiles { warnings.append(words) } else { problems.append(Problem(position, words)) }
       }

@@ -2,6 +2,7 @@
 
 import Control
 import Primitives
+import Templates
 
 extension Reader {
   private static let topLevel = Keys(
@@ -75,6 +76,7 @@ extension Reader {
     checkChallengeSites(configuration, fields)
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions
+    configuration.passwordPositions = passwordPositions
     configuration.warnings += remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
       // One that a route can be switched to waits for that.
@@ -198,25 +200,37 @@ extension Reader {
 
   private func accessLog(_ field: Field) -> AccessLogConfiguration? {
     let shape = "{to: /var/log/afloat/access.log, format: combined}"
-    guard let fields = self.fields(field, Keys(["to", "format"]), shape: shape) else { return nil }
+    guard let fields = self.fields(field, Keys(["to", "format", "only"]), shape: shape) else { return nil }
     let formats: KeyValuePairs<String, AccessLogConfiguration.Format> = [
       "combined": .combined, "json": .json, "hap": .hap,
     ]
-    let format = choice(fields["format"], formats) ?? .combined
+    var log = AccessLogConfiguration(target: .standardOutput)
+    if let format = fields["format"], case .mapping = format.value.content {
+      (log.format, log.template) = (.template, template(format, for: .log))
+    } else {
+      log.format = choice(fields["format"], formats, besides: ["{template: TEXT}"]) ?? .combined
+    }
+    log.onlyErrors = choice(fields["only"], ["errors": true])
     guard let to = fields["to"] else {
       if !fields.isEmpty {
         add(field.keyPosition, "\(field.path) has no destination", "set `to:` to a file path, stdout, syslog or none")
       }
       return nil
     }
+    guard let target = logTarget(to) else { return nil }
+    log.target = target
+    return log
+  }
+
+  private func logTarget(_ to: Field) -> AccessLogConfiguration.Target? {
     switch to.text {
     case "none": return nil
-    case "stdout": return AccessLogConfiguration(target: .standardOutput, format: format)
-    case "syslog": return AccessLogConfiguration(target: .syslog, format: format)
+    case "stdout": return .standardOutput
+    case "syslog": return .syslog
     case let url? where url.hasPrefix("syslog:"):
-      return syslogHost(url, to).map { AccessLogConfiguration(target: $0, format: format) }
+      return syslogHost(url, to)
     case let path? where path.hasPrefix("/") && !path.hasSuffix("/") && !path.utf8.contains(0):
-      return AccessLogConfiguration(target: .file(path), format: format)
+      return .file(path)
     default:
       let file = "write the absolute path of a file, for instance /var/log/afloat/access.log"
       let nearest = to.text.flatMap { Spelling.nearest(to: $0, among: ["none", "stdout", "syslog"]) }

@@ -10,7 +10,7 @@ extension Reader {
   private static let listenerKeys = Keys(
     [
       "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
-      "error_pages", "http2",
+      "error_pages", "http2", "compress",
     ])
 
   func listeners(
@@ -35,8 +35,9 @@ extension Reader {
       if let pool, let field = fields["pool"] { checkPool(pool, field, mode, pools, hasPools, &references) }
       var listener = ListenerConfiguration(name: name, mode: mode, bind: bind ?? [], pool: pool ?? "")
       listener.proxyBinds = proxyBinds
-      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages", "http2"]) }
+      if mode == .tcp { refuseHTTPOnly(fields, ["served_by_header", "forwarded", "error_pages", "http2", "compress"]) }
       listener.http2 = fields["http2"].flatMap(http2)
+      listener.compress = fields["compress"].flatMap(compression)
       listener.errorPages = fields["error_pages"].map(errorPages)
       listener.servedByHeader = servedBy(fields["served_by_header"])
       if let forwarded = fields["forwarded"] { readForwarded(forwarded, into: &listener) }
@@ -47,6 +48,14 @@ extension Reader {
       if let span = keepalive(fields["keepalive"]) { listener.keepalive = span }
       if let limits = fields["limits"] { listener.limits = listenerLimits(limits, mode) }
       listener.tls = fields["tls"].flatMap { listenerTLS($0, of: listener) }
+      let matchesCertificates = listener.routes.contains {
+        $0.match.clientCertificate ?? $0.exception.clientCertificate != nil
+      }
+      if matchesCertificates, listener.tls?.clients == nil, let routes = fields["routes"] {
+        add(
+          routes.keyPosition, "\(routes.path) match client_certificate, but the listener asks no client for one",
+          "set tls.client_ca in the listener")
+      }
       tlsFields[name] = fields["tls"]
       if bind != nil, pool != nil { listeners.append(listener) }
     }
@@ -175,7 +184,9 @@ extension Reader {
 
   private func readForwarded(_ field: Field, into listener: inout ListenerConfiguration) {
     let shape = "{trust: [198.51.100.0/24], style: x-forwarded}"
-    guard let fields = self.fields(field, Keys(["trust", "style", "port", "via", "underscores"]), shape: shape) else {
+    guard
+      let fields = self.fields(field, Keys(["trust", "style", "port", "via", "underscores", "client"]), shape: shape)
+    else {
       return
     }
     let styles: KeyValuePairs<String, ForwardedStyle> = [
@@ -186,6 +197,14 @@ extension Reader {
     if flag(fields["via"]) == false { listener.forwardedVia = false }
     if flag(fields["underscores"]) == true { listener.forwardedUnderscores = true }
     if fields["port"]?.word != "auto" { listener.forwardedPort = flag(fields["port"]) }
+    listener.forwardedClient = fields["client"].flatMap(clientHeader)
+    defer {
+      if let client = fields["client"], listener.forwardedTrust.isEmpty {
+        add(
+          client.keyPosition, "\(client.path) needs trusted proxies",
+          "list the networks of your CDN or proxy in \(field.path).trust")
+      }
+    }
     guard let trust = fields["trust"], let items = list(trust, item: "198.51.100.0/24") else { return }
     if items.count > 256 {
       add(trust.position, "\(trust.path) has \(items.count) entries", "at most 256 are supported")
@@ -201,9 +220,21 @@ extension Reader {
     }
   }
 
+  private func clientHeader(_ field: Field) -> String? {
+    let shape = "x-forwarded-for or {header: CF-Connecting-IP}"
+    if field.text?.lowercased() == "x-forwarded-for" { return "x-forwarded-for" }
+    guard let fields = self.fields(field, Keys(["header"]), shape: "write \(shape)"),
+      let name = required(fields, "header", "write \(shape)", { headerName($0, example: "CF-Connecting-IP") })
+    else { return nil }
+    if HTTPWords.ofOneHop.union(["host", "forwarded", "cookie"]).contains(name) {
+      add(field.position, "\(field.path): the header \(name) does not hold plain addresses", "write \(shape)")
+    }
+    return name
+  }
+
   private func listenerTimeouts(_ field: Field, _ mode: ProxyMode) -> ListenerConfiguration.Timeouts {
     var timeouts = ListenerConfiguration.Timeouts()
-    let keys = Keys(["request_head", "idle", "client_body", "tunnel"])
+    let keys = Keys(["request_head", "idle", "client_body", "tunnel", "half_closed"])
     guard let fields = self.fields(field, keys, shape: "{request_head: 10s, idle: 60s}") else { return timeouts }
     if mode == .tcp {
       refuseHTTPOnly(fields, ["request_head", "client_body"])
@@ -216,6 +247,7 @@ extension Reader {
     if let span = duration(fields["tunnel"], .milliseconds(10) ... .seconds(7 * 24 * 3600), example: "1h") {
       timeouts.tunnel = span
     }
+    timeouts.halfClosed = duration(fields["half_closed"], range, example: "30s")
     return timeouts
   }
 

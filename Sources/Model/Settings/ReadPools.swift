@@ -10,6 +10,7 @@ extension Reader {
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
       "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port", "protocol", "when_unreachable",
+      "error_pages", "intercept_errors", "affinity_group",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -53,6 +54,11 @@ extension Reader {
     pool.ofService = ofService
     pool.cookieSetByServer = isSetByServer
     pool.cookiePrivate = isPrivate
+    pool.affinityGroup = self.name(fields["affinity_group"], "group")
+    pool.errorPages = fields["error_pages"].map(errorPages)
+    pool.interceptErrors = fields["intercept_errors"].map { field in
+      alternatives(field, item: "404, 5xx") { errorStatuses($0.text ?? "", at: $0.position, in: field) }
+    }
     if choice(fields["when_unreachable"], ["error 502": 502, "error 503": 503]) == 503 { pool.whenUnreachable = 503 }
     if choice(fields["reuse"], ["safe": false, "never": true]) == true { pool.reuse = .never }
     if choice(fields["on_down"], ["finish": false, "reset": true]) ?? (ofService != nil) { pool.onDown = .reset }
@@ -100,7 +106,9 @@ extension Reader {
     guard case .mapping = field.value.content else {
       return choice(
         field,
-        ["round_robin": .roundRobin, "least_connections": .leastConnections, "random_two": .randomTwo],
+        [
+          "round_robin": .roundRobin, "least_connections": .leastConnections, "random_two": .randomTwo, "first": .first,
+        ],
         besides: ["{hash: source | header NAME | cookie NAME | uri}"], meant: Self.balanceElsewhere)
     }
     guard let fields = self.fields(field, Keys(["hash"]), shape: "hash: source"), let hash = fields["hash"] else {

@@ -23,8 +23,11 @@ extension Reader {
 
   private func match(_ field: Field, isTCP: Bool, mayExcept: Bool) -> RouteConfiguration.Match {
     var match = RouteConfiguration.Match()
-    let ofHTTP = ["host", "path", "path_prefix", "path_regex", "method", "header", "header_regex"]
-    let keys = Keys(ofHTTP + ["source", "sni"] + (mayExcept ? ["not"] : []))
+    let ofHTTP = [
+      "host", "path", "path_prefix", "path_regex", "method", "header", "header_regex", "query", "cookie",
+      "client_certificate",
+    ]
+    let keys = Keys(ofHTTP + ["source", "sni", "sni_regex"] + (mayExcept ? ["not"] : []))
     guard let fields = self.fields(field, keys, shape: "{host: www.example.org, path_prefix: /api}") else {
       return match
     }
@@ -35,19 +38,21 @@ extension Reader {
     match.pathPatterns = alternatives(fields["path_regex"], item: "\"\\\\.png$\"") { matchedPattern($0) }
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     match.sources = alternatives(fields["source"], item: "198.51.100.0/24") { matchedSource($0) }
-    if let sni = fields["sni"] {
-      if !isTCP {
-        add(sni.keyPosition, "\"sni\" is valid only in a tcp listener", "in an http listener, use `host` instead")
-      }
-      match.serverNames = alternatives(sni, item: "www.example.org") { matchedServerName($0) }
+    for case let sni? in [fields["sni"], fields["sni_regex"]] where !isTCP {
+      add(sni.keyPosition, "\"\(sni.name)\" is valid only in a tcp listener", "in an http listener, use `host` instead")
     }
+    match.serverNames = fields["sni"].map { alternatives($0, item: "www.example.org", matchedServerName) }
+    match.serverNamePatterns = fields["sni_regex"].map { alternatives($0, item: "\"^db[0-9]\"", matchedPattern) }
+    match.query = fields["query"].map(matchedValues)
+    match.cookies = fields["cookie"].map(matchedValues)
+    match.clientCertificate = fields["client_certificate"].map(matchedCertificates)
     if let header = fields["header"] { match.fields = matchedFields(header) }
     match.fieldPatterns = fields["header_regex"].map { matchedFields($0, arePatterns: true) }
     return match
   }
 
   /// One, or a list of them of which one has to fit.
-  private func alternatives<Value>(_ field: Field?, item: String, _ read: (Field) -> Value?) -> [Value] {
+  func alternatives<Value>(_ field: Field?, item: String, _ read: (Field) -> Value?) -> [Value] {
     guard let field, let items = list(field, orOne: true, item: item) else { return [] }
     if items.isEmpty {
       add(field.position, "\(field.path) is empty, so it would match nothing", "for instance [\(item)]")
@@ -142,6 +147,29 @@ extension Reader {
     wrongType(
       field, "a network with its prefix length", example: bare.map { "\($0)/\($0.bitCount)" } ?? "198.51.100.0/24")
     return nil
+  }
+
+  private func matchedCertificates(_ field: Field) -> [String] {
+    let word = field.word?.lowercased()
+    if ["yes", "true", "on"].contains(word) || field.text == "*" { return [] }
+    if ["no", "false", "off"].contains(word) {
+      add(field.position, "\(field.path) cannot be no", "write `not: {client_certificate: yes}`")
+    }
+    return alternatives(field, item: "alice") { text($0, "yes, or a certificate's common name", example: "alice") }
+  }
+
+  /// Parameters of the query, or cookies.
+  private func matchedValues(_ field: Field) -> [RouteConfiguration.Match.Field] {
+    let pairs = field.value.pairs
+    guard (1...64).contains(pairs.count), pairs.allSatisfy({ (1...256).contains($0.key.utf8.count) }) else {
+      wrongType(field, "a map of 1 to 64 names with their values", example: "{lang: de}")
+      return []
+    }
+    return pairs.map { pair in
+      let entry = Field(path: "\(field.path).\(pair.key.abbreviated)", keyPosition: pair.keyPosition, value: pair.value)
+      let values = alternatives(entry, item: "de") { $0.text ?? text($0, "a value", example: "de") }
+      return .init(name: pair.key, values: values.contains("*") ? [] : values)
+    }
   }
 
   /// A map of NAME: VALUE or NAME: [VALUE, …]; "*" is any value.

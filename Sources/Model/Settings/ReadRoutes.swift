@@ -2,13 +2,14 @@
 
 import Control
 import Primitives
+import Templates
 
 extension Reader {
   static let maximumRoutes = 256
   private static let routeShape = "{match: {host: www.example.org}, pool: app}"
-  private static let actions = ["pool", "redirect", "respond", "static"]
+  private static let actions = ["pool", "redirect", "respond", "static", "split"]
   private static let routeKeys = Keys(
-    ["name", "match"] + actions + ["headers", "rewrite", "rate_limit"])
+    ["name", "match"] + actions + ["headers", "rewrite", "rate_limit", "auth", "compress", "log"])
   /// Longest texts, in bytes.
   private static let largestValue = 1024
   private static let largestBody = 16 * 1024
@@ -32,19 +33,31 @@ extension Reader {
         add(item.position, "\(item.path) is never reached", remedy)
       }
       let isTCP = listener.mode == .tcp
-      if isTCP { refuseHTTPOnly(fields, ["redirect", "respond", "static", "headers", "rewrite", "rate_limit"]) }
+      if isTCP {
+        refuseHTTPOnly(
+          fields, ["redirect", "respond", "static", "headers", "rewrite", "rate_limit", "auth", "compress", "log"])
+      }
       let name = routeName(fields["name"], default: "\(listener.name)/\(index)", &references)
-      guard let action = action(item, fields, listener.mode, pools, hasPools: hasPools, &references) else { continue }
-      var route = RouteConfiguration(name: name, action: action)
+      var route = RouteConfiguration(name: name, action: .pool(""))
       let count = problems.count
       if let match = fields["match"] { readMatch(match, isTCP: isTCP, into: &route) }
+      let takesAll = route.match.isEmpty && route.exception.isEmpty && problems.count == count
+      func usePool(_ name: String, _ field: Field) {
+        checkPool(name, field, listener.mode, pools, hasPools, &references)
+      }
+      route.split = fields["split"].flatMap { split($0, usePool) }
+      guard let action = action(item, fields, of: route, usePool) else { continue }
+      route.action = action
+      route.auth = fields["auth"].flatMap { auth($0, usePool) }
+      route.compress = fields["compress"].flatMap(compression)
+      if flag(fields["log"]) == false { route.log = false }
       // What is wrong in a match says nothing of what it was meant to take.
-      if route.match.isEmpty && route.exception.isEmpty && problems.count == count { catchAll = item.position }
+      if takesAll { catchAll = item.position }
       if let headers = fields["headers"] { readHeaders(headers, of: listener, into: &route) }
       if let limit = fields["rate_limit"] { route.rateLimit = rateLimit(limit) }
       if let rewrite = fields["rewrite"] {
         switch action {
-        case .pool, .files: route.rewrite = self.rewrite(rewrite, of: route.match)
+        case .pool, .files: readRewrite(rewrite, into: &route)
         case .redirect, .respond:
           add(rewrite.keyPosition, "\(rewrite.path) has no meaning for a \(key(of: action))", "remove it")
         }
@@ -67,8 +80,7 @@ extension Reader {
   // MARK: Actions
 
   private func action(
-    _ item: Field, _ fields: Fields, _ mode: ProxyMode, _ pools: [PoolConfiguration], hasPools: Bool,
-    _ references: inout References
+    _ item: Field, _ fields: Fields, of route: RouteConfiguration, _ usePool: (String, Field) -> Void
   ) -> RouteConfiguration.Action? {
     let found = Self.actions.filter { fields[$0] != nil }
     guard found.count == 1, let key = found.first, let field = fields[key] else {
@@ -77,65 +89,48 @@ extension Reader {
       return nil
     }
     switch key {
-    case "redirect": return redirect(field)
+    case "redirect": return redirect(field, patterns: route.match.pathPatterns)
+    case "split": return route.split?.max { $0.weight < $1.weight }.map { .pool($0.pool) }
     case "respond": return respond(field, usual: 200)
     case "static": return files(field)
     default:
       guard let pool = name(field, "pool") else { return nil }
-      checkPool(pool, field, mode, pools, hasPools, &references)
+      usePool(pool, field)
       return .pool(pool)
     }
   }
 
-  private func redirect(_ field: Field) -> RouteConfiguration.Action? {
+  private func split(_ field: Field, _ usePool: (String, Field) -> Void) -> [PoolShare]? {
+    let shape = "{app: 95, canary: 5}"
+    guard let entries = named(field, "pool", maximum: 8, shape: shape) else { return nil }
+    let shares = entries.compactMap { name, entry -> PoolShare? in
+      usePool(name, entry)
+      let percent = entry.text?.last == "%" ? percent(entry) : integer(entry, 0...100)
+      return percent.map { PoolShare(pool: name, percent: $0) }
+    }
+    let total = shares.reduce(0) { $0 + $1.percent }
+    if shares.count == entries.count, total != 100 {
+      add(
+        field.position, "\(field.path): the shares total \(total)",
+        "write percentages that total 100, for instance \(shape)")
+    }
+    return shares
+  }
+
+  private func redirect(_ field: Field, patterns: [String]) -> RouteConfiguration.Action? {
     let shape = "{to: \"https://www.{host}{uri}\"}"
     guard let fields = self.fields(field, Keys(["to", "status"]), shape: shape) else { return nil }
     let status = integer(fields["status"], 301...308) ?? 301
     if ![301, 302, 303, 307, 308].contains(status), let field = fields["status"] {
       add(field.position, "\(field.path): \(status) is not a redirect status", "301, 302, 303, 307 or 308")
     }
-    guard let to = required(fields, "to", "for instance \"https://www.{host}{uri}\"", { redirectTarget($0) }) else {
+    guard
+      let to = required(
+        fields, "to", "for instance \"https://www.{host}{uri}\"", { redirectTarget($0, patterns: patterns) })
+    else {
       return nil
     }
     return .redirect(to: to, status: status)
-  }
-
-  private func redirectTarget(_ field: Field) -> String? {
-    let example = "https://www.{host}{uri}"
-    guard let text = self.text(field, "a URL", example: example) else { return nil }
-    guard HTTPWords.isVisible(text), text.utf8.count <= Self.largestValue, !text.contains("\\"), !text.contains("\"")
-    else {
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" is not a URL", "for instance \(example)")
-      return nil
-    }
-    guard let parts = RedirectPart.parts(text) else {
-      let known = RedirectPart.placeholders.map { "{\($0.key)}" }.joined(separator: ", ")
-      add(field.position, "\(field.path): \"\(text.abbreviated)\" has an unknown placeholder", "choose from \(known)")
-      return nil
-    }
-    if leadsSomewhere(parts) { return text }
-    add(
-      field.position, "\(field.path): \"\(text.abbreviated)\" is neither a URL with a host nor a path",
-      "for instance \(example), https://www.example.org{uri} or /new{path}")
-    return nil
-  }
-
-  /// An absolute address whose host is not left to what a client sends as its path, or a path.
-  private func leadsSomewhere(_ parts: [RedirectPart]) -> Bool {
-    var parts = parts[...]
-    if parts.first == .uri || parts.first == .path { return true }
-    if parts.first == .scheme {
-      parts = parts.dropFirst()
-      guard case .text(let text) = parts.first, text.hasPrefix("://") else { return false }
-      return text.utf8.count > 3 || parts.dropFirst().first == .host
-    }
-    guard case .text(let text) = parts.first else { return false }
-    for scheme in ["http://", "https://"] where text.hasPrefix(scheme) {
-      return text.utf8.count > scheme.utf8.count
-        ? !text.dropFirst(scheme.utf8.count).hasPrefix("/")
-        : parts.dropFirst().first == .host
-    }
-    return text.hasPrefix("/") && !text.hasPrefix("//")
   }
 
   /// `usual`: the status where none is given.
@@ -193,7 +188,7 @@ extension Reader {
     let keys = Keys(["request", "response"])
     guard let fields = self.fields(field, keys, shape: "{response: {set: {X-Frame-Options: DENY}}}") else { return }
     if let request = fields["request"] {
-      route.requestFields = edits(request, isRequest: true, mayForward: listener.forwardedStyle == .none)
+      route.requestFields = edits(request, of: route, isRequest: true, mayForward: listener.forwardedStyle == .none)
       switch route.action {
       case .pool: break
       case .redirect, .respond, .files:
@@ -201,7 +196,7 @@ extension Reader {
       }
     }
     if let response = fields["response"] {
-      route.responseFields = edits(response, isRequest: false)
+      route.responseFields = edits(response, of: route, isRequest: false)
       let names = (route.responseFields.set + route.responseFields.add).map(\.name) + route.responseFields.remove
       for name in names {
         if name.lowercased() == listener.servedByHeader?.lowercased() {
@@ -219,12 +214,18 @@ extension Reader {
   }
 
   /// `mayForward`: the balancer itself writes no X-Forwarded-*.
-  private func edits(_ field: Field, isRequest: Bool, mayForward: Bool = false) -> FieldEdits {
+  private func edits(_ field: Field, of route: RouteConfiguration, isRequest: Bool, mayForward: Bool = false)
+    -> FieldEdits
+  {
     var edits = FieldEdits()
     let keys = Keys(["set", "add", "remove"])
     guard let fields = self.fields(field, keys, shape: "{set: {NAME: VALUE}, remove: [NAME]}") else { return edits }
-    if let set = fields["set"] { edits.set = headerFields(set, isRequest: isRequest, mayForward: mayForward) }
-    if let add = fields["add"] { edits.add = headerFields(add, isRequest: isRequest, mayForward: mayForward) }
+    if let set = fields["set"] {
+      edits.set = headerFields(set, of: route, isRequest: isRequest, mayForward: mayForward)
+    }
+    if let add = fields["add"] {
+      edits.add = headerFields(add, of: route, isRequest: isRequest, mayForward: mayForward)
+    }
     if let remove = fields["remove"], let items = list(remove, orOne: true, item: "Server") {
       for item in items {
         if let name = text(item, "the name of a header", example: "Server"),
@@ -237,8 +238,10 @@ extension Reader {
     return edits
   }
 
-  /// A map of NAME: VALUE or NAME: [VALUE, …].
-  private func headerFields(_ field: Field, isRequest: Bool, mayForward: Bool = false) -> [FieldText] {
+  /// A map of NAME: VALUE or NAME: [VALUE, …]. Only with a `route` can values be templates.
+  func headerFields(_ field: Field, of route: RouteConfiguration? = nil, isRequest: Bool, mayForward: Bool = false)
+    -> [FieldText]
+  {
     guard case .mapping(let pairs) = field.value.content else {
       if !field.isEmpty { wrongType(field, "a map of headers", example: "{X-Frame-Options: DENY}") }
       return []
@@ -252,6 +255,13 @@ extension Reader {
       }
       let values = Field(path: path, keyPosition: pair.keyPosition, value: pair.value)
       for item in list(values, orOne: true, item: "DENY") ?? [] {
+        if let route, case .mapping = item.value.content {
+          let text = template(
+            item, for: isRequest ? .requestHeader : .responseHeader, patterns: route.match.pathPatterns)
+          result.append(FieldText(name: pair.key, value: text ?? ""))
+          result[result.count - 1].isTemplate = true
+          continue
+        }
         guard let text = text(item, "the value of a header", example: "DENY") else { continue }
         guard HTTPWords.isFieldValue(text), text.utf8.count <= Self.largestValue else {
           let remedy =
@@ -317,43 +327,5 @@ extension Reader {
       field.position, "\(field.path) cannot be \(field.value.kind)",
       "write `source` or `header NAME`, for instance `header X-Api-Key`")
     return nil
-  }
-
-  /// A prefix that no path of the match begins with is refused.
-  private func rewrite(
-    _ field: Field, of match: RouteConfiguration.Match
-  ) -> RouteConfiguration.PrefixRewrite? {
-    let shape = "{prefix: {from: /api, to: /}}"
-    guard let fields = self.fields(field, Keys(["prefix"]), shape: shape),
-      let prefix = required(fields, "prefix", "for instance {from: /api, to: /}", { $0 }),
-      let parts = self.fields(prefix, Keys(["from", "to"]), shape: "{from: /api, to: /}"),
-      let from = required(parts, "from", "for instance /api", { matchedPath($0) }),
-      let to = required(parts, "to", "for instance /", { rewrittenPath($0) })
-    else { return nil }
-    let known = match.paths + match.pathPrefixes
-    let isMet =
-      known.contains { Self.isBelow($0, from) } || match.pathPrefixes.contains { Self.isBelow(from, $0) }
-    if !known.isEmpty, !isMet, let field = parts["from"] {
-      let remedy = "the route matches \(known.joined(separator: ", "))"
-      add(field.position, "\(field.path): no path that the route matches begins with \(from)", remedy)
-    }
-    return RouteConfiguration.PrefixRewrite(from: from, to: to)
-  }
-
-  /// Whether `path` is `prefix` or below it, whatever their ends.
-  private static func isBelow(_ path: String, _ prefix: String) -> Bool {
-    func segments(_ text: String) -> [Substring] { text.split(separator: "/") }
-    return segments(path).starts(with: segments(prefix))
-  }
-
-  private func rewrittenPath(_ field: Field) -> String? {
-    guard let path = matchedPath(field) else { return nil }
-    guard HTTPWords.isVisible(path) else {
-      add(
-        field.position, "\(field.path): \"\(path.abbreviated)\" may contain only printable ASCII, without spaces",
-        "for instance /v2")
-      return nil
-    }
-    return path
   }
 }

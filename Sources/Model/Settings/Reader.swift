@@ -48,6 +48,7 @@ final class Reader {
   /// Remarks on settings that are allowed and have no effect.
   var remarks: [String] = []
   var errorPagePositions: [String: Position] = [:]
+  var passwordPositions: [String: Position] = [:]
   var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   /// The path of the configuration.
   let file: String

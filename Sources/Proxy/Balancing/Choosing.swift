@@ -25,6 +25,7 @@ extension ServerTable {
         switch plan.algorithm {
         case .roundRobin: chooseByTurn(tried, load)
         case .leastConnections: chooseLeastLoaded(tried, load)
+        case .first: chooseFirst(tried, load)
         default: chooseOfTwo(tried, load)
         }
       }
@@ -109,6 +110,14 @@ extension ServerTable {
     }
     if best >= 0 { slots[best].credit = bestCredit &- total }
     return best
+  }
+
+  /// The first server in the pool's order that has room.
+  private func chooseFirst(_ tried: TriedServers, _ load: (Int) -> Int32) -> Int {
+    for position in 0..<eligibleCount where isOpen(Int(eligible[position]), tried, load) {
+      return Int(eligible[position])
+    }
+    return -1
   }
 
   /// The lowest (load + 1) / weight; equals take turns.

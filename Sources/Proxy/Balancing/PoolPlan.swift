@@ -9,6 +9,7 @@ package enum BalancingAlgorithm: UInt8, Sendable {
   case leastConnections
   case randomTwo
   case hash
+  case first
 }
 
 package struct PlannedServer: Sendable {

@@ -40,16 +40,24 @@ package enum RouteCondition: @unchecked Sendable {
   case field(name: Text, values: UnsafeBufferPointer<Text>)
   case fieldPattern(name: Text, patterns: UnsafeBufferPointer<Pattern>)
   case source(UnsafeBufferPointer<AddressPrefix>)
+  /// As `field`.
+  case parameter(name: Text, values: UnsafeBufferPointer<Text>)
+  case cookie(name: Text, values: UnsafeBufferPointer<Text>)
+  /// The client's verified certificate has one of these common names; without names: there is such a certificate.
+  case certificate(UnsafeBufferPointer<Text>)
+  case serverNamePattern(UnsafeBufferPointer<Pattern>)
 }
 
 /// What is matched: a head in its buffer, read once for all routes.
 package struct RouteRequest {
   let bytes: UnsafePointer<UInt8>
-  let head: RequestHead
+  package let head: RequestHead
   let scratch: HeadScratch
-  let path: TargetPath
+  package var path: TargetPath
   let host: TargetHost
-  let source: IPAddress
+  package let source: IPAddress
+  /// The common name of the client's verified certificate.
+  package var certificate: Text?
 
   /// `bytes` and `scratch` are those of the head's parse.
   package init(
@@ -99,12 +107,16 @@ package struct RouteMatch: @unchecked Sendable {
   }
 
   /// For TCP, where only the source and the name in a ClientHello are known. Conditions on the host apply to that name.
-  package func holds(source: IPAddress, name: [UInt8] = []) -> Bool {
+  package func holds(source: IPAddress, name: [UInt8] = [], _ matcher: PatternMatcher? = nil) -> Bool {
     func all(_ conditions: UnsafeBufferPointer<RouteCondition>) -> Bool {
       for condition in conditions {
         switch condition {
         case .source(let prefixes) where Self.contains(prefixes, source): continue
         case .host(let rules) where rules.contains(where: { $0.holds(name, name.count) }): continue
+        case .serverNamePattern(let patterns):
+          guard let matcher, name.withUnsafeBufferPointer({ Self.search(patterns, $0, matcher) }) == .found else {
+            return false
+          }
         default: return false
         }
       }
@@ -127,6 +139,7 @@ package struct RouteMatch: @unchecked Sendable {
         if !isAny(of: methods, method) { return .differs }
       case .field(let name, let values): if !fieldHolds(name, values, request) { return .differs }
       case .source(let prefixes): if !contains(prefixes, request.source) { return .differs }
+      case .parameter, .cookie, .certificate, .serverNamePattern: if !valueHolds(condition, request) { return .differs }
       case .fieldPattern(let name, let patterns):
         let verdict = fieldVerdict(name, patterns, request, matcher)
         if verdict != .matches { return verdict }
@@ -139,6 +152,29 @@ package struct RouteMatch: @unchecked Sendable {
       }
     }
     return .matches
+  }
+
+  /// Any occurrence of a name counts, because servers differ in which one they take.
+  @inline(never)
+  private static func valueHolds(_ condition: RouteCondition, _ request: RouteRequest) -> Bool {
+    switch condition {
+    case .parameter(let name, let values):
+      return QueryValues(named: name, in: request.path.query.text(of: request.bytes)).contains { sent in
+        values.isEmpty || values.contains { PercentDecoded(sent, isForm: true).elementsEqual($0) }
+      }
+    case .cookie(let name, let values):
+      var fields = FieldValues(named: Text("cookie"), in: request.head)
+      while let field = fields.next(request.bytes) {
+        var from = field.start
+        while let value = Cookies.value(of: CookieName(name), in: field, from: from, of: request.bytes) {
+          if values.isEmpty || isAny(of: values, value.text(of: request.bytes)) { return true }
+          from = value.end
+        }
+      }
+      return false
+    case .certificate(let names): return request.certificate.map { names.isEmpty || isAny(of: names, $0) } ?? false
+    default: return false
+    }
   }
 
   private static func hostHolds(_ rules: UnsafeBufferPointer<HostRule>, _ request: RouteRequest) -> Bool {

@@ -8,7 +8,7 @@ package import HTTP1
 
 package struct TargetPath {
   /// Starts with "/"; decoded, without query. For `OPTIONS *` empty. In the message, or in the area that `read` was given.
-  package private(set) var text: UnsafeBufferPointer<UInt8>
+  package var text: UnsafeBufferPointer<UInt8>
   /// As it was sent, without query; empty for `OPTIONS *` and for an absolute form without a path.
   package private(set) var sent: ByteRange
   /// Without the "?"; empty also where there is a "?" and nothing behind it.
@@ -124,7 +124,7 @@ package struct TargetPath {
     return true
   }
 
-  private static func digit(_ byte: UInt8) -> UInt8? {
+  static func digit(_ byte: UInt8) -> UInt8? {
     switch byte {
     case 48...57: byte &- 48
     case 65...70: byte &- 55

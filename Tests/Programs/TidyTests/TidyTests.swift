@@ -32,8 +32,11 @@ import Testing
     "ProxyProtocol": ["Primitives"],
     "Patterns": ["CPCRE2"],
     "HTTP2": ["CNGHTTP2", "HTTP1"],
-    "Routing": ["Primitives", "HTTP1", "Patterns"],
-    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL"],
+    "Templates": [],
+    "Routing": ["Primitives", "HTTP1", "Patterns", "Templates"],
+    "Compression": ["CCodecs", "HTTP1"],
+    "Passwords": ["CPasswords", "Kernel", "Primitives"],
+    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
       "Sites", "Apply",
@@ -53,6 +56,7 @@ import Testing
     ],
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
+      "Templates", "Compression", "Passwords",
       "HTTP2", "DNS",
     ],
     "APIModel": ["Primitives", "Control"],
@@ -84,12 +88,12 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply",
+    "DNS", "Apply", "Templates",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
     "Patterns", "Kernel", "Cryptography", "Control", "TLS", "Elector", "Balancer", "afloat-elector", "afloat-balancer",
-    "HTTP2",
+    "HTTP2", "Compression", "Passwords",
   ]
   static let modulesOfTheSystem: Set<String> = ["Glibc", "Synchronization"]
   /// Packages that a room may use beyond that.

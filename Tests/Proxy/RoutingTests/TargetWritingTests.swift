@@ -3,6 +3,7 @@
 import HTTP1
 import Primitives
 import Routing
+import Templates
 import Testing
 
 @Suite("Written targets") struct TargetWritingTests {
@@ -32,50 +33,41 @@ import Testing
     #expect(try rewrite(from, to, target) == expected)
   }
 
-  private func redirect(
-    _ parts: [RedirectTarget.Part], _ target: String, host: String = "Example.org:8080", old: Bool = false
-  ) throws -> String {
-    let parsed = try #require(old ? Parsed("GET \(target) HTTP/1.0\r\n\r\n") : Parsed(target: target, host: host))
-    let redirect = RedirectTarget(parts: kept(parts))
-    let path = try #require(parsed.path)
-    let bound = redirect.writtenByteBound(path, parsed.host)
-    let output = UnsafeMutablePointer<UInt8>.allocate(capacity: bound)
-    defer { output.deallocate() }
-    let count = redirect.write(path, parsed.host, isSecure: false, of: parsed.bytes, to: output)
-    #expect(count <= bound)
-    return String(Text(start: output, count: count))
+  private func redirect(_ template: String, _ target: String, host: String = "Example.org:8080") throws -> String {
+    let parsed = try #require(Parsed(target: target, host: host))
+    let values = HeadValues(parsed.head, of: parsed.bytes, scratch: parsed.scratch, isSecure: false)
+    var output = TextOutput(parsed.area, capacity: 4096)
+    for part in try Template(template, for: .url).parts.map({ TemplatePart($0) { kept($0) } }) {
+      if part.placeholder == nil { output.append(part.text) } else { values.write(part, to: &output) }
+    }
+    output.joinLeadingSlashes()
+    return String(output.text)
   }
 
   @Test("placeholders") func placeholders() throws {
-    #expect(
-      try redirect([.text(kept("https://www.")), .host, .uri], "/a%20b?c=d") == "https://www.example.org/a%20b?c=d")
-    #expect(
-      try redirect([.scheme, .text(kept("://")), .host, .text(kept(":")), .port, .path], "/a?b")
-        == "http://example.org:8080/a")
-    #expect(try redirect([.text(kept("/x?")), .query], "/a?b=c") == "/x?b=c")
-    #expect(
-      try redirect([.text(kept("https://")), .host, .uri], "http://example.org:8080?q") == "https://example.org/?q")
-    #expect(try redirect([.text(kept("p")), .port], "/", host: "example.org") == "p80")
-  }
-
-  @Test("the bound is one of the target's, whatever else the head holds") func bound() throws {
-    let fields = "X: \(String(repeating: "x", count: 10_000))\r\n"
-    let parsed = try #require(Parsed(target: "/a?b", fields: fields))
-    let redirect = RedirectTarget(parts: kept([.text(kept("https://")), .host, .path, .text(kept("?")), .query]))
-    #expect(redirect.writtenByteBound(try #require(parsed.path), parsed.host) == 8 + 15 + 6 + 1 + 3)
+    #expect(try redirect("https://www.{host}{uri}", "/a%20b?c=d") == "https://www.example.org/a%20b?c=d")
+    #expect(try redirect("{scheme}://{host}:{port}{path}", "/a?b") == "http://example.org:8080/a")
+    #expect(try redirect("/x?{query}", "/a?b=c") == "/x?b=c")
+    #expect(try redirect("https://{host}{uri}", "http://example.org:8080?q") == "https://example.org/?q")
+    #expect(try redirect("p{port}", "/", host: "example.org") == "p80")
   }
 
   @Test("a redirect cannot be bent to another site") func stays() throws {
-    #expect(try redirect([.uri], "//evil.test/x") == "/evil.test/x")
-    #expect(try redirect([.path, .text(kept("/"))], "///evil.test") == "/evil.test/")
-    #expect(try redirect([.text(kept("/")), .path], "//evil.test") == "/evil.test")
-    #expect(try redirect([.uri], "/\\evil.test\"<>") == "/%5Cevil.test%22%3C%3E")
-    #expect(try redirect([.text(kept("https://")), .host, .uri], "/a//b") == "https://example.org/a//b")
+    #expect(try redirect("{uri}", "//evil.test/x") == "/evil.test/x")
+    #expect(try redirect("{path}/", "///evil.test") == "/evil.test/")
+    #expect(try redirect("/{path}", "//evil.test") == "/evil.test")
+    #expect(try redirect("{uri}", "/\\evil.test\"<>") == "/%5Cevil.test%22%3C%3E")
+    #expect(try redirect("https://{host}{uri}", "/a//b") == "https://example.org/a//b")
+    #expect(try redirect("/{query.to}", "/?to=/evil.test") == "/%2Fevil.test")
   }
 
-  @Test("a request without a host is not redirected to one") func noHost() throws {
-    #expect(try redirect([.text(kept("https://")), .host, .uri], "/", old: true) == "")
-    #expect(
-      try redirect([.text(kept("https://www.example.org")), .uri], "/x", old: true) == "https://www.example.org/x")
+  @Test func `each encoding keeps exactly its punctuation`() {
+    func kept(by encoding: ValueEncoding) -> String {
+      String(decoding: (0...255).filter(encoding.keeps), as: UTF8.self).filter { !$0.isLetter && !$0.isNumber }
+    }
+    #expect(kept(by: .component) == "-._~")
+    #expect(kept(by: .encodedComponent) == "%+-._~")
+    #expect(kept(by: .path) == "!$&'()*+,-./:;=@_~")
+    #expect(kept(by: .sent) == "!#$%&'()*+,-./:;=?@[]_~")
   }
 }

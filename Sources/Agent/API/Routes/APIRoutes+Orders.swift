@@ -1,4 +1,4 @@
-// The handlers that move VIPs, switch routes and set servers.
+// The handlers that move VIPs and set servers.
 
 internal import APIModel
 internal import AgentKit
@@ -86,69 +86,7 @@ extension APIRoutes {
     return .holder(holder)
   }
 
-  static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> APISwitchAnswer {
-    let (change, pool) = try await plan(request, environment)
-    var answer = try await environment.overrides.switchRoute(request.route, to: change, by: request.by)
-    answer.pool = pool
-    answer.warning = shortage(of: pool, await environment.sources())
-    return answer
-  }
-
-  static func preflight(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> Preflight {
-    let (_, pool) = try await plan(request, environment)
-    return Preflight(
-      steps: [
-        "on every node, route \(request.route) "
-          + (pool.isEmpty ? "returns to its configured pool" : "goes to pool \(pool)")
-      ],
-      warnings: [shortage(of: pool, await environment.sources())].compactMap { $0 })
-  }
-
-  private static func plan(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws
-    -> (change: RouteSwitch?, pool: String)
-  {
-    let configuration = environment.configuration
-    let routes = configuration.listeners.map(\.poolsByRoute).reduce(into: [:]) { $0.merge($1) { first, _ in first } }
-    let goesBack = request.back == true
-    guard (request.pool == nil) == goesBack else {
-      throw Refusal(.invalid, "set exactly one of `pool` (to switch the route) and `back: true` (to undo a switch)")
-    }
-    let configured = routes[request.route]
-    let isKept = await environment.overrides.switches().contains { $0.route == request.route }
-    guard configured != nil || goesBack && isKept else {
-      let known = routes.keys.sorted().joined(separator: ", ")
-      throw Refusal(
-        .notFound,
-        "there is no route \(request.route) that goes to a pool\(known.isEmpty ? "" : " (choose from \(known))")")
-    }
-    try refuseDetour(request.pool, configuration)
-    var change: RouteSwitch?
-    if let pool = request.pool, pool != configured {
-      let listener = configuration.listeners.first { $0.poolsByRoute[request.route] != nil }
-      change = RouteSwitch(
-        route: request.route, pool: pool, identity: listener?.identity(of: request.route))
-      try refuse(change?.obstacle(configuration.listeners, configuration.pools), request.route, pool, configuration)
-    }
-    return (change, request.pool ?? configured ?? "")
-  }
-
-  private static func shortage(of name: String, _ sources: APISources) -> String? {
-    sources.pools.first { $0.name == name }.flatMap { Verdict.shortage(of: $0, sources) }?.text
-  }
-
-  private static func refuse(
-    _ obstacle: SwitchObstacle?, _ route: String, _ pool: String, _ configuration: Configuration
-  ) throws {
-    switch obstacle {
-    case .noPool:
-      let known = configuration.pools.map(\.name).joined(separator: ", ")
-      throw Refusal(.notFound, "there is no pool \(pool) (pools are \(known))")
-    case .misfit(let misfit): throw Refusal(.conflict, "route \(route): \(misfit.fault) (\(misfit.remedy))")
-    case .noRoute, .otherRoute, nil: break
-    }
-  }
-
-  private static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
+  static func refuseDetour(_ pool: String?, _ configuration: Configuration) throws {
     guard let detour = configuration.dns?.detours.first(where: { $0.via == pool }) else { return }
     throw Refusal(.conflict, "cannot override pool \(detour.via): it forwards to site \(detour.site) automatically")
   }

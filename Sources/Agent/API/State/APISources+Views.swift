@@ -121,14 +121,24 @@ extension APISources {
 
   package var listeners: [APIListener] {
     let inForce = switches.filter { $0.obstacle(configuration.listeners, configuration.pools) == nil }
-    return configuration.listeners.map { listener in
+    return zip(configuration.listeners, inForce.applied(to: configuration.listeners, configuration.pools)).map {
+      listener, now in
       let status = view.balancer?.listeners.first { $0.name == listener.name }
-      let moved = inForce.filter { listener.poolsByRoute[$0.route] != nil }.map { ($0.route, $0.pool) }
+      let moved = inForce.filter { listener.poolsByRoute[$0.route] != nil && $0.share == nil }.map {
+        ($0.route, $0.pool)
+      }
       let switched = Dictionary(moved, uniquingKeysWith: { first, _ in first })
-      return APIListener(
+      var shown = APIListener(
         name: listener.name, bind: listener.bind.map(\.description), mode: listener.mode.rawValue, pool: listener.pool,
         connections: status?.connections ?? 0, accepted: status?.accepted ?? 0, requests: status?.requests ?? 0,
         refused: status?.refused ?? 0, switched: switched)
+      let splits = now.routes.compactMap { route in
+        route.split.map {
+          APISplit(route: route.name, shares: $0.shown, switched: inForce.contains { $0.route == route.name })
+        }
+      }
+      shown.splits = splits.isEmpty ? nil : splits
+      return shown
     }
   }
 
@@ -171,4 +181,8 @@ extension APIAdoption {
     shown.fence = "none"
     shown.keepalived = vip.keepalived
   }
+}
+
+extension [PoolShare] {
+  var shown: [APIShare] { map { APIShare(pool: $0.pool, percent: $0.percent) } }
 }

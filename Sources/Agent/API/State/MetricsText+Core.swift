@@ -175,12 +175,27 @@ extension MetricsText {
         sample("listener_endings_total", labels(listener) + [("cause", cause)], "\(count)")
       }
     }
-    family("listener_tls_handshakes_total", .counter, "Completed TLS handshakes, full or resumed.")
-    for listener in all {
-      for (kind, count) in (listener.handshakes ?? [:]).sorted(by: { $0.key < $1.key }) {
-        sample("listener_tls_handshakes_total", labels(listener) + [("kind", kind)], "\(count)")
+    func counts(_ name: String, _ help: String, by label: String, _ values: (ListenerFigures) -> [String: UInt64]?) {
+      family(name, .counter, help)
+      for listener in all {
+        for (key, count) in (values(listener) ?? [:]).sorted(by: { $0.key < $1.key }) {
+          sample(name, labels(listener) + [(label, key)], "\(count)")
+        }
       }
     }
+    counts("listener_tls_handshakes_total", "Completed TLS handshakes, full or resumed.", by: "kind", \.handshakes)
+    counts("listener_auth_total", "Requests that needed authentication, by result.", by: "result", \.auth)
+    counts(
+      "listener_compressed_total", "Responses that the balancer compressed.", by: "coding", \.compression?.responses)
+    counts(
+      "listener_compression_skipped_total", "Responses left uncompressed at a limit.", by: "limit",
+      \.compression?.skipped)
+    counts(
+      "listener_compression_bytes_total", "Bytes before and after compression.", by: "direction", \.compression?.bytes)
+    each(
+      "listener_unknown_clients_total", .counter, "Requests of trusted proxies that named no valid client.",
+      all.filter { $0.unknownClients != nil }, labels
+    ) { $0.unknownClients ?? 0 }
     histogram("listener_first_byte_seconds", "Time from the request to the first response byte.", all, labels) {
       $0.traffic.firstByte
     }

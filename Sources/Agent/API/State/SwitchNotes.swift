@@ -9,7 +9,7 @@ package enum SwitchNotes {
   package static func warnings(_ switches: [RouteSwitch], _ configuration: Configuration) -> [String] {
     switches.compactMap { change in
       change.obstacle(in: configuration).map { obstacle in
-        "the switch of route \(change.route) to pool \(change.pool) is not in effect: \(words(obstacle, change)) "
+        "the switch of route \(change.route) to pool \(change.target) is not in effect: \(words(obstacle, change)) "
           + "(to remove the switch, run afloat switch \(change.route) --back)"
       }
     }
@@ -33,10 +33,10 @@ package enum SwitchNotes {
       // Earlier versions kept the place alone.
       var change = change
       change.identity = change.identity ?? before.identity(ofRoute: change.route)
-      guard change.obstacle(in: before) == nil, before.pool(ofRoute: change.route) != change.pool,
+      guard change.obstacle(in: before) == nil, !change.isConfigured(in: before),
         let obstacle = change.obstacle(in: after)
       else { return nil }
-      let start = "route \(change.route) is switched to pool \(change.pool)"
+      let start = "route \(change.route) is switched to pool \(change.target)"
       let back = "switch it back first (afloat switch \(change.route) --back)"
       switch obstacle {
       case .noPool: return nil
@@ -58,15 +58,15 @@ package enum SwitchNotes {
     switches.compactMap { change in
       let (was, isNow) = (change.obstacle(in: before) == nil, change.obstacle(in: after) == nil)
       if was && isNow {
-        let (old, new) = (before.pool(ofRoute: change.route), after.pool(ofRoute: change.route))
-        return old == new || new == change.pool
-          ? nil : "route \(change.route) stays with pool \(change.pool), because of an earlier `afloat switch`"
+        let (old, new) = (before.shares(ofRoute: change.route), after.shares(ofRoute: change.route))
+        return old == new || change.isConfigured(in: after)
+          ? nil : "route \(change.route) stays with pool \(change.target), because of an earlier `afloat switch`"
       }
       if was == isNow { return nil }
       return isNow
-        ? "route \(change.route) goes to pool \(change.pool), because of an earlier `afloat switch` "
+        ? "route \(change.route) goes to pool \(change.target), because of an earlier `afloat switch` "
           + "(to undo it, run afloat switch \(change.route) --back)"
-        : "the switch of route \(change.route) to pool \(change.pool) is no longer in effect"
+        : "the switch of route \(change.route) to pool \(change.target) is no longer in effect"
     } + orders.compactMap { returning($0, before, after) }
   }
 
@@ -94,6 +94,18 @@ package enum SwitchNotes {
 }
 
 extension RouteSwitch {
+  /// Whether the route would go the same way without this switch.
+  func isConfigured(in configuration: Configuration) -> Bool {
+    let written = configuration.shares(ofRoute: route)?.filter { $0.weight > 0 }
+    return written?.sorted { $0.pool < $1.pool }
+      == shares(in: configuration).filter { $0.weight > 0 }.sorted { $0.pool < $1.pool }
+  }
+
+  func shares(in configuration: Configuration) -> [PoolShare] {
+    [self].applied(to: configuration.listeners, configuration.pools).lazy.compactMap { $0.sharesByRoute[route] }.first
+      ?? []
+  }
+
   fileprivate func obstacle(in configuration: Configuration) -> SwitchObstacle? {
     obstacle(configuration.listeners, configuration.pools)
   }
@@ -104,7 +116,7 @@ extension Configuration {
     listeners.lazy.compactMap { $0.identity(of: route) }.first
   }
 
-  fileprivate func pool(ofRoute route: String) -> String? {
-    listeners.lazy.compactMap { $0.poolsByRoute[route] }.first
+  func shares(ofRoute route: String) -> [PoolShare]? {
+    listeners.lazy.compactMap { $0.sharesByRoute[route] }.first
   }
 }

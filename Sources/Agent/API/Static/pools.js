@@ -74,13 +74,26 @@ function poolView(page, pool) {
     more);
 }
 
-export function poolsView(page, { pools, node }) {
+/** The sides of a canary next to each other. */
+function splitView(page, { route, shares, switched }) {
+  function row({ pool, percent: share }) {
+    const figures = page.feed.traffic.of(pool);
+    const times = [0.5, 0.99].map((part) => milliseconds(figures?.quantile(part)));
+    return { key: pool, cells: [pool, `${share} %`, rate(figures?.rate), percent(figures?.errorShare), ...times] };
+  }
+  return h("div.pool.split", { key: `split ${route}` },
+    h("div.line", h("h3", `Route ${route}`), switched ? mark("warn", "split by an operator") : note("split as configured")),
+    table(["Pool", "#Share", "#Req/s", "#5xx", "#Median", "#99th"], shares.map(row)));
+}
+
+export function poolsView(page, { pools, node, listeners }) {
   if (!pools.length) return null;
   const found = pools.map((pool) => assess(page, pool)).filter((pool) => pool.found.length || !page.choice(SEARCH));
   const own = found.filter((pool) => !isWay(pool));
   const [shown, more] = firstOf(page, "pools", worstFirst(own, (pool) => pool.tone), FIRST_POOLS);
   const { missing } = page.feed.traffic;
   return card("pools", "Pools", searchField(page, SEARCH),
+    listeners.flatMap((listener) => listener.splits ?? []).map((split) => splitView(page, split)),
     found.length ? shown.map((pool) => poolView(page, pool)) : h("p", "No server matches."),
     more,
     waysView(page, found.filter(isWay)),

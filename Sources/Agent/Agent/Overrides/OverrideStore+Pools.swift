@@ -35,11 +35,15 @@ extension OverrideStore: PoolOverrides {
   }
 
   package func switchRoute(_ route: String, to change: RouteSwitch?, by: String?) async throws -> APISwitchAnswer {
-    let intent = change.map { RouteIntent(pool: $0.pool, identity: $0.identity) }
+    let intent = change.map { change in
+      var intent = RouteIntent(pool: change.pool, identity: change.identity)
+      (intent.sharedWith, intent.percent) = (change.share?.pool, change.share?.percent)
+      return intent
+    }
     let missing = try await record(try key { () throws(IntentsFault) in try .route(route) }) { [author = node] in
       try $0.setRoute(route, to: intent, author: author)
     }
-    controls.record("route_switched", subject: route, cause: RouteSwitch.words(to: change?.pool, by: by))
+    controls.record("route_switched", subject: route, cause: RouteSwitch.words(to: change?.target, by: by))
     var answer = APISwitchAnswer(
       route: route, pool: change?.pool ?? "", configured: change == nil, pending: Unconfirmed.unreached(missing))
     answer.unwritten = Unconfirmed.unwritten(missing)

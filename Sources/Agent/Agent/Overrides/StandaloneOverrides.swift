@@ -54,7 +54,7 @@ package actor StandaloneOverrides: PoolOverrides, AgentPart {
     try record(new, in: switchFile)
     routes = new
     controls.setSwitches(new)
-    controls.record("route_switched", subject: route, cause: RouteSwitch.words(to: change?.pool, by: by))
+    controls.record("route_switched", subject: route, cause: RouteSwitch.words(to: change?.target, by: by))
     return APISwitchAnswer(route: route, pool: change?.pool ?? "", configured: change == nil)
   }
 

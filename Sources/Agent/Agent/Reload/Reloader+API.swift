@@ -29,5 +29,7 @@ extension Reloader {
     sources.conditions += LoadedConfiguration.faultsOfSecrets(
       of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
     ).map { Condition(.degraded, .startWouldFail, node, "the agent would fail at its next start: \($0)") }
+    sources.conditions += sources.configuration.outdatedPasswords(read: ConfigurationFiles.read)
+      .map { Condition(.degraded, .passwordsOutdated, node, $0) }
   }
 }

@@ -39,7 +39,9 @@ package enum DrainOrders {
   /// Sorted by route.
   package static func switches(_ intents: Intents) -> [RouteSwitch] {
     intents.switches.sorted { $0.key < $1.key }.map {
-      RouteSwitch(route: $0.key, pool: $0.value.pool, identity: $0.value.identity)
+      let intent = $0.value
+      let share = intent.sharedWith.map { PoolShare(pool: $0, percent: intent.percent ?? 0) }
+      return RouteSwitch(route: $0.key, pool: intent.pool, identity: intent.identity, share: share)
     }
   }
 

@@ -158,11 +158,9 @@ extension Worker {
     client.pointee.exchange.deliversBeforeReset = up == .delivers || down == .delivers
     // No event tells of the delivery. The looks become rarer while it takes long.
     let look = 1 + (tick &- client.pointee.idleSince) / 4
-    timers.set(
-      index,
-      tick
-        &+ (client.pointee.exchange.deliversBeforeReset
-          ? look : snapshot.listeners[Int(client.pointee.listener)].tunnel))
+    let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
+    let idle = (up == .finished || down == .finished ? listener.pointee.halfClosed : nil) ?? listener.pointee.tunnel
+    timers.set(index, tick &+ (client.pointee.exchange.deliversBeforeReset ? look : idle))
     if (up == .interrupted || down == .interrupted) && !client.pointee.stream.isDeferred {
       client.pointee.stream.isDeferred = true
       deferUntilAfterBatch(EventToken(index, client))

@@ -50,6 +50,8 @@ struct PoolTerms {
   var isLeased = false
   var queueFull = Text.empty
   var queueLate = Text.empty
+  var errorPages = UnsafeBufferPointer<LocalPage>(start: nil, count: 0)
+  var intercepted = UnsafeBufferPointer<ClosedRange<Int>>(start: nil, count: 0)
 
   init() {}
 
@@ -58,6 +60,8 @@ struct PoolTerms {
     queueSize = Int32(clamping: pool.queue.size)
     queueTimeout = Snapshot.ticks(pool.queue.timeout)
     self.standIn = PoolSlot(standIn)
+    errorPages = memory.pages(pool.errorPages)
+    intercepted = memory.keep(pool.interceptErrors ?? [])
     sorry = SorrySite(pool, memory)
     // A client that tries a closed port of a range must not get the server ejected.
     isWatched = pool.passive != nil && (pool.portOffset == nil || pool.isDetour)

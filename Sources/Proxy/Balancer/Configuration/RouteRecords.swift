@@ -3,9 +3,11 @@
 
 internal import Control
 internal import HTTP1
+internal import Passwords
 internal import Patterns
 internal import Primitives
 internal import Routing
+internal import Templates
 
 /// What a route adds to a head and takes away from it.
 struct EditsRecord {
@@ -26,7 +28,7 @@ struct EditsRecord {
 enum RouteAction {
   case pool
   /// Status line and fields up to Location's value.
-  case redirect(head: Text, RedirectTarget)
+  case redirect(head: Text, TemplateParts)
   /// Status line, fields and Content-Length; then the body.
   case respond(head: Text, body: Text)
   /// Both end with a zero, which their counts leave out.
@@ -58,6 +60,7 @@ struct RouteRecord {
   var response: EditsRecord
   var rewrite: PrefixRewrite?
   var rate: RateRecord?
+  var layers: UnsafePointer<RouteLayers>?
 }
 
 /// Builds the records; what they point to lives in `memory`.
@@ -65,6 +68,7 @@ struct RouteBuilder {
   let memory: RecordMemory
   /// Slots of the pools.
   let pools: [String: PoolSlot]
+  let passwords: PasswordChecker?
 
   /// `slots`: one per route.
   func records(
@@ -91,43 +95,30 @@ struct RouteBuilder {
         name: StableHash.combine(StableHash.hash(listener), route.identity),
         field: memory.text(limit.field?.lowercased() ?? ""))
     }
+    var target: [TemplatePart] = []
     switch route.action {
     case .files(let root, let index):
       record.action = .files(root: memory.terminated(root), index: memory.terminated(index))
     case .pool(let name):
-      guard let pool = pools[name] else {
+      guard let pool = pools[route.shares.pools.first ?? name] else {
         throw BalancerFault("route \(route.name) of listener \(listener) refers to pool \(name), which does not exist")
       }
       record.pool = pool
     case .redirect(let to, let status):
-      guard let parts = RedirectPart.parts(to) else {
-        throw BalancerFault(
-          "route \(route.name) of listener \(listener) redirects to \(to), which is not a valid redirect target")
-      }
+      target = try memory.template(to, for: .url)
       let head = memory.text("\(PreparedAnswer.statusLine(status))Content-Length: 0\r\nLocation: ")
-      record.action = .redirect(head: head, RedirectTarget(parts: memory.keep(parts.map(part))))
+      record.action = .redirect(head: head, memory.keep(target))
     case .respond(let status, let body, let fields):
       let cut = Set((route.responseFields.remove + route.responseFields.set.map(\.name)).map { $0.lowercased() })
       let head = PreparedAnswer.head(status, body, fields) { cut.contains($0.lowercased()) }
       record.action = .respond(head: memory.text(head), body: memory.text(body))
     }
+    record.layers = try layers(of: route, redirect: target)
     return record
   }
 
-  private func part(_ part: RedirectPart) -> RedirectTarget.Part {
-    switch part {
-    case .text(let text): .text(memory.text(text))
-    case .host: .host
-    case .uri: .uri
-    case .path: .path
-    case .query: .query
-    case .scheme: .scheme
-    case .port: .port
-    }
-  }
-
   private func edits(_ edits: FieldEdits) -> EditsRecord {
-    let lines = (edits.set + edits.add).map { "\($0.name): \($0.value)\r\n" }.joined()
+    let lines = (edits.set + edits.add).filter { $0.isTemplate != true }.map { "\($0.name): \($0.value)\r\n" }.joined()
     let names = edits.remove + edits.set.map(\.name)
     return EditsRecord(
       lines: memory.text(lines), cut: memory.keep(names.map { memory.text($0.lowercased()) }),
@@ -137,8 +128,8 @@ struct RouteBuilder {
   }
 
   /// The cheap ones first.
-  private func conditions(
-    _ match: RouteConfiguration.Match, _ route: String
+  func conditions(
+    _ match: RouteConfiguration.Match, _ route: String, ignoresCase: Bool = false
   ) throws(BalancerFault) -> UnsafeBufferPointer<RouteCondition> {
     var conditions: [RouteCondition] = []
     if !match.methods.isEmpty { conditions.append(.method(texts(match.methods))) }
@@ -155,25 +146,35 @@ struct RouteBuilder {
     for field in match.fields {
       conditions.append(.field(name: memory.text(field.name.lowercased()), values: texts(field.values)))
     }
-    func compiled(_ texts: [String]) throws(BalancerFault) -> UnsafeBufferPointer<Pattern> {
-      var patterns: [Pattern] = []
-      for text in texts {
-        do throws(PatternFault) {
-          patterns.append(memory.pattern(try Pattern(text)))
-        } catch {
-          throw BalancerFault("route \(route): \(text) is not a valid regular expression: \(error.message)")
-        }
-      }
-      return memory.keep(patterns)
+    conditions += (match.query ?? []).map { .parameter(name: memory.text($0.name), values: texts($0.values)) }
+    conditions += (match.cookies ?? []).map { .cookie(name: memory.text($0.name), values: texts($0.values)) }
+    if let names = match.clientCertificate { conditions.append(.certificate(texts(names))) }
+    if let patterns = match.serverNamePatterns { conditions.append(.serverNamePattern(try compiled(patterns, route))) }
+    if !match.pathPatterns.isEmpty {
+      conditions.append(.pathPattern(try compiled(match.pathPatterns, route, ignoresCase: ignoresCase)))
     }
-    if !match.pathPatterns.isEmpty { conditions.append(.pathPattern(try compiled(match.pathPatterns))) }
     for field in match.fieldPatterns ?? [] {
-      conditions.append(.fieldPattern(name: memory.text(field.name.lowercased()), patterns: try compiled(field.values)))
+      conditions.append(
+        .fieldPattern(name: memory.text(field.name.lowercased()), patterns: try compiled(field.values, route)))
     }
     return memory.keep(conditions)
   }
 
-  private func texts(_ texts: [String]) -> UnsafeBufferPointer<Text> { memory.keep(texts.map { memory.text($0) }) }
+  func compiled(_ texts: [String], _ route: String, captures: Bool = false, ignoresCase: Bool = false)
+    throws(BalancerFault) -> UnsafeBufferPointer<Pattern>
+  {
+    var patterns: [Pattern] = []
+    for text in texts {
+      do throws(PatternFault) {
+        patterns.append(memory.pattern(try Pattern(text, captures: captures, ignoresCase: ignoresCase)))
+      } catch {
+        throw BalancerFault("route \(route): \(text) is not a valid regular expression: \(error.message)")
+      }
+    }
+    return memory.keep(patterns)
+  }
+
+  func texts(_ texts: [String]) -> UnsafeBufferPointer<Text> { memory.keep(texts.map { memory.text($0) }) }
 }
 
 /// `respond` of a route or a pool.

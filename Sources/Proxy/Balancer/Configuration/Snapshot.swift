@@ -8,6 +8,7 @@ internal import HTTP2
 internal import Kernel
 internal import Patterns
 internal import Primitives
+internal import Routing
 internal import TLS
 
 typealias Text = UnsafeBufferPointer<UInt8>
@@ -56,6 +57,9 @@ struct ListenerRecord {
   var addsVia = true
   /// The whole line, in the memory of the snapshot; empty without `addsVia`.
   var via = Text.empty
+  /// Ticks; nil: as `tunnel`.
+  var halfClosed: Tick?
+  var layers: UnsafePointer<ListenerLayers>?
 }
 
 struct PoolRecord {
@@ -127,6 +131,10 @@ struct Snapshot: @unchecked Sendable {
   var viaOfStreams = Text.empty
   /// What is captured of requests for the access log.
   var logDetail = LogDetail.nothing
+  /// The placeholders of the log's template that no `LogRecord` holds.
+  var loggedValues = TemplateParts(start: nil, count: 0)
+  var logsOnlyErrors = false
+  var node = Text.empty
   /// Cookies of applications that carry a tag. Clients send them to other pools too, so every request loses the tag.
   var taggedCookies = UnsafeBufferPointer<CookieName>(start: nil, count: 0)
 

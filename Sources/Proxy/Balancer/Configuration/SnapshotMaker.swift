@@ -5,7 +5,10 @@ internal import Balancing
 internal import Control
 internal import HTTP1
 internal import Kernel
+internal import Passwords
 internal import Primitives
+internal import Routing
+internal import Templates
 
 /// Where the parts of a configuration are, in its order.
 struct Layout {
@@ -40,6 +43,8 @@ struct SnapshotMaker {
   private var servers: [Entry<ServerRecord, AnyObject>?] = []
   /// For slots of pools that nobody has.
   private let nobody: PoolPart
+  /// It starts with the first route that has passwords, and stays.
+  private var passwords: PasswordChecker?
 
   init() {
     let pool = PoolConfiguration(
@@ -52,6 +57,11 @@ struct SnapshotMaker {
   /// Takes over a configuration; what it does not name any more is retired. Throws a sentence, and changes nothing, where
   /// it holds a contradiction that the agent should have found or does not fit into the slots.
   mutating func make(_ configuration: BalancerConfiguration) throws(BalancerFault) -> SnapshotOwner {
+    if passwords == nil, configuration.listeners.contains(where: { $0.routes.contains { $0.auth?.passwords != nil } }) {
+      do { passwords = try PasswordChecker() } catch {
+        throw BalancerFault("cannot start checking passwords: \(error)")
+      }
+    }
     var next = self
     let owner = try next.build(configuration)
     self = next
@@ -106,7 +116,7 @@ struct SnapshotMaker {
         slot: listenerList[index])
     }
     retire()
-    return snapshot(configuration)
+    return try snapshot(configuration)
   }
 
   /// Slot of the pool that stands in when no server of `pool` is up; -1 without one.
@@ -132,7 +142,7 @@ struct SnapshotMaker {
 
   private mutating func take(_ source: ListenerSource, slot: Int) throws(BalancerFault) {
     var part = listeners[slot]?.part
-    if part?.source != source { part = try ListenerPart(source) }
+    if part?.source != source { part = try ListenerPart(source, passwords) }
     guard let part else { return }
     listeners[slot] = Entry(record: part.record, part: part)
   }
@@ -157,7 +167,7 @@ struct SnapshotMaker {
     }
   }
 
-  private func snapshot(_ configuration: BalancerConfiguration) -> SnapshotOwner {
+  private func snapshot(_ configuration: BalancerConfiguration) throws(BalancerFault) -> SnapshotOwner {
     let node = configuration.node
     let memory = RecordMemory()
     var records = listeners.map { $0?.record ?? ListenerRecord() }
@@ -171,13 +181,18 @@ struct SnapshotMaker {
       largestFieldCount: used.map(\.fieldCount).max() ?? 100,
       hasOwnHosts: servers.contains { ($0?.record.ownHost.count ?? 0) > 0 })
     snapshot.viaOfStreams = memory.text("Via: 2 \(node)\r\n")
+    snapshot.node = memory.text(node)
     var tagged: Set<String> = []
     for pool in configuration.pools where pool.cookieSetByServer == true {
       if case .cookie(let name, _, _, _) = pool.affinity { tagged.insert(name) }
     }
     snapshot.taggedCookies = memory.keep(tagged.map { CookieName(memory.text($0)) })
     if let access = configuration.accessLog {
-      snapshot.logDetail = access.format == .hap ? .requestLine : .fields
+      let parts = try memory.template(access.template ?? "", for: .log)
+      let hasID = access.format == .template ? parts.contains { $0.placeholder == .requestID } : access.format != .hap
+      snapshot.logDetail = hasID ? .fields : .requestLine
+      snapshot.loggedValues = memory.keep(parts.filter { $0.placeholder?.isInLogRecord == false })
+      snapshot.logsOnlyErrors = access.onlyErrors == true
     }
     var parts: [AnyObject] = [nobody] + listeners.compactMap { $0?.part } + pools.compactMap { $0 }
     for case let entry? in servers where pools[entry.record.pool.offset] !== entry.part { parts.append(entry.part) }

@@ -7,6 +7,7 @@ internal import Control
 internal import HTTP1
 internal import HTTP2
 internal import Kernel
+internal import Passwords
 internal import Primitives
 internal import TLS
 
@@ -45,7 +46,7 @@ final class PoolPart {
     }
     let hashes = pool.affinity == .source || pool.balance == .hash(.source)
     let plan = PoolPlan(
-      pool: pool.name,
+      pool: pool.affinityGroup ?? pool.name,
       servers: pool.servers.map {
         PlannedServer(
           name: $0.name, weight: min(max($0.weight, 0), 1_000), maximumConnections: max(0, $0.maximumConnections ?? 0),
@@ -137,7 +138,7 @@ final class ListenerPart {
   private let memory = RecordMemory()
 
   /// Throws a sentence about a contradiction that the agent should have found.
-  init(_ source: ListenerSource) throws(BalancerFault) {
+  init(_ source: ListenerSource, _ passwords: PasswordChecker?) throws(BalancerFault) {
     self.source = source
     let listener = source.listener
     var options = RequestOptions()
@@ -154,10 +155,7 @@ final class ListenerPart {
     guard let pool = listener.pool.isEmpty ? .nobody : source.pools[listener.pool] else {
       throw BalancerFault("listener \(listener.name) refers to pool \(listener.pool), which does not exist")
     }
-    let pages = (listener.errorPages ?? []).map { [memory] page in
-      LocalPage(
-        statuses: page.statuses, status: page.status, fields: memory.text(page.fields), body: memory.keep(page.body))
-    }
+    let builder = RouteBuilder(memory: memory, pools: source.pools, passwords: passwords)
     var servedByNames: [Text] = []
     if let header = listener.servedByHeader { servedByNames.append(memory.text(header.lowercased())) }
     let headByteCount = min(max(limits.headByteCount, 512), Snapshot.largestConfigurableHead)
@@ -165,7 +163,7 @@ final class ListenerPart {
       streamCount: limits.streams ?? ListenerConfiguration.Limits.usualStreams, headByteCount: headByteCount)
     record = ListenerRecord(
       isHTTP: listener.mode == .http, pool: pool,
-      routes: try RouteBuilder(memory: memory, pools: source.pools).records(listener, slots: source.routeSlots),
+      routes: try builder.records(listener, slots: source.routeSlots),
       requestOptions: options,
       headLimits: HeadLimits(
         headByteCount: headByteCount, fieldCount: min(max(limits.headerCount, 1), 10_000),
@@ -178,10 +176,13 @@ final class ListenerPart {
       servedBy: Int32(source.servedBy),
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,
-      routesByName: listener.routes.contains { $0.match.serverNames != nil || $0.exception.serverNames != nil },
-      tellsPort: listener.forwardedPort, errorPages: memory.keep(pages),
+      routesByName: listener.routes.contains {
+        [$0.match, $0.exception].contains { $0.serverNames ?? $0.serverNamePatterns != nil }
+      },
+      tellsPort: listener.forwardedPort, errorPages: memory.pages(listener.errorPages),
       http2: listener.http2 == .no ? nil : streams, takesPlainHTTP2: listener.http2 == .yes,
-      addsVia: listener.forwardedVia ?? true)
+      addsVia: listener.forwardedVia ?? true, halfClosed: listener.timeouts.halfClosed.map(Snapshot.ticks),
+      layers: try builder.layers(of: listener))
   }
 }
 
@@ -191,6 +192,7 @@ extension BalanceAlgorithm {
     case .roundRobin: .roundRobin
     case .leastConnections: .leastConnections
     case .randomTwo: .randomTwo
+    case .first: .first
     case .hash: .hash
     }
   }

@@ -1,14 +1,16 @@
 // A listener's `tls` as the workers read it.
 
 internal import Control
+internal import HTTP1
 internal import Primitives
 internal import Routing
 internal import TLS
+internal import Templates
 
 struct TLSRecord {
   private let secure: Unmanaged<SecureListener>
   /// The place that requests on plain ports are sent to; nil: they are served.
-  let redirect: RedirectTarget?
+  let redirect: TemplateParts?
   /// The whole line; empty without `hsts`.
   let hsts: Text
   let hstsName: UnsafeBufferPointer<Text>
@@ -26,9 +28,8 @@ struct TLSRecord {
     guard let tls = listener.tls, let secure = SecureListener(listener) else { return nil }
     self.secure = memory.object(secure)
     let port = tls.ports.first { port in listener.bind.contains { $0.port == port } } ?? 443
-    let parts: [RedirectTarget.Part] =
-      [.text(Text("https://")), .host] + (port == 443 ? [] : [.text(memory.text(":\(port)"))]) + [.uri]
-    redirect = tls.redirects ? RedirectTarget(parts: memory.keep(parts)) : nil
+    let target = try? memory.template("https://{host}\(port == 443 ? "" : ":\(port)"){uri}", for: .url)
+    redirect = tls.redirects ? target.map(memory.keep) : nil
     hsts =
       tls.hsts.map { memory.text("Strict-Transport-Security: max-age=\($0.nanoseconds / 1_000_000_000)\r\n") } ?? .empty
     hstsName = memory.keep([Text("strict-transport-security")])

@@ -57,6 +57,8 @@ enum Ending: UInt8, CaseIterable, Sendable {
   case serverReset
   case serverWithoutStreams
   case streamRefused
+  case unauthorized
+  case authBusy
 
   var words: StaticString {
     switch self {
@@ -113,6 +115,8 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .serverReset: "server reset or refused the stream"
     case .serverWithoutStreams: "server does not speak HTTP/2"
     case .streamRefused: "stream refused before its request was read"
+    case .unauthorized: "password missing or wrong"
+    case .authBusy: "too many passwords wait to be checked"
     }
   }
 
@@ -123,7 +127,7 @@ enum Ending: UInt8, CaseIterable, Sendable {
     case .answeredHere: "LR"
     case .malformed, .tooLarge, .refused, .denied, .connectionLimit, .handshakeFailed, .certificateRefused,
       .noRevocationList, .certificateRevoked, .certificateOutOfDate, .certificateMissing,
-      .noCertificate, .brokeProtocol, .passedLimit, .streamRefused:
+      .noCertificate, .brokeProtocol, .passedLimit, .streamRefused, .unauthorized, .authBusy:
       "PR"
     case .headLate, .handshakeLate: "cR"
     case .headCutOff: "CR"

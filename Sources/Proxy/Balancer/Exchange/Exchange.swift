@@ -61,6 +61,8 @@ struct Exchange: SlabItem {
   /// The server of the client's affinity cookie; `nobody` without a cookie, `unknown` for a foreign one.
   var cookieServer = ServerSlot.nobody
   var notes = ExchangeNotes()
+  /// Nil unless the request uses an optional feature.
+  var layers: Layers?
 }
 
 extension Worker {
@@ -77,6 +79,7 @@ extension Worker {
   mutating func endExchange(_ client: Client) {
     if client.pointee.current == noExchange { return }
     dropRequest(client)
+    if let layers = client.pointee.exchange.layers { endLayers(client, layers) }
     exchanges.give(Handle(client.pointee.current - exchanges.base))
     client.pointee.current = noExchange
   }

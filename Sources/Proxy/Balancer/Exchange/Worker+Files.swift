@@ -59,11 +59,13 @@ extension Worker {
     }
     switch ServedFile.kind(raw) {
     case .file(let byteCount, let second, let nanosecond):
-      let version = FileVersion(
+      let original = FileVersion(
         byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond, now: Clock.unixNanoseconds)
+      let (file, version) = openPrecompressed(client, root: folder.root, path: relative, original) ?? (raw, original)
+      if file != raw { StreamSocket.close(raw) }
       let answer = FileAnswer.decide(head, of: receiveStart, version)
       serve(
-        index, client, raw, version, answer, MediaTypes.type(of: relative),
+        index, client, file, version, answer, MediaTypes.type(of: relative),
         lines: route(of: client)?.pointee.response.lines ?? .empty, ending: .answeredHere)
     case .folder:
       StreamSocket.close(raw)
@@ -116,12 +118,11 @@ extension Worker {
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ path: TargetPath
   ) {
     let start: StaticString = "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
-    precondition(Int(head.byteCount) * 3 + 16 < Self.targetByteCount)
-    let written = RedirectTarget.writeFolder(path, of: receiveStart, to: targetArea)
-    targetArea[written] = 13
-    targetArea[written + 1] = 10
-    let fields = Text(start: targetArea, count: written + 2)
-    sendPrepared(index, client, Text(start), fields: fields)
+    var location = TextOutput(targetArea, capacity: Self.targetByteCount)
+    path.writeDirectory(of: receiveStart, to: &location)
+    location.append("\r\n")
+    precondition(!location.hasOverflowed)
+    sendPrepared(index, client, Text(start), fields: location.text)
   }
 
   // MARK: Sending
@@ -142,7 +143,8 @@ extension Worker {
     let fields = FileHead.write(answer, version, type, to: targetArea)
     let length = range.upperBound - range.lowerBound
     let isHead = client.pointee.exchange.method.isHead
-    if length == 0 || isHead || length <= Self.smallFileByteCount {
+    let layers = ending == .sorrySite ? nil : client.pointee.exchange.layers
+    if length == 0 || isHead || length <= Self.smallFileByteCount, layers == nil || compressionRule(client) == nil {
       var body = Text.empty
       if length > 0 && !isHead {
         let area = pathArea
@@ -162,11 +164,12 @@ extension Worker {
       prepared: fields, fields: .empty, lines: lines,
       date: date.text(), body: .empty, closes: closes,
       withoutBody: false, oldVersion: client.pointee.exchange.isOldVersion, to: scratch, capacity: scratchByteCount)
+    if let layers { written = finishHead(client, layers, written, length: length, isWhole: false) }
     written = addHSTS(client, toOwnAnswer: written)
     dropRequest(client)
     openFileCount += 1
     client.pointee.file = SentFile(
-      descriptor: raw, offset: range.lowerBound, end: range.upperBound, ending: ending)
+      descriptor: raw, offset: range.lowerBound, end: isHead ? range.lowerBound : range.upperBound, ending: ending)
     client.pointee.phase = .file
     client.pointee.exchange.headIsSent = true
     _ = noteOwnAnswer(client, written)
@@ -195,7 +198,12 @@ extension Worker {
       if isOnDisk(index, client, offset, part) { return }
       let sent: Int
       let file = client.pointee.file.descriptor
-      switch client.pointee.stream.sendFile(file, at: offset, Int(part), area: scratch, &buffers) {
+      let isCompressed = client.pointee.exchange.layers?.pointee.encoder != nil
+      let outcome =
+        isCompressed
+        ? sendCompressedPart(client)
+        : client.pointee.stream.sendFile(file, at: offset, Int(part), area: scratch, &buffers)
+      switch outcome {
       case .bytes(let count): sent = count
       case .blocked:
         client.pointee.stream.noteUndelivered()
@@ -207,7 +215,7 @@ extension Worker {
       case .failed: return clientIsGone(index, client)
       }
       client.pointee.file.offset += Int64(sent)
-      client.pointee.exchange.notes.bytesOut &+= Int64(sent)
+      if !isCompressed { client.pointee.exchange.notes.bytesOut &+= Int64(sent) }
       let isLast = client.pointee.file.offset == client.pointee.file.end
       resumeIdleTime(index, client)
       noteProgress(
@@ -272,9 +280,4 @@ extension Worker {
     client.pointee.file = SentFile()
     openFileCount -= 1
   }
-}
-
-extension Text {
-  /// A constant.
-  init(_ text: StaticString) { self.init(start: text.utf8Start, count: text.utf8CodeUnitCount) }
 }

@@ -57,7 +57,7 @@ extension Worker {
       head.method == .get || head.method == .head
       ? "HTTP/1.1 301 Moved Permanently\r\nContent-Length: 0\r\nLocation: "
       : "HTTP/1.1 308 Permanent Redirect\r\nContent-Length: 0\r\nLocation: "
-    redirect(index, client, head, count, Text(start), target, path, TargetHost(head, of: receiveStart))
+    redirect(index, client, head, count, Text(start), target, path)
     return true
   }
 

@@ -42,7 +42,8 @@ extension Worker {
     }
     upstream.pointee.stream.holdNext(receiveStart + size, count - size, &buffers)
     if head.status == 101 || !client.pointee.exchange.isOldVersion {
-      let written = write(head, additions, of: upstream.pointee.server)
+      var written = write(head, additions, of: upstream.pointee.server)
+      if head.status == 101 { written = editOwnResponse(client, written, isOfRoute: false) }
       client.pointee.exchange.notes.bytesOut &+= Int64(written)
       client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
       if !client.pointee.stream.write(scratch, written, &buffers) {

@@ -39,10 +39,27 @@ extension Worker {
       status: status, reason: reason, date: date.text(), requestID: requestID(of: client), givenID: givenID(of: client),
       closes: closes, withoutBody: client.pointee.exchange.method.isHead,
       oldVersion: client.pointee.exchange.isOldVersion, retryAfterSeconds: retryAfterSeconds,
-      page: snapshot.listeners[Int(client.pointee.listener)].errorPages.first { $0.statuses.contains(status) },
-      to: scratch,
-      capacity: scratchByteCount)
-    finishAnswer(place, client, written, closes: closes)
+      page: errorPage(client, status), to: scratch, capacity: scratchByteCount)
+    finishAnswer(place, client, editOwnResponse(client, written, isOfRoute: false), closes: closes)
+  }
+
+  private func errorPage(_ client: Client, _ status: Int) -> LocalPage? {
+    let pool = client.pointee.exchange.pool
+    let own = pool.exists ? snapshot.pools[pool].terms.errorPages.first { $0.statuses.contains(status) } : nil
+    return own ?? snapshot.listeners[Int(client.pointee.listener)].errorPages.first { $0.statuses.contains(status) }
+  }
+
+  /// True: an error page has replaced the server's response. A 401 always passes, since its headers say how to sign in.
+  @inline(never)
+  mutating func intercepted(_ place: ClientIndex, _ client: Client, _ upstream: Upstream, status: Int) -> Bool {
+    guard snapshot.pools[client.pointee.exchange.pool].terms.intercepted.contains(where: { $0.contains(status) }),
+      status != 401,
+      !client.pointee.exchange.isCall
+    else { return false }
+    counters.serverTraffic[upstream.pointee.server.offset].add(1, TrafficLines.responses + status / 100 - 1)
+    client.pointee.exchange.notes.ending = .answeredHere
+    answer(place, client, status: status, "the server could not fulfil this request")
+    return true
   }
 
   /// Sends an answer from the scratch memory and goes on to the next request, or to closing.

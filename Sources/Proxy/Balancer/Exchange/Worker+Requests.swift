@@ -130,17 +130,43 @@ extension Worker {
     }
     client.pointee.headHasBegun = false
     client.pointee.hasServed = true
-    return startExchange(index, client, head, options, count)
+    return startExchange(index, client, &head, options, count)
   }
 
   @inline(__always)  // once per request; apart from takeHead for its length
   private mutating func startExchange(
-    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ options: RequestOptions, _ count: Int
+    _ index: ClientIndex, _ client: Client, _ head: inout RequestHead, _ options: RequestOptions, _ count: Int
   ) -> Bool {
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     counters.listeners[Int(client.pointee.listener)].requests.increase()
     beginExchange(client)
     noteBeginning(client, head)
+    describeRequest(client, head)
+    if listener.pointee.layers != nil { beginLayers(client, &head) }
+    return dispatchRequest(index, client, &head, options, count)
+  }
+
+  /// As `takeHead`, for a request that has waited for its admission. It keeps its exchange.
+  mutating func restartExchange(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
+    var options = snapshot.listeners[Int(client.pointee.listener)].requestOptions
+    if client.pointee.isTrusted { options.insert(.trustedSource) }
+    // A reload may have lowered the listener's limits.
+    let limits = HeadLimits(
+      headByteCount: receiveByteCount, fieldCount: headScratchFieldCount, targetByteCount: receiveByteCount)
+    var head = RequestHead()
+    guard
+      case .complete = head.parse(receiveStart, count: count, limits: limits, options: options, scratch: headScratch)
+    else {
+      closeClient(index, client, abortively: true)
+      return false
+    }
+    describeRequest(client, head)
+    cutReservedHeaders(client, &head)
+    return dispatchRequest(index, client, &head, options, count)
+  }
+
+  @inline(__always)  // once per request
+  private func describeRequest(_ client: Client, _ head: RequestHead) {
     client.pointee.exchange.method = head.method
     client.pointee.exchange.isOldVersion = head.isOldVersion
     client.pointee.exchange.wantsUpgrade = head.flags.contains(.upgrade)
@@ -150,7 +176,13 @@ extension Worker {
     client.pointee.exchange.awaitsContinue = head.flags.contains(.expectsContinue)
     client.pointee.keepsAlive = head.keepsAlive && !client.pointee.carrier.exists
     client.pointee.phase = head.framing.isNone ? .waiting : .body
+  }
 
+  @inline(__always)  // once per request
+  private mutating func dispatchRequest(
+    _ index: ClientIndex, _ client: Client, _ head: inout RequestHead, _ options: RequestOptions, _ count: Int
+  ) -> Bool {
+    let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
     if head.framing.isCounted && head.contentLength > listener.pointee.maximumBodyByteCount {
       counters.listeners[Int(client.pointee.listener)].refused.increase()
       answer(index, client, status: 413, "the body is larger than this listener allows")
@@ -178,9 +210,9 @@ extension Worker {
     prepareForwarding(index, client)
     var additions = RequestAdditions(forwarding: client.pointee.forwardingText, via: listener.pointee.via)
     additions.port = forwardedPort(index, client, head, isTold: listener.pointee.tellsPort)
-    var head = head
     if client.pointee.carrier.exists { prepareStream(client, &head, options, &additions) }
     if client.pointee.exchange.route >= 0 { applyRoute(client, &head, &additions) }
+    if let layers = client.pointee.exchange.layers { applyLayers(client, layers, &head, &additions) }
     if snapshot.logDetail == .fields { identify(client, &head, &additions) }
     if listener.pointee.tls?.pointee.asksForCertificates == true, let session = secureSession(of: client) {
       additions.certificate = session.certificateField

@@ -102,6 +102,8 @@ extension Worker {
     if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
       return
     }
+    if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, head, count) { return }
+    if head.status >= 400, intercepted(place, client, upstream, status: Int(head.status)) { return }
     if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)
     client.pointee.exchange.notes.isServerStatus = true
@@ -139,7 +141,11 @@ extension Worker {
     if !head.flags.contains(.hasDate) {
       additions.date = date.text()
     }
-    let written = write(head, additions, of: upstream.pointee.server)
+    var written = write(head, additions, of: upstream.pointee.server)
+    if let layers = client.pointee.exchange.layers {
+      let isWhole = head.framing.isCounted && head.contentLength <= count - Int(head.byteCount)
+      written = finishHead(client, layers, written, length: head.contentLength, isWhole: isWhole)
+    }
     client.pointee.exchange.headIsSent = true
     client.pointee.exchange.notes.headOut &+= UInt32(truncatingIfNeeded: written)
     if Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count {
@@ -169,6 +175,9 @@ extension Worker {
     _ bytes: UnsafeMutablePointer<UInt8>,
     _ count: Int, headByteCount: Int
   ) {
+    if client.pointee.exchange.layers?.pointee.encoder != nil {
+      return passCompressedBody(index, upstream, place, client, bytes, count, headByteCount: headByteCount)
+    }
     var isDone = false
     var isClean = true
     var delivered = true
@@ -220,6 +229,7 @@ extension Worker {
   private func isSpliced(_ upstream: Upstream) -> Bool {
     upstream.pointee.bodyFraming == .counted && upstream.pointee.bodyRemaining >= Int64(Transport.splicedWindow)
       && upstream.pointee.stream.isSpliced(to: clients[upstream.pointee.client].pointee.stream) && pipe.isOpen
+      && clients[upstream.pointee.client].pointee.exchange.layers?.pointee.encoder == nil
   }
 
   /// False: nothing was moved, and a read tells why.
@@ -250,7 +260,7 @@ extension Worker {
   /// Head, from the scratch memory, and body to the client in one call: the head goes where the server's stood, right before
   /// the body. Nothing in `area` before `bytes` is needed any more.
   @inline(__always)
-  private mutating func send(
+  mutating func send(
     _ client: Client, _ bytes: UnsafeMutablePointer<UInt8>, _ count: Int, _ headByteCount: Int,
     in area: UnsafeMutablePointer<UInt8>
   ) -> Bool {
@@ -289,7 +299,7 @@ extension Worker {
 
   /// Whoever is slow now has the time-out.
   @inline(never)
-  private mutating func bodyGoesOn(_ place: ClientIndex, _ client: Client, outputWaits: Bool) {
+  mutating func bodyGoesOn(_ place: ClientIndex, _ client: Client, outputWaits: Bool) {
     if outputWaits {
       watch(place, client)
       if !client.pointee.isOpen { return }
@@ -300,7 +310,7 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func badAnswerBody(
+  mutating func badAnswerBody(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client
   ) {
     // Servers of gRPC repeat bad input in their status, which may so become too large.
@@ -319,7 +329,9 @@ extension Worker {
       serverFailed(index, upstream, .closed)
       return
     }
-    if upstream.pointee.outgoing.isChunked {
+    if client.pointee.exchange.layers?.pointee.encoder != nil {
+      if !sendCompressed(client, .empty, isLast: true) { return clientIsGone(place, client) }
+    } else if upstream.pointee.outgoing.isChunked {
       let end = ChunkEncoding.end
       client.pointee.exchange.notes.bytesOut &+= Int64(end.utf8CodeUnitCount)
       if !client.pointee.stream.write(end.utf8Start, end.utf8CodeUnitCount, &buffers) {

@@ -4,6 +4,7 @@ internal import HTTP1
 internal import Kernel
 internal import Primitives
 internal import Routing
+internal import Templates
 
 extension Worker {
   /// Finds the route of a request. True: it has been answered, and reading may go on. False: it goes to the pool that is
@@ -15,8 +16,10 @@ extension Worker {
       return true
     }
     let host = TargetHost(head, of: receiveStart)
-    let request = RouteRequest(
-      head, of: receiveStart, scratch: headScratch, path: path, host: host, source: client.pointee.address)
+    var request = RouteRequest(
+      head, of: receiveStart, scratch: headScratch, path: path, host: host, source: client.pointee.source)
+    let hasLayers = listenerLayers(client) != nil
+    if hasLayers { request.certificate = certificateName(of: client) }
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     for place in 0..<routes.count {
       let route = routes.baseAddress! + place
@@ -30,10 +33,11 @@ extension Worker {
       client.pointee.exchange.route = Int32(truncatingIfNeeded: place)
       client.pointee.exchange.pool = route.pointee.pool
       if let rate = route.pointee.rate, isOverRate(index, client, head, count, rate) { return true }
+      if hasLayers || route.pointee.layers != nil, stoppedByLayers(index, client, request, count) { return true }
       switch route.pointee.action {
       case .pool: return path.hasDots && route.pointee.rewrite == nil && refusedAsSent(index, client, head, count, path)
       case .redirect(let start, let target):
-        redirect(index, client, head, count, start, target, path, host)
+        redirect(index, client, head, count, start, target, path)
         return true
       case .respond(let start, let body):
         respond(index, client, head, count, start, fields: .empty, body: body)
@@ -44,7 +48,10 @@ extension Worker {
         return true
       }
     }
-    if client.pointee.exchange.pool.exists { return path.hasDots && refusedAsSent(index, client, head, count, path) }
+    if client.pointee.exchange.pool.exists {
+      return hasLayers && stoppedByLayers(index, client, request, count)
+        || path.hasDots && refusedAsSent(index, client, head, count, path)
+    }
     if mayBeCoalesced(client, head) {
       refuseMisdirected(index, client, head, count)
     } else {
@@ -57,9 +64,11 @@ extension Worker {
   private mutating func isOverRate(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
   ) -> Bool {
+    // It has paid before it waited for its admission.
+    if let layers = client.pointee.exchange.layers, layers.pointee.auth != .none { return false }
     let wait: Int64
     if rate.field.isEmpty {
-      wait = shared.rates.take(client.pointee.address, rule: rate.name, rate.rule, now: now)
+      wait = shared.rates.take(client.pointee.source, rule: rate.name, rate.rule, now: now)
     } else {
       var values = PassedFieldValues(named: rate.field, in: head, scratch: headScratch)
       // Of several values nobody knows which one a server takes: such requests share the bucket of those without any.
@@ -81,9 +90,10 @@ extension Worker {
   private mutating func refusedAsSent(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ path: TargetPath
   ) -> Bool {
-    let request = RouteRequest(
+    var request = RouteRequest(
       head, of: receiveStart, scratch: headScratch, path: path.unresolved(of: receiveStart, area: pathArea),
-      host: TargetHost(head, of: receiveStart), source: client.pointee.address)
+      host: TargetHost(head, of: receiveStart), source: client.pointee.source)
+    request.certificate = certificateName(of: client)
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
     guard case .respond = routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action
     else { return false }
@@ -95,8 +105,9 @@ extension Worker {
   mutating func pool(of client: Client, name: String) -> PoolSlot {
     let name = Array(name.utf8)
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
-    for route in listener.pointee.routes where route.match.holds(source: client.pointee.address, name: name) {
-      return route.pool
+    for route in listener.pointee.routes
+    where route.match.holds(source: client.pointee.source, name: name, patternMatcher) {
+      return pool(of: route, for: client.pointee.address)
     }
     return listener.pointee.pool
   }
@@ -122,7 +133,7 @@ extension Worker {
   /// What the route changes of the head for the client.
   @inline(never)
   func applyRoute(_ client: Client, _ head: inout ResponseHead, _ additions: inout ResponseAdditions) {
-    guard let route = route(of: client) else { return }
+    guard let route = route(of: client), !client.pointee.exchange.isWithAuthServer else { return }
     if !route.pointee.response.cut.isEmpty {
       head.cut(route.pointee.response.cut, from: receiveStart, scratch: headScratch)
     }
@@ -152,22 +163,20 @@ extension Worker {
   }
 
   mutating func redirect(
-    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, _ target: RedirectTarget,
-    _ path: TargetPath, _ host: TargetHost
+    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ start: Text, _ target: TemplateParts,
+    _ path: TargetPath
   ) {
-    // With its line end.
-    if target.writtenByteBound(path, host) > Self.targetByteCount - 2 {
-      refuse(index, client, head, count, status: 414, "the redirect URL would be too long")
-      return
+    let needsHost = target.contains { $0.placeholder == .host || $0.placeholder == .authority }
+    if needsHost && TargetHost(head, of: receiveStart).name.isEmpty {
+      return refuse(index, client, head, count, status: 400, "the request has no Host header")
     }
-    let written = target.write(path, host, isSecure: cameByHTTPS(client, head), of: receiveStart, to: targetArea)
-    if written == 0 {
-      refuse(index, client, head, count, status: 400, "the request has no Host header")
-      return
+    var location = render(target, client, values(of: head, client, path: path.text), limit: Self.targetByteCount)
+    location.joinLeadingSlashes()
+    location.append("\r\n")
+    if location.hasOverflowed {
+      return refuse(index, client, head, count, status: 414, "the redirect URL would be too long")
     }
-    targetArea[written] = 13
-    targetArea[written + 1] = 10
-    respond(index, client, head, count, start, fields: Text(start: targetArea, count: written + 2), body: .empty)
+    respond(index, client, head, count, start, fields: location.text, body: .empty)
   }
 
   mutating func respond(
@@ -188,7 +197,8 @@ extension Worker {
       date: date.text(), body: body, closes: closes,
       withoutBody: client.pointee.exchange.method.isHead, oldVersion: client.pointee.exchange.isOldVersion, to: scratch,
       capacity: scratchByteCount)
-    finishAnswer(index, client, written, closes: closes)
+    let isOfRoute = client.pointee.exchange.notes.ending != .sorrySite
+    finishAnswer(index, client, editOwnResponse(client, written, isOfRoute: isOfRoute), closes: closes)
   }
 
   /// What came behind the head belongs to the next request, but for a body that is there as a whole.

@@ -72,7 +72,11 @@ extension Worker {
   @inline(never)
   mutating func sorryForHeld(_ index: ClientIndex, _ client: Client) -> Bool {
     let pool = snapshot.pools.at(client.pointee.exchange.pool)
-    if pool.pointee.terms.sorry.isNone || client.pointee.exchange.request.isEmpty { return false }
+    if pool.pointee.terms.sorry.isNone || client.pointee.exchange.request.isEmpty
+      || client.pointee.exchange.isWithAuthServer
+    {
+      return false
+    }
     return sorry(index, client, parseHeld(client), of: scratch, nil)
   }
 

@@ -106,18 +106,17 @@ struct HealthProbe {
     switch check.kind {
     case .none, .script: message = []
     case .tcp(let send, _): message = send
+    case .database(let database, let user): message = DatabaseGreeting(database, user: user).message
     case .grpc(let service):
       message = GRPCHealth.request(
         service: service, host: server.host ?? pool.authority(of: server, port: endpoint.port))
     case .http(let path, let method, let host, _):
-      let head = """
-        \(method) \(path) HTTP/1.1\r
-        Host: \(host ?? server.host ?? pool.authority(of: server, port: endpoint.port))\r
-        User-Agent: afloat-check\r
-        Accept: */*\r
-        Connection: close\r
-        \r\n
-        """
+      let own = check.headers ?? []
+      let usual = [FieldText(name: "User-Agent", value: "afloat-check"), FieldText(name: "Accept", value: "*/*")]
+      let fields = usual.filter { field in !own.contains { $0.name.lowercased() == field.name.lowercased() } } + own
+      let head =
+        "\(method) \(path) HTTP/1.1\r\nHost: \(host ?? server.host ?? pool.authority(of: server, port: endpoint.port))\r\n"
+        + fields.map { "\($0.name): \($0.value)\r\n" }.joined() + "Connection: close\r\n\r\n"
       message = Array(head.utf8)
     }
   }
@@ -137,7 +136,7 @@ struct HealthProbe {
     if case .script(let path) = kind { return start(path, now) }
     switch kind {
     case .http, .grpc: stream = speaksHTTP2 ? CheckStream(asking: message, isSecure: tls != nil, sockets) : nil
-    case .none, .tcp, .script: break
+    case .none, .tcp, .script, .database: break
     }
     let message = stream?.frames() ?? message
     request = tls == nil ? message : []
@@ -260,6 +259,11 @@ struct HealthProbe {
     switch kind {
     case .none, .script: return .success("not checked")
     case .tcp: return receive(readiness, memory) { probe, ended in probe.judge(ended, now) }
+    case .database(let database, let user):
+      return receive(readiness, memory) { probe, ended in
+        DatabaseGreeting(database, user: user).outcome(
+          of: probe.received, ended: ended, took: Self.words(now - probe.started))
+      }
     case .http, .grpc:
       let judge = AnswerJudge(kind: kind, pattern: pattern, memory: memory)
       return receive(readiness, memory) { probe, ended in

@@ -27,6 +27,7 @@ final class AccessLog: Sendable {
 
   private struct State {
     var format = AccessLogConfiguration.Format.combined
+    var template: String?
     var target: AccessLogConfiguration.Target?
     /// A descriptor that has come and is not used yet; ours.
     var incoming: Int32 = -1
@@ -79,7 +80,7 @@ final class AccessLog: Sendable {
   func configure(_ configuration: AccessLogConfiguration?, pools: [Int32: [Int32]], listenerCount: Int) {
     let starts = state.withLock { state in
       state.target = configuration?.target
-      if let format = configuration?.format { state.format = format }
+      if let configuration { (state.format, state.template) = (configuration.format, configuration.template) }
       if configuration == nil { state.failure = nil }
       state.pools = pools
       state.listenerCount = listenerCount
@@ -168,12 +169,12 @@ final class AccessLog: Sendable {
 
     /// Whether there was anything to be written.
     mutating func turn() -> Bool {
-      let (target, format, incoming) = log.state.withLock { state in
+      let (target, format, template, incoming) = log.state.withLock { state in
         defer { state.incoming = -1 }
         if state.format == .hap { pools = state.pools }
-        return (state.target, state.format, state.incoming)
+        return (state.target, state.format, state.template, state.incoming)
       }
-      if format != line.format { line = LogLine(format) }
+      if format != line.format || template != line.template?.text { line = LogLine(format, template: template) }
       adopt(target, incoming)
       if case .nowhere = sink, target != nil { return false }
       line.unixOffset = Clock.unixNanoseconds - Clock.monotonic.nanoseconds

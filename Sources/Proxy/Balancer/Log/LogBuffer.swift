@@ -131,6 +131,11 @@ struct LogBuffer: ~Copyable {
   /// A JSON string with its quotes. What is no UTF-8 is written as the four characters `\xff`.
   mutating func append(json text: Text) {
     append(34)
+    append(jsonContent: text)
+    append(34)
+  }
+
+  mutating func append(jsonContent text: Text) {
     var index = 0
     while index < text.count {
       let byte = text[index]
@@ -156,7 +161,6 @@ struct LogBuffer: ~Copyable {
         index += length
       }
     }
-    append(34)
   }
 
   /// Of the character beyond ASCII at `index` (RFC 3629); 0 if that is none, or a control character of Unicode.

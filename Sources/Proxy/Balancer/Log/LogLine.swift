@@ -18,13 +18,17 @@ struct LogLoads {
 /// Writes lines; remembers the texts of the second that it is in.
 struct LogLine {
   let format: AccessLogConfiguration.Format
+  let template: LogTemplate?
   /// Of the wall clock to the monotonic one, in nanoseconds.
   var unixOffset: Int64 = 0
   private var second: Int64 = .min
   private var local = LocalTime()
   private var universal = LocalTime()
 
-  init(_ format: AccessLogConfiguration.Format) { self.format = format }
+  init(_ format: AccessLogConfiguration.Format, template: String? = nil) {
+    self.format = format
+    self.template = template.map(LogTemplate.init)
+  }
 
   /// Appends one line with its end.
   mutating func write(
@@ -45,6 +49,7 @@ struct LogLine {
     switch format {
     case .combined: combined(record, texts, &buffer)
     case .json: json(record, texts, microsecond, &buffer)
+    case .template: template?.write(record, texts, microsecond, self, to: &buffer)
     case .hap: hap(record, texts, loads, microsecond / 1_000, &buffer)
     }
     buffer.append(10)
@@ -55,11 +60,7 @@ struct LogLine {
   private func combined(_ record: LogRecord, _ texts: LogTexts, _ buffer: inout LogBuffer) {
     buffer.append(record.address)
     buffer.append(" - - [")
-    date(local, &buffer)
-    buffer.append(32)
-    buffer.append(local.offsetMinutes < 0 ? 45 : 43)
-    let offset = UInt64(local.offsetMinutes.magnitude)
-    buffer.append(decimal: offset / 60 * 100 + offset % 60, digits: 4)
+    localTime(&buffer)
     buffer.append("] \"")
     if texts.line.isEmpty { buffer.append(45) } else { buffer.append(escaped: texts.line) }
     buffer.append("\" ")
@@ -102,7 +103,7 @@ struct LogLine {
     buffer.append(47)
   }
 
-  private func id(_ record: LogRecord, _ texts: LogTexts, _ buffer: inout LogBuffer) {
+  func id(_ record: LogRecord, _ texts: LogTexts, _ buffer: inout LogBuffer) {
     if texts.id.isEmpty {
       buffer.append(hexadecimal: record.requestID, digits: 16)
     } else {
@@ -119,6 +120,27 @@ struct LogLine {
     buffer.append(texts.pool)
     buffer.append(47)
     if texts.server.isEmpty { buffer.append(45) } else { buffer.append(texts.server) }
+  }
+
+  func localTime(_ buffer: inout LogBuffer) {
+    date(local, &buffer)
+    buffer.append(32)
+    buffer.append(local.offsetMinutes < 0 ? 45 : 43)
+    let offset = UInt64(local.offsetMinutes.magnitude)
+    buffer.append(decimal: offset / 60 * 100 + offset % 60, digits: 4)
+  }
+
+  func universalTime(_ microsecond: UInt64, _ buffer: inout LogBuffer) {
+    buffer.append(decimal: UInt64(universal.year), digits: 4)
+    buffer.append(45)
+    buffer.append(decimal: UInt64(universal.month), digits: 2)
+    buffer.append(45)
+    buffer.append(decimal: UInt64(universal.day), digits: 2)
+    buffer.append(84)
+    clock(universal, &buffer)
+    buffer.append(46)
+    buffer.append(decimal: microsecond, digits: 6)
+    buffer.append("Z")
   }
 
   /// `26/Nov/2026:08:12:14`
@@ -161,16 +183,8 @@ struct LogLine {
 
   private func json(_ record: LogRecord, _ texts: LogTexts, _ microsecond: UInt64, _ buffer: inout LogBuffer) {
     buffer.append("{\"time\":\"")
-    buffer.append(decimal: UInt64(universal.year), digits: 4)
-    buffer.append(45)
-    buffer.append(decimal: UInt64(universal.month), digits: 2)
-    buffer.append(45)
-    buffer.append(decimal: UInt64(universal.day), digits: 2)
-    buffer.append(84)
-    clock(universal, &buffer)
-    buffer.append(46)
-    buffer.append(decimal: microsecond, digits: 6)
-    buffer.append("Z\",\"id\":\"")
+    universalTime(microsecond, &buffer)
+    buffer.append("\",\"id\":\"")
     id(record, texts, &buffer)
     buffer.append("\",\"client\":\"")
     buffer.append(record.address)

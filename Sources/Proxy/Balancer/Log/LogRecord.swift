@@ -82,6 +82,7 @@ struct LogRecord {
   var hostCount: UInt16 = 0
   var refererCount: UInt16 = 0
   var agentCount: UInt16 = 0
+  var valueCount: UInt16 = 0
 }
 
 /// A record's texts where they lie.
@@ -96,6 +97,8 @@ struct LogTexts {
   var host = Text.empty
   var referer = Text.empty
   var agent = Text.empty
+  /// `SavedValues` for a template.
+  var values = Text.empty
 
   init() {}
 
@@ -114,6 +117,7 @@ struct LogTexts {
     host = take(Int(record.hostCount))
     referer = take(Int(record.refererCount))
     agent = take(Int(record.agentCount))
+    values = take(Int(record.valueCount))
   }
 
   /// GET, /path, HTTP/1.1; empty where the line does not have three parts.

@@ -35,6 +35,7 @@ struct FiguresAssembly {
       accepted: sum { $0.listeners[slot].accepted.current }, requests: sum { $0.listeners[slot].requests.current },
       refused: sum { $0.listeners[slot].refused.current },
       splicedBytes: sum { $0.listeners[slot].spliced.current }, traffic: traffic.figures, endings: traffic.endings)
+    for counters in plane.counters { counters.listeners[slot].layers.add(to: &figures, of: listener) }
     if listener.tls != nil {
       figures.handshakes = [
         "full": sum { $0.listeners[slot].fullHandshakes.current },

@@ -63,6 +63,7 @@ extension Worker {
     _ = head.parse(
       receiveStart, count: Int(head.byteCount), limits: snapshot.listeners[Int(client.pointee.listener)].headLimits,
       options: options.union(.keepsUnderscoreNames), scratch: headScratch)
+    cutReservedHeaders(client, &head)
   }
 
   /// False: the stream has been ended instead.

@@ -1,5 +1,6 @@
 // Log lines and statistics for streams of clients that end in a reset, also before they become an exchange.
 
+internal import HTTP1
 internal import HTTP2
 
 extension Worker {

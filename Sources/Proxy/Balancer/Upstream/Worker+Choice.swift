@@ -24,7 +24,10 @@ extension Worker {
     var tried = client.pointee.exchange.tried
     if tried.count > 0 { tried = tried.renumbered { place(of: ServerSlot($0), in: slot) } }
     // A client that is kept by its source stays with a draining server as long as its connection lives and there is room.
-    if pool.pointee.hashesSource, client.pointee.lastServer.exists {
+    // A proxy's connection carries many clients.
+    if pool.pointee.hashesSource, client.pointee.lastServer.exists,
+      client.pointee.exchange.layers?.pointee.source == nil
+    {
       let last = place(of: client.pointee.lastServer, in: slot)
       if last >= 0, tables[slot].availability(last).isDraining, !tried.contains(last),
         hasRoom(client.pointee.lastServer)
@@ -32,7 +35,7 @@ extension Worker {
         return (client.pointee.lastServer, .algorithm)
       }
     }
-    let key = pool.pointee.hashesSource ? Rendezvous.key(of: client.pointee.address) : client.pointee.exchange.hashKey
+    let key = pool.pointee.hashesSource ? Rendezvous.key(of: client.pointee.source) : client.pointee.exchange.hashKey
     let loads = shared.serverLoads
     let slots = pool.pointee.servers.baseAddress
     var cookiePlace = client.pointee.exchange.cookieServer.offset
@@ -79,7 +82,8 @@ extension Worker {
   @inline(never)
   mutating func standIn(_ client: Client) -> Bool {
     let next = snapshot.pools[client.pointee.exchange.pool].terms.standIn
-    if !next.exists { return false }
+    // A fallback pool's 200 is no admission.
+    if !next.exists || client.pointee.exchange.isWithAuthServer { return false }
     client.pointee.exchange.pool = next
     client.pointee.exchange.cookieServer = .nobody
     return true
@@ -196,7 +200,7 @@ extension Worker {
       case .uri: head.path
       case .none, .source: nil
       }
-    guard let found, !found.isEmpty else { return Rendezvous.key(of: client.pointee.address) }
+    guard let found, !found.isEmpty else { return Rendezvous.key(of: client.pointee.source) }
     return StableHash.hash(bytes + found.offset, found.count)
   }
 

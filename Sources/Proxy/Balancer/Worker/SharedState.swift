@@ -2,7 +2,9 @@
 // things that need more than a number.
 
 internal import Balancing
+internal import Compression
 internal import Kernel
+internal import Passwords
 internal import Primitives
 internal import Synchronization
 internal import TLS
@@ -59,6 +61,7 @@ struct ListenerCounters: ~Copyable {
   let spliced = Counter()
   let fullHandshakes = Counter()
   let resumedHandshakes = Counter()
+  let layers = LayerCounters()
 }
 
 /// What a pool's clients had to go through.
@@ -149,12 +152,15 @@ struct SharedState: @unchecked Sendable {
   let hasNewFailures: UnsafeMutablePointer<Atomic<Bool>>
   let idle: SharedIdle
   let vault: TLSVault
+  /// By worker; each is used by its worker alone.
+  let compressors: [Compressor]
   let sources = SourceTable()
   let rates = RateTable(seed: (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max)))
 
   init(threads: Int, vault: TLSVault = TLSVault()) {
     self.vault = vault
     self.threads = threads
+    compressors = (0..<threads).map { _ in Compressor() }
     leaseEnds = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolQueues = .allocate(capacity: SnapshotMaker.poolCapacity)
     poolHeads = .allocate(capacity: SnapshotMaker.poolCapacity * threads)
@@ -234,6 +240,8 @@ enum WorkerCommand: Sendable {
   case trustChanged
   /// The server has failed its checks, and its pool says `on_down: reset`.
   case resetTunnels(ServerSlot)
+  /// From the password checker. Wrong credentials have no user.
+  case passwordChecked(EventToken, PasswordChecker.Key, user: [UInt8]?)
   /// Say which retired slots are still used.
   case findUse(token: UInt64)
 }

@@ -116,6 +116,9 @@ extension Worker {
         closeClient(index, client, abortively: false)
       }
     case .body, .waiting:
+      if case .hashing = client.pointee.exchange.layers?.pointee.auth {
+        return resumeAfterAuth(index, client, as: .timedOut)
+      }
       if client.pointee.upstream.exists { exchangeIsLate(index, client) } else { endPause(index, client) }
     case .tunnel where !client.pointee.upstream.exists: endPause(index, client)
     case .tunnel:

@@ -353,6 +353,7 @@ struct Worker: ~Copyable {
           upstreams[index].pointee.isOutdated = true
         }
         for server in snapshot.servers.slots where snapshot.servers[server].tls != nil { closeIdleServers(server) }
+      case .passwordChecked(let token, let key, let user): passwordChecked(token, key, user: user)
       case .findUse(let token): reports.post(.inUse(retiredInUse(), token: token), from: index)
       }
     }

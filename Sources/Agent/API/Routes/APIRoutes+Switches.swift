@@ -1,0 +1,78 @@
+// The handlers that send a route, or a share of its clients, to another pool.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Settings
+
+extension APIRoutes {
+  static func switchRoute(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> APISwitchAnswer {
+    let (change, shares) = try await plan(request, environment)
+    var answer = try await environment.overrides.switchRoute(request.route, to: change, by: request.by)
+    answer.pool = shares.max { $0.weight < $1.weight }?.pool ?? ""
+    answer.shares = shares.count > 1 ? shares.shown : nil
+    answer.warning = shortages(shares, await environment.sources()).first
+    return answer
+  }
+
+  static func preflight(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws -> Preflight {
+    let (_, shares) = try await plan(request, environment)
+    let whole = shares.first.map { "goes to pool \($0.pool)" } ?? "returns to its configured pool"
+    return Preflight(
+      steps: ["on every node, route \(request.route) " + (shares.count > 1 ? "goes to \(shares.shown.words)" : whole)],
+      warnings: shortages(shares, await environment.sources()))
+  }
+
+  /// No change means that the route goes as configured.
+  private static func plan(_ request: APISwitchRequest, _ environment: APIEnvironment) async throws
+    -> (change: RouteSwitch?, shares: [PoolShare])
+  {
+    let (configuration, route, goesBack) = (environment.configuration, request.route, request.back == true)
+    guard [request.pool != nil, request.to != nil, goesBack].count(where: \.self) == 1 else {
+      throw Refusal(
+        .invalid,
+        "set exactly one of `pool` (to switch the route), `to` (to set a share) and `back: true` (to undo a switch)")
+    }
+    let configured = configuration.shares(ofRoute: route) ?? []
+    let earlier = await environment.overrides.switches().first { $0.route == route }
+    guard !configured.isEmpty || goesBack && earlier != nil else {
+      let known = configuration.listeners.flatMap(\.poolsByRoute.keys).sorted().joined(separator: ", ")
+      throw Refusal(
+        .notFound, "there is no route \(route) that goes to a pool\(known.isEmpty ? "" : " (choose from \(known))")")
+    }
+    try refuseDetour(request.to?.pool ?? request.pool, configuration)
+    guard let pool = request.to?.pool ?? request.pool else { return (nil, configured) }
+    let listener = configuration.listeners.first { $0.poolsByRoute[route] != nil }
+    var change = RouteSwitch(route: route, pool: pool, identity: listener?.identity(of: route))
+    if let share = request.to, share.percent != 100 {
+      guard (0...100).contains(share.percent) else { throw Refusal(.invalid, "a share must be from 0 to 100 percent") }
+      // The other clients stay where they are now.
+      let present = (earlier?.shares(in: configuration) ?? []).filter { $0.pool != pool && $0.weight > 0 }
+      let others = present.isEmpty ? configured.filter { $0.pool != pool } : present
+      guard let rest = others.max(by: { $0.weight < $1.weight }) else {
+        throw Refusal(
+          .conflict,
+          "route \(route) has no pool for the other clients (name the pool that should get a share of \(pool)'s)")
+      }
+      (change.pool, change.share) = (rest.pool, PoolShare(pool: pool, percent: share.percent))
+    }
+    try refuse(change.obstacle(configuration.listeners, configuration.pools), route, pool, configuration)
+    return change.isConfigured(in: configuration) ? (nil, configured) : (change, change.shares(in: configuration))
+  }
+
+  private static func shortages(_ shares: [PoolShare], _ sources: APISources) -> [String] {
+    sources.pools.filter { shares.pools.contains($0.name) }.compactMap { Verdict.shortage(of: $0, sources)?.text }
+  }
+
+  private static func refuse(
+    _ obstacle: SwitchObstacle?, _ route: String, _ pool: String, _ configuration: Configuration
+  ) throws {
+    switch obstacle {
+    case .noPool:
+      let known = configuration.pools.map(\.name).joined(separator: ", ")
+      throw Refusal(.notFound, "there is no pool \(pool) (pools are \(known))")
+    case .misfit(let misfit): throw Refusal(.conflict, "route \(route): \(misfit.fault) (\(misfit.remedy))")
+    case .noRoute, .otherRoute, nil: break
+    }
+  }
+}

@@ -1,0 +1,32 @@
+// `auth` of a route. The agent reads password files, so the balancer needs no access to them.
+
+internal import Primitives
+
+package enum AuthConfiguration: Codable, Equatable, Sendable {
+  case basic(PasswordFile, realm: String)
+  case forward(pool: String, path: String, copy: [String])
+
+  package var pool: String? { if case .forward(let pool, _, _) = self { pool } else { nil } }
+  package var passwords: PasswordFile? { if case .basic(let file, _) = self { file } else { nil } }
+
+  /// Equal for routes that admit the same requests.
+  package var identity: UInt64 {
+    switch self {
+    case .basic(let file, _): file.digest
+    case .forward(let pool, let path, let copy): StableHash.hash(([pool, path] + copy).joined(separator: " "))
+    }
+  }
+}
+
+package struct PasswordFile: Codable, Equatable, Sendable, CustomStringConvertible {
+  package var path: String
+  /// Lines of `USER:HASH`. Empty while the file is unread, and then nobody is admitted.
+  package var entries = ""
+
+  package init(path: String) { self.path = path }
+
+  var digest: UInt64 { StableHash.hash(entries) }
+
+  /// A reload reports its changes by this text, so it holds no hash.
+  package var description: String { "\(path) (content \(StableHash.fold(digest)))" }
+}

@@ -1,0 +1,94 @@
+// A text with placeholders, parsed for one place. The place decides which placeholders exist, and how each value is encoded.
+
+package struct Template: Equatable, Sendable {
+  package enum Place: Sendable {
+    case requestHeader, responseHeader, url, log
+
+    package func has(_ placeholder: Placeholder) -> Bool {
+      switch self {
+      case .requestHeader, .url: placeholder.stage <= .client
+      case .responseHeader: placeholder.stage <= .response
+      case .log: placeholder != .group
+      }
+    }
+  }
+
+  package enum Part: Equatable, Sendable {
+    case text(String)
+    /// The name of a header is in lower case.
+    case value(Placeholder, name: String, ValueEncoding)
+  }
+
+  package enum Failure: Error, Equatable, Sendable {
+    case strayBrace
+    case unknown(String)
+    case unavailable(String)
+    /// In a URL, a client's text would be a part of the host.
+    case beforePath(String)
+    case tooManyValues
+  }
+
+  private enum Section { case origin, path, query }
+
+  /// A template with more placeholders is refused.
+  package static let maximumValueCount = 64
+
+  package private(set) var parts: [Part] = []
+
+  package init(_ text: String, for place: Place) throws(Failure) {
+    var (rest, literal) = (text[...], "")
+    var section: Section = text.hasPrefix("/") ? .path : .origin
+    while let character = rest.popFirst() {
+      if character != "{" && character != "}" {
+        let isOfScheme = literal.hasSuffix(":") || literal.hasSuffix(":/")
+        if character == "/", section == .origin, !isOfScheme { section = .path }
+        if character == "?" || character == "#" { section = .query }
+        literal.append(character)
+      } else if rest.first == character {
+        literal.append(rest.removeFirst())
+      } else {
+        guard character == "{", let close = rest.firstIndex(of: "}") else { throw .strayBrace }
+        if !literal.isEmpty { parts.append(.text(literal)) }
+        parts.append(try Self.value(String(rest[..<close]), place, &section))
+        (rest, literal) = (rest[close...].dropFirst(), "")
+      }
+    }
+    if !literal.isEmpty { parts.append(.text(literal)) }
+    if values.count > Self.maximumValueCount { throw .tooManyValues }
+  }
+
+  /// The template that stands for exactly this text.
+  package static func escaping(_ text: String) -> String {
+    String(text.flatMap { "{}".contains($0) ? [$0, $0] : [$0] })
+  }
+
+  package var values: [(placeholder: Placeholder, name: String)] {
+    parts.compactMap { if case .value(let placeholder, let name, _) = $0 { (placeholder, name) } else { nil } }
+  }
+
+  /// 0 if it uses no group of a pattern.
+  package var highestGroup: Int { values.compactMap { $0.placeholder == .group ? Int($0.name) : nil }.max() ?? 0 }
+
+  private static func value(_ word: String, _ place: Place, _ section: inout Section) throws(Failure) -> Part {
+    guard let (placeholder, name) = lookUp(word) else { throw .unknown(word) }
+    guard place.has(placeholder) else { throw .unavailable(word) }
+    guard place == .url else { return .value(placeholder, name: name, placeholder == .group ? .path : .field) }
+    if placeholder.isOfOrigin { return .value(placeholder, name: name, .sent) }
+    if placeholder == .path && section == .origin { section = .path }
+    if placeholder == .uri { section = .query }
+    if [.uri, .path, .query].contains(placeholder) { return .value(placeholder, name: name, .sent) }
+    guard section != .origin else { throw .beforePath(word) }
+    if placeholder == .parameter { return .value(placeholder, name: name, .encodedComponent) }
+    return .value(placeholder, name: name, placeholder == .group && section == .path ? .path : .component)
+  }
+
+  private static func lookUp(_ word: String) -> (Placeholder, name: String)? {
+    if word.utf8.count == 1, ("1"..."9").contains(word) { return (.group, word) }
+    guard let dot = word.firstIndex(of: ".") else { return Placeholder(rawValue: word).map { ($0, "") } }
+    let name = word[dot...].dropFirst()
+    guard let placeholder = Placeholder(rawValue: String(word[...dot])), (1...64).contains(name.utf8.count),
+      name.utf8.allSatisfy({ (33...126).contains($0) && !"{\"=&;,".utf8.contains($0) })
+    else { return nil }
+    return (placeholder, placeholder == .header || placeholder == .responseHeader ? name.lowercased() : String(name))
+  }
+}

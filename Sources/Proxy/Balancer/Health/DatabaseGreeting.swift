@@ -1,0 +1,82 @@
+// Checks of databases that need no password: the opening of each protocol, and the verdict on the server's reply.
+
+package import Control
+package import Health
+
+package struct DatabaseGreeting {
+  private let database: HealthCheckConfiguration.Database
+  private let user: String?
+
+  package init(_ database: HealthCheckConfiguration.Database, user: String?) {
+    (self.database, self.user) = (database, user)
+  }
+
+  package var message: [UInt8] {
+    switch database {
+    case .redis: return Array("*1\r\n$4\r\nPING\r\n".utf8)
+    case .postgresql:
+      // A StartupMessage of protocol 3.0.
+      let body: [UInt8] = [0, 3, 0, 0] + Array("user\0\(user ?? "postgres")\0\0".utf8)
+      return [0, 0, 0, UInt8(clamping: body.count + 4)] + body
+    case .mysql:
+      // MySQL blocks a host that often leaves without a login, so even a check without a user attempts one.
+      var login: [UInt8] = [0, 0x82, 0, 0, 0, 0, 0, 1, 33]
+      login += [UInt8](repeating: 0, count: 23) + Array("\(user ?? "afloat")\0\0".utf8)
+      let quit: [UInt8] = [1, 0, 0, 0, 1]
+      return [UInt8(clamping: login.count), 0, 0, 1] + login + quit
+    }
+  }
+
+  /// Nil while more of the reply is needed. `took` is the check's time in words.
+  package func outcome(of reply: [UInt8], ended: Bool, took: String) -> CheckOutcome? {
+    let passed = CheckOutcome.success("answered in \(took)")
+    let found =
+      switch database {
+      case .redis: redis(reply[...], passed)
+      case .postgresql: postgresql(reply[...], passed)
+      case .mysql: mysql(reply[...], passed)
+      }
+    return found ?? (ended ? .failure("the connection was closed before a \(database.rawValue) greeting") : nil)
+  }
+
+  private var stranger: CheckOutcome { .failure("the server does not speak the \(database.rawValue) protocol") }
+
+  private func refusal(_ text: ArraySlice<UInt8>) -> CheckOutcome {
+    .failure(
+      "\(database.rawValue) says: "
+        + String(decoding: text.prefix(160).filter { (32...126).contains($0) }, as: UTF8.self))
+  }
+
+  private func redis(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
+    guard let end = reply.firstIndex(of: 10) else { return nil }
+    if reply.starts(with: "+PONG\r\n".utf8) { return passed }
+    return reply.first == UInt8(ascii: "-") ? refusal(reply[1..<end]) : stranger
+  }
+
+  private func postgresql(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
+    guard reply.count >= 9 else { return nil }
+    if reply.starts(with: "R\0\0".utf8) { return passed }
+    guard reply.starts(with: "E\0\0".utf8) else { return stranger }
+    guard reply.count > Int(reply[3]) << 8 | Int(reply[4]) else { return nil }
+    let fields = reply[5...].split(separator: 0)
+    // Without a user of its own, a refusal by pg_hba.conf still shows that the server accepts connections.
+    if user == nil, fields.contains(where: { $0.starts(with: "C28".utf8) }) { return passed }
+    return refusal(fields.first { $0.first == UInt8(ascii: "M") }?.dropFirst() ?? [])
+  }
+
+  private func mysql(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
+    var rest = reply
+    func packet() -> ArraySlice<UInt8>? {
+      let count = rest.prefix(3).reversed().reduce(0) { $0 << 8 | Int($1) }
+      guard rest.count >= 4 + count else { return nil }
+      defer { rest = rest.dropFirst(4 + count) }
+      return rest.dropFirst(4).prefix(count)
+    }
+    if reply.count >= 4, reply[2] != 0 || reply[3] != 0 { return stranger }
+    guard let greeting = packet() else { return nil }
+    if greeting.first == 0xff { return refusal(greeting.dropFirst(3)) }
+    guard greeting.first == 10 else { return stranger }
+    guard let result = packet() else { return nil }
+    return user != nil && result.first == 0xff ? refusal(result.dropFirst(3)) : passed
+  }
+}

@@ -1,0 +1,148 @@
+// Builds the records of the optional features.
+
+internal import Balancing
+internal import Compression
+internal import Control
+internal import HTTP1
+internal import Passwords
+internal import Patterns
+internal import Routing
+internal import Templates
+
+extension RouteBuilder {
+  /// Some frameworks serve the path in these headers in place of the request's own.
+  private static let pathOverrides = ["x-original-url", "x-rewrite-url"]
+
+  func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
+    let auths = listener.routes.compactMap(\.auth)
+    let matchesCertificates = listener.routes.contains {
+      $0.match.clientCertificate ?? $0.exception.clientCertificate != nil
+    }
+    guard !auths.isEmpty || matchesCertificates || listener.compresses || listener.forwardedClient != nil else {
+      return nil
+    }
+    var (reserved, matches): (Set<String>, [RouteMatch]) = (auths.isEmpty ? [] : Set(Self.pathOverrides), [])
+    for case .forward(_, _, let copy) in auths { reserved.formUnion(copy) }
+    // A client's own credentials claim no identity, and other routes may need them.
+    reserved.remove("authorization")
+    for route in listener.routes where !auths.isEmpty {
+      matches.append(
+        RouteMatch(
+          conditions: try conditions(route.match.lenient, route.name, ignoresCase: true),
+          exceptions: try conditions(route.exception.lenient, route.name, ignoresCase: true)))
+    }
+    let layers = ListenerLayers(
+      clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []), reservedHeaders: texts(Array(reserved)),
+      compression: listener.compress.map(rule), compresses: listener.compresses,
+      matchesCertificates: matchesCertificates,
+      lenientMatches: memory.keep(matches))
+    return memory.keep([layers]).baseAddress
+  }
+
+  /// `redirect` is the route's target, if it has one.
+  func layers(of route: RouteConfiguration, redirect: [TemplatePart]) throws(BalancerFault) -> UnsafePointer<
+    RouteLayers
+  >? {
+    let request = try lines(route.requestFields, for: .requestHeader)
+    let response = try lines(route.responseFields, for: .responseHeader)
+    let path = try memory.template(route.pathRewrite ?? "", for: .url)
+    var (locations, later): ([(from: TemplateParts, to: TemplateParts)], [TemplatePart]) = ([], response)
+    for rewrite in route.locationRewrites ?? [] {
+      let (from, to) = (try memory.template(rewrite.from, for: .url), try memory.template(rewrite.to, for: .url))
+      locations.append((memory.keep(from), memory.keep(to)))
+      later += from + to
+    }
+    let all = [request, path, later, redirect].joined()
+    let options: [Any?] = [route.auth, route.split, route.compress, route.log]
+    if all.isEmpty && options.allSatisfy({ $0 == nil }) { return nil }
+    let hasGroups = all.contains { $0.placeholder == .group }
+    let layers = RouteLayers(
+      auth: try route.auth.flatMap(auth), split: try split(of: route), compression: route.compress.map(rule),
+      isLogged: route.log ?? true, requestLines: memory.keep(request), responseLines: memory.keep(response),
+      path: memory.keep(path), locations: memory.keep(locations),
+      savedValues: memory.keep(later.filter { $0.placeholder?.stage == .head }),
+      groups: try compiled(hasGroups ? route.match.pathPatterns : [], route.name, captures: true))
+    return memory.keep([layers]).baseAddress
+  }
+
+  private func lines(_ edits: FieldEdits, for place: Template.Place) throws(BalancerFault) -> [TemplatePart] {
+    var parts: [TemplatePart] = []
+    for field in edits.set + edits.add where field.isTemplate == true {
+      parts += try memory.template("\(field.name): \(field.value)\r\n", for: place)
+    }
+    return parts
+  }
+
+  private func slot(_ pool: String) throws(BalancerFault) -> PoolSlot {
+    guard let slot = pools[pool] else { throw BalancerFault("a route refers to pool \(pool), which does not exist") }
+    return slot
+  }
+
+  private func split(of route: RouteConfiguration) throws(BalancerFault) -> (
+    Unmanaged<SplitPlan>, UnsafeBufferPointer<PoolSlot>
+  )? {
+    let shares = route.shares.filter { $0.weight > 0 }
+    if shares.count < 2 { return nil }
+    return (memory.object(SplitPlan(shares.map { ($0.pool, $0.weight) })), memory.keep(try shares.pools.map(slot)))
+  }
+
+  private func auth(_ auth: AuthConfiguration) throws(BalancerFault) -> UnsafePointer<AuthRecord>? {
+    let method: AuthRecord.Method
+    switch auth {
+    case .basic(let file, let realm):
+      guard let passwords else { preconditionFailure("the checker starts before the first route needs it") }
+      method = .basic(
+        memory.object(PasswordTable(file.entries)), memory.object(passwords),
+        challenge: memory.text("WWW-Authenticate: Basic realm=\"\(realm)\", charset=\"UTF-8\"\r\n"))
+    case .forward(let pool, let path, let copy):
+      method = .forward(try slot(pool), target: memory.text(path), copy: texts(copy))
+    }
+    return memory.keep([AuthRecord(identity: auth.identity, method: method)]).baseAddress
+  }
+
+  private func rule(_ compress: CompressionConfiguration) -> CompressionRule {
+    let codings = compress.with.map { coding -> Coding in
+      switch coding {
+      case .zstd: .zstd
+      case .br: .br
+      case .gzip: .gzip
+      }
+    }
+    return CompressionRule(
+      codings: memory.keep(codings), types: texts(compress.types), atLeast: compress.atLeast, cpuPercent: compress.cpu)
+  }
+}
+
+extension RecordMemory {
+  func template(_ source: String, for place: Template.Place) throws(BalancerFault) -> [TemplatePart] {
+    guard let template = try? Template(source, for: place) else {
+      throw BalancerFault("\(source) is not a valid template")
+    }
+    return template.parts.map { TemplatePart($0, isRaw: place == .log, keep: text) }
+  }
+
+  func pages(_ pages: [ErrorPage]?) -> UnsafeBufferPointer<LocalPage> {
+    keep(
+      (pages ?? []).map {
+        LocalPage(statuses: $0.statuses, status: $0.status, fields: text($0.fields), body: keep($0.body))
+      })
+  }
+}
+
+extension ListenerConfiguration {
+  var compresses: Bool { ([compress] + routes.map(\.compress)).contains { $0?.with.isEmpty == false } }
+}
+
+extension RouteConfiguration.Match {
+  /// With paths in lower case, and both with and without a trailing slash. Servers answer HEAD by their code for GET.
+  fileprivate var lenient: Self {
+    func spellings(_ path: String) -> [String] {
+      let lower = String(decoding: path.utf8.map { $0 &- 65 < 26 ? $0 | 0x20 : $0 }, as: UTF8.self)
+      return lower == "/" ? [lower] : [lower, lower.last == "/" ? String(lower.dropLast()) : lower + "/"]
+    }
+    var match = self
+    (match.paths, match.pathPrefixes) = (paths.flatMap(spellings), pathPrefixes.flatMap(spellings))
+    if methods.contains("GET") { match.methods.append("HEAD") }
+    return match
+  }
+}

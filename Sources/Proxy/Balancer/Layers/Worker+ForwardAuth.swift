@@ -1,0 +1,109 @@
+// Forward authentication. The exchange first carries a request to the authentication pool, with that pool's queue and retries.
+// Only a server's 2xx admits. Any other response is the client's response.
+
+internal import Balancing
+internal import HTTP1
+internal import Primitives
+internal import Routing
+
+extension Worker {
+  /// An admission up to this length is read to its end, so that its connection can be reused.
+  private static let largestAwaitedAdmission = 32 * 1024
+
+  mutating func askAuthServer(
+    _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int, _ identity: UInt64, _ pool: PoolSlot,
+    _ target: Text
+  ) {
+    let head = request.head
+    if head.host.isEmpty { return refuse(index, client, head, count, status: 400, "the request has no Host header") }
+    var question = TextOutput(scratch, capacity: scratchByteCount)
+    request.writeForwardAuth(target: target, isSecure: cameByHTTPS(client, head), to: &question)
+    precondition(!question.hasOverflowed)
+    var length = question.count
+    for name in snapshot.taggedCookies {
+      length = TaggedCookie.removeTags(from: name, inRequest: scratch, count: length)
+    }
+    let exchange = client.pointee.current
+    buffers.append(scratch, length, to: &exchange.pointee.request)
+    exchange.pointee.host = HostField.range(in: scratch, count: length)
+    (exchange.pointee.pool, exchange.pointee.method) = (pool, head.method.isHead ? .head : .get)
+    (exchange.pointee.bodyFraming, exchange.pointee.awaitsContinue, exchange.pointee.wantsUpgrade) = (
+      .none, false, false
+    )
+    setAside(client, head, count, as: .asking(identity))
+    let (server, cause) = choosePoolAndServer(client, head)
+    if !cause.isFull { return leadOn(index, client, server, cause) }
+    if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
+  }
+
+  /// The authentication server's final head is among the `count` bytes of the receive area. False: it goes on to the client.
+  @inline(never)
+  mutating func tookAdmission(
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: ResponseHead,
+    _ count: Int
+  ) -> Bool {
+    let layers = layers(of: client)
+    // For a client's HEAD, the body of the response to our GET stays unread.
+    if client.pointee.exchange.method.isHead { upstream.pointee.isOutdated = true }
+    guard case .asking(let identity) = layers.pointee.auth, head.status < 300 else {
+      layers.pointee.auth = .turnedAway
+      return false
+    }
+    let end = end(of: head, count)
+    if end > count && end <= Self.largestAwaitedAdmission {
+      upstream.pointee.stream.hold(receiveStart, count, &buffers)
+      return true
+    }
+    keepHeaders(of: head, client, copy: copiedHeaders(client, identity))
+    let took = UInt64(Self.microseconds(now.nanoseconds &- client.pointee.exchange.notes.began))
+    counters.serverTraffic[upstream.pointee.server.offset].count(
+      status: UInt16(head.status), bytesIn: Int64(client.pointee.exchange.request.count), bytesOut: Int64(count),
+      firstByteMicroseconds: took, hasFirstByte: true, totalMicroseconds: took)
+    let isClean = end == count && head.keepsAlive && !serverOutputWaits(upstream) && !upstream.pointee.stream.peerClosed
+    let isShared =
+      !upstream.pointee.isPinned && !upstream.pointee.isOutdated && stopDeadline == nil && isPooled(upstream)
+    let reuse = isClean && isShared && isDrained(upstream)
+    releaseServer(index, upstream, reuse: reuse)
+    resumeAfterAuth(place, client, as: .admitted(identity))
+    return true
+  }
+
+  /// The least length of the whole response; `Int.max` if only the connection's end would tell.
+  private func end(of head: ResponseHead, _ count: Int) -> Int {
+    let size = Int(head.byteCount)
+    switch head.framing {
+    case .none: return size
+    case .counted: return size + Int(min(head.contentLength, Int64(Int32.max)))
+    case .untilClose: return .max
+    case .chunked:
+      var body = ChunkedBody()
+      let step = body.read(receiveStart + size, count: count - size, output: .content, scratch: scratch)
+      return step.status.isEnd ? size + step.consumed : step.status.isMore ? count + 1 : .max
+    }
+  }
+
+  func copiedHeaders(_ client: Client, _ identity: UInt64) -> UnsafeBufferPointer<Text>? {
+    for route in snapshot.listeners[Int(client.pointee.listener)].routes {
+      if let auth = route.layers?.pointee.auth?.pointee, auth.identity == identity,
+        case .forward(_, _, let copy) = auth.method
+      {
+        return copy
+      }
+    }
+    return nil
+  }
+
+  private mutating func keepHeaders(of head: ResponseHead, _ client: Client, copy: UnsafeBufferPointer<Text>?) {
+    let layers = layers(of: client)
+    for field in HeadFields(Text(start: receiveStart, count: Int(head.byteCount))) {
+      // Such servers renew a session by a cookie on their admission.
+      if field.name.spells("set-cookie") { buffers.append(field.line, to: &layers.pointee.responseLines) }
+      guard let place = copy?.firstIndex(where: { field.name.spells($0) }) else { continue }
+      if place == 0 && layers.pointee.user.isEmpty && !field.name.spells("authorization") {
+        buffers.append(field.value, to: &layers.pointee.user)
+      }
+      if route(of: client)?.pointee.request.cut.contains(where: { field.name.spells($0) }) == true { continue }
+      buffers.append(field.line, to: &layers.pointee.requestLines)
+    }
+  }
+}

@@ -1,0 +1,127 @@
+// The places where a request enters the optional features: its beginning, its route, the head of its response, and its end.
+
+internal import Balancing
+internal import Compression
+internal import HTTP1
+internal import Primitives
+internal import Routing
+internal import TLS
+internal import Templates
+
+extension Worker {
+  /// Makes them at their first use. The client has an exchange.
+  mutating func layers(of client: Client) -> Layers {
+    if let layers = client.pointee.exchange.layers { return layers }
+    precondition(client.pointee.current != noExchange)
+    let block = buffers.take(MemoryLayout<ExchangeLayers>.size)
+    let layers = UnsafeMutableRawPointer(block.bytes).initializeMemory(
+      as: ExchangeLayers.self, to: ExchangeLayers(block: block))
+    client.pointee.exchange.layers = layers
+    return layers
+  }
+
+  func listenerLayers(_ client: Client) -> UnsafePointer<ListenerLayers>? {
+    snapshot.listeners[Int(client.pointee.listener)].layers
+  }
+
+  /// The head has just been parsed from the receive area, and its listener has layers.
+  @inline(never)
+  mutating func beginLayers(_ client: Client, _ head: inout RequestHead) {
+    guard let listener = listenerLayers(client) else { return }
+    if client.pointee.isTrusted, let name = listener.pointee.clientHeader.first {
+      let slot = Int(client.pointee.listener)
+      let source = ForwardedClient.find(
+        in: HeadFields(head, of: receiveStart), named: name, trusted: snapshot.listeners[slot].trusted)
+      if source == nil { counters.listeners[slot].layers.unknownClients.increase() }
+      layers(of: client).pointee.source = source
+    }
+    if listener.pointee.compresses { layers(of: client).pointee.accepted = AcceptedCodings(head, of: receiveStart) }
+    cutReservedHeaders(client, &head)
+  }
+
+  /// Every parse of a client's head needs this again.
+  func cutReservedHeaders(_ client: Client, _ head: inout RequestHead) {
+    guard let listener = listenerLayers(client) else { return }
+    func cut(_ names: UnsafeBufferPointer<Text>) {
+      if names.isEmpty { return }
+      head.cut(resembling: names, from: receiveStart, scratch: headScratch)
+      client.pointee.exchange.chunkedBody.dropsTrailers = true
+    }
+    cut(listener.pointee.reservedHeaders)
+    if !client.pointee.isTrusted { cut(listener.pointee.clientHeader) }
+  }
+
+  @inline(never)
+  func certificateName(of client: Client) -> Text? {
+    guard listenerLayers(client)?.pointee.matchesCertificates == true, let session = secureSession(of: client),
+      !session.certificateField.isEmpty
+    else { return nil }
+    return session.clientCommonName
+  }
+
+  /// The request has its route, or the listener's pool. True: it has been answered or waits for admission.
+  @inline(never)
+  mutating func stoppedByLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
+    if stoppedByAuth(index, client, request, count) { return true }
+    guard let route = route(of: client), let own = route.pointee.layers else { return false }
+    client.pointee.exchange.pool = pool(of: route.pointee, for: request.source)
+    return refusedByTemplates(index, client, request, count, own)
+  }
+
+  /// A side of a split without a healthy server loses its clients to the others, unless its pool has a fallback of its own.
+  func pool(of route: RouteRecord, for source: IPAddress) -> PoolSlot {
+    guard let (unmanaged, pools) = route.layers?.pointee.split else { return route.pool }
+    let plan = unmanaged.takeUnretainedValue()
+    let usable = plan.choose(for: source) { place in
+      let terms = snapshot.pools[pools[place]].terms
+      return tables[pools[place]].hasHealthyServer || terms.standIn.exists || !terms.sorry.isNone
+    }
+    return pools[usable ?? plan.choose(for: source) ?? 0]
+  }
+
+  /// Adds the layers' part to the head for the server, after the route's fixed edits.
+  @inline(never)
+  mutating func applyLayers(
+    _ client: Client, _ layers: Layers, _ head: inout RequestHead, _ additions: inout RequestAdditions
+  ) {
+    if case .admitted(let identity) = layers.pointee.auth, let copy = copiedHeaders(client, identity) {
+      head.cut(copy, from: receiveStart, scratch: headScratch)
+    }
+    if !layers.pointee.target.isEmpty { additions.target = layers.pointee.target.text }
+    if layers.pointee.requestLines.isEmpty { return }
+    buffers.append(additions.lines, to: &layers.pointee.requestLines)
+    additions.lines = layers.pointee.requestLines.text
+  }
+
+  /// Finishes the `count` bytes of a response in the scratch memory. The route has no part in errors of the balancer's own.
+  @inline(never)
+  mutating func editResponse(_ client: Client, _ layers: Layers, _ count: Int, isOfRoute: Bool) -> HeadEditor {
+    var head = HeadEditor(scratch, count: count, capacity: scratchByteCount)
+    if isOfRoute, let route = route(of: client)?.pointee.layers { applyTemplates(client, route, to: &head) }
+    head.append(layers.pointee.responseLines.text)
+    return head
+  }
+
+  /// The same for a whole response of the balancer's own. Returns its new length.
+  mutating func editOwnResponse(_ client: Client, _ count: Int, isOfRoute: Bool) -> Int {
+    guard let layers = client.pointee.exchange.layers else { return count }
+    let head = editResponse(client, layers, count, isOfRoute: isOfRoute)
+    saveForLog(client, .response, from: .response(head))
+    return head.count
+  }
+
+  @inline(never)
+  mutating func endLayers(_ client: Client, _ layers: Layers) {
+    countAuth(client, layers.pointee.auth)
+    var ended = layers.pointee
+    if let encoder = ended.encoder { compressor.end(encoder) }
+    buffers.give(&ended.head)
+    buffers.give(&ended.user)
+    buffers.give(&ended.requestLines)
+    buffers.give(&ended.responseLines)
+    buffers.give(&ended.target)
+    buffers.give(&ended.responseValues)
+    buffers.give(&ended.logValues)
+    buffers.give(&ended.block)
+  }
+}

@@ -1,0 +1,166 @@
+// Fills in the templates of routes, and saves the values that the response and the log need later. All text passes the target area.
+
+internal import HTTP1
+internal import Kernel
+internal import Patterns
+internal import Primitives
+internal import Routing
+internal import TLS
+internal import Templates
+
+/// The message that is at hand while a template is filled in.
+enum TemplateSource {
+  case request(HeadValues)
+  case response(HeadEditor)
+  case none
+}
+
+extension Worker {
+  /// Of the header lines, the path, or the saved values of one request. A request that needs more is refused.
+  private static let largestRequestText = 32 * 1024
+  /// A response loses the header lines beyond this.
+  private static let largestResponseText = 96 * 1024
+  /// The log cuts each value, and omits those beyond the total.
+  private static let largestLogValue = 4096
+  private static let largestLogValues = 16 * 1024
+
+  /// `path` is the one that the route has matched.
+  func values(of head: RequestHead, _ client: Client, path: Text) -> TemplateSource {
+    var values = HeadValues(head, of: receiveStart, scratch: headScratch, isSecure: cameByHTTPS(client, head))
+    values.groups = route(of: client)?.pointee.layers.map { ($0.pointee.groups, path, patternMatcher) }
+    return .request(values)
+  }
+
+  mutating func render(_ parts: some Sequence<TemplatePart>, _ client: Client, _ source: TemplateSource, limit: Int)
+    -> TextOutput
+  {
+    var output = TextOutput(targetArea, capacity: limit)
+    for part in parts where !output.hasOverflowed {
+      switch (part.placeholder?.stage, source) {
+      case (nil, _): output.append(part.text)
+      case (.head, .request(let values)): values.write(part, to: &output)
+      case (.head, _): output.append(SavedValues(layers(of: client).pointee.responseValues.text)[part] ?? .empty)
+      case (.response, .response(let head)): write(part, client, head, to: &output)
+      default: write(part, client, to: &output)
+      }
+    }
+    return output
+  }
+
+  private mutating func write(_ part: TemplatePart, _ client: Client, to output: inout TextOutput) {
+    let place = connection(of: ClientIndex(client - clients.base))
+    var text: Text?
+    switch part.placeholder {
+    case .source: output.append(client.pointee.source)
+    case .peer: output.append(client.pointee.address)
+    case .sourcePort: output.append(decimal: UInt64(client.pointee.port))
+    case .localPort: output.append(decimal: UInt64(proxiedTo[place]?.port ?? client.pointee.localPort))
+    case .localAddress:
+      let address =
+        proxiedTo[place]?.address ?? StreamSocket.localAddress(clients[place].pointee.stream.descriptor)?.address
+      if let address { output.append(address) }
+    case .unixMilliseconds: output.append(decimal: UInt64(clamping: Clock.unixNanoseconds / 1_000_000))
+    case .requestID where givenID(of: client).isEmpty:
+      let id = requestID(of: client)
+      for shift in stride(from: 60, through: 0, by: -4) {
+        output.append(Text("0123456789abcdef")[Int(id >> shift & 15)])
+      }
+    case .requestID: text = givenID(of: client)
+    case .version where snapshot.listeners[Int(client.pointee.listener)].isHTTP:
+      text = Text(
+        client.pointee.carrier.exists ? "HTTP/2.0" : client.pointee.exchange.isOldVersion ? "HTTP/1.0" : "HTTP/1.1")
+    case .user: text = client.pointee.exchange.layers?.pointee.user.text
+    case .clientSubject: text = secureSession(of: client)?.clientSubject
+    case .clientName: text = secureSession(of: client)?.clientCommonName
+    case .node: text = snapshot.node
+    case .listener: text = snapshot.listeners[Int(client.pointee.listener)].name
+    case .route: text = route(of: client)?.pointee.name
+    default: break
+    }
+    output.append(text ?? .empty, encoding: part.encoding)
+  }
+
+  private func write(_ part: TemplatePart, _ client: Client, _ head: HeadEditor, to output: inout TextOutput) {
+    let (pool, server) = (client.pointee.exchange.pool, client.pointee.exchange.notes.server)
+    switch part.placeholder {
+    case .status: output.append(decimal: UInt64(head.status))
+    case .pool where pool.exists: output.append(snapshot.pools[pool].name)
+    case .server where server.exists: output.append(snapshot.servers[server].name)
+    case .responseHeader:
+      // A route may remove the server's header and use its value elsewhere, so the original head comes first.
+      let original =
+        client.pointee.upstream.exists ? HeadEditor(receiveStart, count: receiveByteCount, capacity: 0) : head
+      let field = original.fields.first { $0.name.spells(part.text) } ?? head.fields.first { $0.name.spells(part.text) }
+      output.append(field?.value ?? .empty, encoding: part.encoding)
+    default: break
+    }
+  }
+
+  // MARK: Routes
+
+  /// Prepares the route's headers and path. True: the request has been refused.
+  mutating func refusedByTemplates(
+    _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int, _ route: UnsafePointer<RouteLayers>
+  ) -> Bool {
+    let (layers, source) = (layers(of: client), values(of: request.head, client, path: request.path.text))
+    func refused(_ status: Int, _ reason: StaticString) -> Bool {
+      refuse(index, client, request.head, count, status: status, reason)
+      return true
+    }
+    for part in route.pointee.savedValues where layers.pointee.responseValues.count <= Self.largestRequestText {
+      save(
+        part, render(CollectionOfOne(part), client, source, limit: Self.largestRequestText).text,
+        in: &layers.pointee.responseValues)
+    }
+    let lines = render(route.pointee.requestLines, client, source, limit: Self.largestRequestText)
+    if lines.hasOverflowed || layers.pointee.responseValues.count > Self.largestRequestText {
+      return refused(431, "the headers that the route adds would be too large")
+    }
+    buffers.append(lines.text, to: &layers.pointee.requestLines)
+    if route.pointee.path.isEmpty { return false }
+    var target = render(route.pointee.path, client, source, limit: Self.largestRequestText)
+    target.joinLeadingSlashes()
+    let path = Text(rebasing: target.text.prefix { $0 != UInt8(ascii: "?") })
+    if path.count == target.count { request.path.writeQuery(of: receiveStart, to: &target) }
+    if target.hasOverflowed { return refused(414, "the rewritten path would be too long") }
+    // A client's text must not lead out of the template's directory.
+    if PathReading.lenient.read(path, into: scratch) == nil { return refused(400, "the path is ambiguous") }
+    buffers.append(target.text, to: &layers.pointee.target)
+    return false
+  }
+
+  mutating func applyTemplates(_ client: Client, _ route: UnsafePointer<RouteLayers>, to head: inout HeadEditor) {
+    for rewrite in route.pointee.locations {
+      guard let location = head.first("location")?.value else { break }
+      let prefix = render(rewrite.from, client, .none, limit: Self.largestRequestText).text
+      guard let rest = LocationPrefix.rest(of: location, behind: prefix) else { continue }
+      var output = render(rewrite.to, client, .none, limit: Self.largestRequestText)
+      LocationPrefix.append(rest, to: &output)
+      if !output.hasOverflowed { head.replace(location, with: output.text) }
+      break
+    }
+    let lines = render(route.pointee.responseLines, client, .response(head), limit: Self.largestResponseText).text
+    if let end = lines.lastIndex(of: 10) { head.append(Text(rebasing: lines[...end])) }
+  }
+
+  // MARK: Saved values
+
+  /// Saves the log's values of this stage.
+  mutating func saveForLog(_ client: Client, _ stage: Placeholder.Stage, from source: TemplateSource) {
+    for part in snapshot.loggedValues {
+      // Later stages are reached only by exchanges that have layers.
+      let layers = layers(of: client)
+      guard part.placeholder?.stage == stage, layers.pointee.logValues.count < Self.largestLogValues else { continue }
+      save(
+        part, render(CollectionOfOne(part), client, source, limit: Self.largestLogValue).text,
+        in: &layers.pointee.logValues)
+    }
+  }
+
+  private mutating func save(_ part: TemplatePart, _ value: Text, in values: inout Buffer) {
+    withUnsafeBytes(of: SavedValues.Header(part.key, UInt32(value.count))) { header in
+      buffers.append(header.assumingMemoryBound(to: UInt8.self), to: &values)
+    }
+    buffers.append(value, to: &values)
+  }
+}
