@@ -24,6 +24,7 @@ listeners.NAME.tls:
   - {certificates: a.crt, client_ca: a.crt}
   - {certificates: acme, acme: {contact: admin@example.org, names: a.example}}
   - {certificates: acme, acme: {contact: admin@example.org, names: a.example, dns: {run: /bin/true, resolver: 192.0.2.53}}}
+listeners.NAME.compress: [{}]
 listeners.NAME.routes:
   - [{redirect: {to: /}, rate_limit: {requests: 1}}]
   - [{respond: {}}]
