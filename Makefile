@@ -88,6 +88,7 @@ bench: bench-http  ## the balancer: CPU per request, memory, health checks, relo
 	@$(SCRIPT) integration/benchmarks/bench_http.py --rounds 5 --seconds 1 --threads 2 --scenario plain features 16k
 	@$(SCRIPT) integration/benchmarks/bench_memory.py --idle 9000 --slow 9600
 	@$(SCRIPT) integration/benchmarks/bench_checks.py
+	@$(SCRIPT) integration/benchmarks/bench_compression.py
 	@$(SCRIPT) integration/benchmarks/bench_resilience.py
 
 bench-http: packages-for-benchmark build  ## CPU per proxied request, Afloat against Debian's HAProxy and nginx, interleaved; table and picture

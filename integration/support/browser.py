@@ -64,7 +64,10 @@ class Browser:
         """Opens the dashboard of the host's agent, signed out."""
         self.value("location.protocol === 'http:' && (sessionStorage.clear(), localStorage.clear())")
         self.emulate()
-        self._call("url", url=URL)
+        self.visit(URL)
+
+    def visit(self, url: str) -> None:
+        self._call("url", url=url)
 
     def emulate(self, size: tuple[int, int] = LAPTOP, scheme: str = "light") -> None:
         self._devtools("Emulation.setDeviceMetricsOverride", width=size[0], height=size[1], deviceScaleFactor=1, mobile=size == PHONE)

@@ -10,7 +10,7 @@ from lab import Cluster, Machine, executables, wait_until
 from support import ROOT
 
 UNIT = ROOT / "packaging/debian/afloat.service"
-PACKAGES = ("keepalived", "libbpf1", "libnl-route-3-200")
+PACKAGES = ("keepalived", "libbpf1", "libnl-route-3-200", "libisal2", "libaprutil1")
 
 
 def install(machine, program):

@@ -1,0 +1,64 @@
+// Fuzzes the readers of a valid head that the optional features add. The input is a request's head.
+
+import HTTP1
+import Primitives
+import Routing
+import Templates
+
+@_cdecl("LLVMFuzzerTestOneInput")
+public func fuzzWebLayers(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
+  let (bytes, scratch) = (exactCopy(data, size, filler: 0x25), HeadScratch(fieldCount: 200))
+  let capacity = 4 * size + 512
+  let (area, pathArea) = (
+    UnsafeMutablePointer<UInt8>.allocate(capacity: capacity + scanSlack), exactCopy(data, size, filler: 0)
+  )
+  defer {
+    for memory in [bytes, area, pathArea] { memory.deallocate() }
+    scratch.deallocate()
+  }
+  var head = RequestHead()
+  guard
+    head.parse(bytes, count: size, limits: HeadLimits(), options: .keepsUnderscoreNames, scratch: scratch) == .complete,
+    let path = TargetPath.read(head, of: bytes, area: pathArea)
+  else { return 0 }
+  _ = AcceptedCodings(head, of: bytes)
+  _ = try? Template(String(decoding: head.path.text(of: bytes), as: UTF8.self), for: .url)
+  let source = [AddressPrefix("192.0.2.0/24")!].withUnsafeBufferPointer {
+    ForwardedClient.find(in: HeadFields(head, of: bytes), named: Text("x-forwarded-for"), trusted: $0)
+  }
+  for reading in PathReading.allCases where !path.sent.isEmpty {
+    guard let text = reading.read(path.sent.text(of: bytes), into: area) else { continue }
+    require(text.first == 47 && text.count <= path.sent.count, "a reading is no path, or has grown")
+  }
+  for placeholder in [Placeholder.uri, .query, .parameter, .cookie, .header, .host] {
+    var output = TextOutput(area, capacity: capacity)
+    let part = TemplatePart(.value(placeholder, name: "a", .field)) { _ in Text("a") }
+    HeadValues(head, of: bytes, scratch: scratch, isSecure: true).write(part, to: &output)
+    require(!output.text.contains(10) && !output.text.contains(13), "a value splits a line")
+  }
+  editHead(head, bytes, area, capacity)
+  var question = TextOutput(area, capacity: capacity)
+  RouteRequest(
+    head, of: bytes, scratch: scratch, path: path, host: TargetHost(head, of: bytes), source: source ?? .anyV4
+  )
+  .writeForwardAuth(target: Text("/"), isSecure: true, to: &question)
+  require(!question.hasOverflowed, "the question exceeds its bound")
+  require(
+    HeadFields(question.text).count { $0.resembles(Text("x-forwarded-uri")) } == 1,
+    "a client has described its own request")
+  require(!HeadFields(question.text).contains { $0.name.spells("content-length") }, "the question announces a body")
+  return 0
+}
+
+/// Takes the request's fields for those of a response.
+private func editHead(_ head: RequestHead, _ bytes: Bytes, _ area: UnsafeMutablePointer<UInt8>, _ capacity: Int) {
+  var output = TextOutput(area, capacity: capacity)
+  output.append("HTTP/1.1 200 OK\r\n")
+  output.append(ByteRange(start: head.fieldsStart, end: head.byteCount).text(of: bytes))
+  var editor = HeadEditor(area, count: output.count, capacity: capacity)
+  editor.varyByCoding()
+  editor.mark(.gzip)
+  editor.frameInChunks()
+  require(editor.first("content-length") == nil && editor.first("vary") != nil, "the head does not fit its body")
+  require(Text(start: area, count: editor.count).suffix(4).elementsEqual(Text("\r\n\r\n")), "the head has lost its end")
+}

@@ -1,0 +1,192 @@
+"""Basic and forward authentication: who is admitted, what each side sees, and the spellings that must not get past."""
+
+import base64
+import os
+import subprocess
+import zlib
+
+import pytest
+
+from proxy.http2.peer import dial
+from proxy.web.servers import application, figures, seen
+from support.proxy.peers import plain, request_loop
+from support.proxy.tls_peers import NAME, answer, get, request
+from support.proxy.tls_site import Site
+
+CONFIGURATION = """
+balancer: {threads: 1}
+listeners:
+  web:
+    bind: ["*:443"]
+    tls: {certificates: [$dir/www.pem]}
+    forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for, underscores: yes}
+    pool: app
+    routes:
+      - {match: {path_prefix: /tools/public}, pool: app}
+      - {match: {path_prefix: /admin}, auth: {basic: "file:$dir/users", realm: Staff}, pool: app,
+         headers: {request: {set: {X-User: {template: "{user}"}}}}}
+      - {match: {path: /exact}, auth: {basic: "file:$dir/users"}, respond: {body: secret}}
+      - {match: {path_prefix: /tools}, auth: {forward: {pool: gate, path: /verify, copy: [Remote-User, Remote-Groups]}}, pool: app,
+         headers: {response: {set: {Cache-Control: public}}}}
+      - {match: {path: /fallback}, auth: {forward: {pool: falls, path: /}}, pool: app}
+      - {match: {path: /sorry}, auth: {forward: {pool: sorry, path: /}}, pool: app}
+      - {match: {path: /played}, auth: {forward: {pool: played, path: /first}}, pool: app}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  gate: {servers: {s1: $b1:8081}, check: none}
+  played: {servers: {s1: $b1:8082}, check: none}
+  falls: {servers: {s1: $b1:9}, when_all_down: {pool: app}}
+  sorry: {servers: {s1: $b1:9}, when_all_down: {respond: {status: 200}}}
+"""
+# By user: the options of htpasswd.
+HASHES = {"apr": "-m", "bcrypt": "-B", "sha1": "-s", "sha256": "-2", "sha512": "-5", "des": "-d", "slow": "-BC10"}
+SESSION = {"Cookie": "session=good"}
+SPELLINGS = ["/{}", "//{}", "/./{}", "/x/../{}", "/{}/../x", "/{}/..%2fx", "/x/..;/{}", "/{};a", "/;a/{}", "/;a%2Fb/{}", "/{}%3f", "/{}.",
+             "/{}%20", "/{}%5cx", "/x%5c..%5c{}", "/%2f{}", "/%252f{}", "/x/%2e%2e/{}", "/x/%252e%252e/{}", "/tools/public/..;/..;/{}"]
+
+
+def htpasswd(user, password="pä:ss"):
+    return subprocess.run(["htpasswd", "-nb", *HASHES[user].replace("C", "C ").split(), user, password],
+                          capture_output=True, text=True, check=True).stdout
+
+
+def basic(user, password="pä:ss"):
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
+def gate(_server, wire, head, _body):
+    if head.get("cookie") != SESSION["Cookie"]:
+        return wire.send("HTTP/1.1 302 Found\r\nLocation: https://sso.example.org/\r\nContent-Length: 7\r\n\r\nsign in")
+    wire.send("HTTP/1.1 200 OK\r\nRemote-User: ann\r\nX-Inner: 1\r\nSet-Cookie: session=new\r\nTransfer-Encoding: chunked\r\n\r\n")
+    return wire.send("2\r\nOK\r\n0\r\n\r\n")
+
+
+@pytest.fixture(scope="module")
+def standing():
+    with Site() as site:
+        lines = "\ufeff# staff\nplain:{PLAIN}pä:ss\n" + "".join(map(htpasswd, HASHES))
+        (site.folder / "users").write_text(lines, newline="\r\n")
+        site.app, site.gate = site.serve(8080, application), site.serve(8081, request_loop(gate))
+        site.listen(8082)
+        yield site.start(CONFIGURATION)
+
+
+def test_every_hash_of_htpasswd_admits_its_password_alone(ask):
+    for user in [*HASHES, "plain"]:
+        assert seen(ask("/admin", basic(user)))["x-user"] == user
+        assert ask("/admin", basic(user, "pä:s")).status == 401
+    assert ask("/exact", basic("apr")).body == b"secret"
+
+
+def test_other_credentials_get_the_challenge(site, ask):
+    twice = [*basic("apr").items(), *basic("root").items()]
+    odd = [{"Authorization": value} for value in ("Basic", "Basic ====", "Basic Og==", "Bearer x", "Basic " + "A" * 4000)]
+    for fields in [{}, basic("nobody"), basic("apr", "pä:ss\0x"), twice, *odd]:
+        response = ask("/admin", fields)
+        assert (response.status, response.get("www-authenticate")) == (401, 'Basic realm="Staff", charset="UTF-8"')
+    assert figures(site)["auth"]["denied"] >= 9
+
+
+def test_no_spelling_of_a_path_gets_past(site, ask):
+    before = len(site.app.heads)
+    paths = [form.format(name) for form in SPELLINGS for name in ("admin", "%74ools", "ADMIN")] + ["/exact/", "/tools/PUBLIC"]
+    assert {path: status for path in paths if (status := ask(path).status) not in {302, 400, 401}} == {}
+    assert len(site.app.heads) == before
+    assert all(seen(ask(path)) for path in ("/administrator", "/tools/public/a;b", "/a%2Fb", "/x/admin"))
+    assert seen(ask("/Admin", basic("apr")))["target"] == "/Admin"
+
+
+def test_no_route_passes_a_clients_identity_headers(ask):
+    names = ["Remote-User", "remote_user", "Remote.User", "Remote-Groups", "X-Original-URL", "X-Rewrite-URL"]
+    for path in ("/", "/tools/public", "/tools"):
+        got = seen(ask(path, dict.fromkeys(names, "forged") | SESSION))
+        assert "forged" not in str(got) and got.get("remote-user") == ("ann" if path == "/tools" else None)
+
+
+def test_the_auth_server_sees_the_request_that_was_routed(site, ask):
+    forged = dict.fromkeys(["X-Forwarded-Uri", "X_Forwarded_Host", "X-Forwarded-Method", "X-Original-Method", "X-Real-IP"], "forged")
+    body = os.urandom(300_000)
+    response = ask("//%74ools/a%20b?c=d", forged | SESSION | {"X-Forwarded-For": "203.0.113.7"}, "POST", body, host=NAME.upper() + ".")
+    head = site.gate.heads[-1]
+    assert head.first == "GET /verify HTTP/1.1" and "forged" not in str(head) and "content-length" not in head.fields
+    assert [head.get(f"x-forwarded-{name}") for name in ("method", "proto", "host", "uri", "for")] == [
+        "POST", "https", NAME, "/tools/a%20b?c=d", "203.0.113.7"]
+    assert seen(response)["crc"] == zlib.crc32(body) and "x-inner" not in seen(response)
+    assert response.get("set-cookie") == "session=new"
+
+
+def test_a_refusal_reaches_the_client_without_the_routes_headers(ask):
+    for method, body in (("GET", b"sign in"), ("HEAD", b"")):
+        response = ask("/tools", method=method)
+        assert (response.status, response.body, response.get("cache-control")) == (302, body, "")
+        assert ask("/tools", SESSION, method).status == 200
+
+
+def test_a_dead_auth_pool_admits_nobody(ask):
+    assert {ask(path).status for path in ("/fallback", "/sorry")} <= {502, 503}
+
+
+def test_pipelined_requests_are_each_checked_over_one_connection(site):
+    wire, cookie, before = site.secure(), "Cookie: session=good\r\nConnection: Remote-User\r\n", len(site.gate.wires)
+    wire.send((request("/tools", cookie) + request("/tools") + request("/admin", "Authorization: Basic YTpi\r\n") + request("/")) * 5)
+    assert [wire.response()[0].status for _ in range(20)] == [200, 302, 401, 200] * 5
+    assert len(site.gate.wires) <= before + 1 and site.app.heads[-2].get("remote-user") == "ann"
+
+
+@pytest.mark.parametrize("path", ["/tools", "/admin"])
+def test_the_body_of_a_refused_request_is_no_request(site, path):
+    wire, hidden = site.secure(), request("/hidden")
+    wire.send(request(path, f"Authorization: Basic YTpi\r\nContent-Length: {len(hidden) + 1}\r\n", "POST") + hidden)
+    assert wire.response()[0].get("connection") == "close" and wire.rest() == b""
+
+
+def test_an_admitted_client_is_told_to_continue(site):
+    wire = site.secure()
+    wire.send(request("/tools", "Cookie: session=good\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n", "PUT"))
+    assert wire.head().status == 100
+    wire.send("2\r\nhi\r\n0\r\n\r\n")
+    assert str(zlib.crc32(b"hi")).encode() in wire.response()[1]
+
+
+def test_a_reload_during_the_question_asks_again(site):
+    wire = site.secure()
+    wire.send(request("/played"))
+    server = site.accept(8082)
+    assert server.head().first.startswith("GET /first")
+    site.reload(CONFIGURATION.replace("/first", "/second"))
+    server.send(answer())
+    assert server.head().first.startswith("GET /second")
+    server.send("HTTP/1.1 403 No\r\nContent-Length: 0\r\n\r\n")
+    assert wire.response()[0].status == 403
+
+
+def test_guessing_is_bounded_and_holds_up_nobody(site):
+    client = dial(site)
+
+    def send(user, password, source):
+        return client.open("/admin", fields=[("authorization", basic(user, password)["Authorization"]), ("x-forwarded-for", source)])
+
+    guesses = [send("slow", number, "203.0.113.1") for number in range(90)]
+    assert client.outcome(send("apr", "wrong", "203.0.113.2")).status == 401
+    assert not all(guess.is_over for guess in guesses)
+    assert {client.outcome(guess).status for guess in guesses} == {401, 429}
+
+
+def test_a_changed_file_is_reported_until_it_is_loaded(fresh):
+    users, header = fresh.folder / "users", f"Authorization: {basic('apr')['Authorization']}\r\n"
+    users.write_text(htpasswd("apr"))
+    fresh.serve(8080, plain())
+    fresh.start("""
+listeners: {web: {bind: ["*:80"], routes: [{auth: {basic: "file:$dir/users"}, pool: app}]}}
+pools: {app: {servers: {s1: $b1:8080}, check: none}}
+""")
+    wire = fresh.connect(80)
+    assert get(wire, "/", header)[0].status == 200
+    users.write_text("apr:letmein\n")
+    refused = fresh.agent.afloat("reload")
+    assert refused.returncode == 2 and "line 1" in refused.stderr and "letmein" not in refused.stderr
+    users.write_text(htpasswd("apr", "other"))
+    assert "passwords_outdated" in fresh.agent.afloat("status", "--json").stdout
+    said = "".join(fresh.agent.afloat(*words.split()).stdout for words in ("reload", "status --json", "events", "config show"))
+    assert "$apr1$" not in said + fresh.logs() and "passwords_outdated" not in said
+    assert get(wire, "/", header)[0].status == 401
