@@ -89,6 +89,7 @@ extension DNSConfiguration {
     let stem = route.name.split(separator: "/").joined(separator: ":")
     var onward = RouteConfiguration(name: "@forwarded:\(stem)", action: .pool(via))
     (onward.match, onward.exception, onward.rateLimit) = (route.match, route.exception, route.rateLimit)
+    (onward.compress, onward.log) = (route.compress, route.log)
     guard mode == .http else { return [onward] }
     onward.requestFields.set = [FieldText(name: Self.forwardedField, value: site)]
     var returned = whenSplit == .majority ? refusal : route

@@ -37,3 +37,35 @@ extension RouteConfiguration {
     if case .pool(let name) = action { split ?? [PoolShare(pool: name, percent: 100)] } else { [] }
   }
 }
+
+extension RouteSwitch {
+  /// The switch that gives a pool its share and leaves the other clients where they are. Nil if they would have no pool.
+  /// `earlier` is the route's switch in force.
+  package func giving(_ share: PoolShare, configured: [PoolShare], earlier: RouteSwitch?) -> RouteSwitch? {
+    var change = RouteSwitch(route: route, pool: pool, identity: identity, share: share)
+    if let earlier, earlier.keepsSplit != true {
+      change.pool = earlier.pool
+      if earlier.pool != share.pool { return change }
+      if let other = earlier.share {
+        change.share = PoolShare(pool: other.pool, percent: 100 - share.percent)
+        return change
+      }
+    }
+    guard let rest = configured.filter({ $0.pool != share.pool }).max(by: { $0.weight < $1.weight }) else {
+      return share.percent == 100 ? self : nil
+    }
+    (change.pool, change.keepsSplit) = (rest.pool, configured.count > 1 ? true : nil)
+    return change
+  }
+}
+
+extension [ListenerConfiguration] {
+  /// The pools that get all clients of a pool without servers: the other sides of its splits, then its fallback pools.
+  package func fallbacks(of pool: String, among pools: [PoolConfiguration]) -> [PoolConfiguration] {
+    if contains(where: { $0.routes.contains { $0.auth?.pool == pool } }) { return [] }
+    let uses = flatMap(\.sharesByRoute.values).map(\.pools).filter { $0.contains(pool) }
+    let sides = pools.filter { side in side.name != pool && !uses.isEmpty && uses.allSatisfy { $0.contains(side.name) }
+    }
+    return sides + pools.standIns(behind: pool).dropFirst()
+  }
+}

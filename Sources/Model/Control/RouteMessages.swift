@@ -125,6 +125,11 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     self.action = action
   }
 
+  package var matchesServerName: Bool {
+    [match, exception].contains { $0.serverNames != nil || $0.serverNamePatterns != nil }
+  }
+  package var matchesCertificate: Bool { match.clientCertificate != nil || exception.clientCertificate != nil }
+
   /// False if it is called by its place, which changes when a route comes or goes before it.
   package var hasOwnName: Bool { !name.utf8.contains(UInt8(ascii: "/")) }
 

@@ -7,14 +7,16 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package var pool: String
   /// The identity of a route that was meant by its place, LISTENER/INDEX: the place may become another's. Nil for names.
   package var identity: UInt64?
-  /// With it, `pool` or the configured split gets the other clients. A release without splits sends all clients to `pool`.
+  /// With it, `pool` gets the other clients. A release without splits sends all clients to `pool`.
   package var share: PoolShare?
+  /// True: the other clients follow the configured split instead.
+  package var keepsSplit: Bool?
 
   /// The pool that the operator named.
   package var target: String { share.map { "\($0.pool) for \($0.percent)% of the clients" } ?? pool }
 
-  package init(route: String, pool: String, identity: UInt64? = nil, share: PoolShare? = nil) {
-    self.share = share
+  package init(route: String, pool: String, identity: UInt64? = nil, share: PoolShare? = nil, keepsSplit: Bool? = nil) {
+    (self.share, self.keepsSplit) = (share, keepsSplit)
     self.route = route
     self.pool = pool
     self.identity = identity
@@ -109,9 +111,10 @@ extension [RouteSwitch] {
     for (before, after) in zip(listeners, applied(to: listeners, pools)) {
       let goesTo = after.sharesByRoute
       for (route, shares) in before.sharesByRoute where shares.pools.contains(pool) {
-        // A failed canary must not make a node ineligible while the pool itself still serves.
+        // A failed canary must not make a node ineligible while the main pool still serves.
         let now = (goesTo[route] ?? shares).pools
-        found.formUnion(now.contains(pool) ? [pool] : now)
+        let main = [pool, after.poolsByRoute[route] ?? pool].first(where: now.contains)
+        found.formUnion(main.map { [$0] } ?? now)
       }
     }
     return found.isEmpty ? [pool] : found
@@ -154,8 +157,7 @@ extension ListenerConfiguration {
       if change.share != nil { routes.append(RouteConfiguration(name: defaultRoute, action: .pool(pool))) }
     }
     for index in routes.indices where routes[index].name == change.route && !routes[index].shares.isEmpty {
-      let written = routes[index].shares
-      let base = written.contains { $0.pool == change.pool } ? written : [PoolShare(pool: change.pool, percent: 100)]
+      let base = change.keepsSplit == true ? routes[index].shares : [PoolShare(pool: change.pool, percent: 100)]
       routes[index].split = change.share.map(base.setting)
       routes[index].action = .pool(change.pool)
     }

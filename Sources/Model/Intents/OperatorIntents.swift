@@ -89,6 +89,8 @@ package struct RouteIntent: Equatable, Sendable {
   /// A second pool, and its percentage of the clients.
   package var sharedWith: String?
   package var percent: Int?
+  /// True: the other clients follow the configured split.
+  package var keepsSplit: Bool?
 
   package init(pool: String, identity: UInt64? = nil) {
     self.pool = pool
@@ -100,7 +102,7 @@ package struct RouteIntent: Equatable, Sendable {
     // Of a later version, in a form that this one cannot read: then it is no route that is known here.
     self.init(pool: pool, identity: value["match"].map { UInt64($0, radix: 16) ?? 0 })
     if let number = value["percent"].flatMap({ Int($0) }), (0...100).contains(number) {
-      (sharedWith, percent) = (value["with"], number)
+      (sharedWith, percent, keepsSplit) = (value["with"], number, value["rest"] == "split" ? true : nil)
     }
   }
 }
@@ -171,6 +173,7 @@ extension Intents {
       value = try IntentValue(
         [
           "pool": intent.pool, "match": intent.identity.map { String($0, radix: 16) }, "with": intent.sharedWith,
+          "rest": intent.keepsSplit == true ? "split" : nil,
           "percent": intent.percent.map { "\($0)" },
         ], key: key)
     }

@@ -7,8 +7,8 @@ extension Configuration {
   /// Of all routes together. Each route has a copy of its file.
   private static let maximumPasswordByteCount = 16 << 20
 
-  /// With `mayLackFiles` an absent file is only a warning, and its routes admit nobody.
-  mutating func loadPasswords(mayLackFiles: Bool, read: ReadFile) -> [Problem] {
+  /// With `mayLackFiles` an absent file is only a warning, and with `mustStart` any unusable one. Its routes then admit nobody.
+  mutating func loadPasswords(mayLackFiles: Bool, mustStart: Bool, read: ReadFile) -> [Problem] {
     var (problems, byteCount): ([Problem], Int) = ([], 0)
     for (path, position) in passwordPositions.sorted(by: { $0.key < $1.key }) {
       do throws(FileFault) {
@@ -28,7 +28,11 @@ extension Configuration {
         }
       } catch {
         let words = "cannot use the password file \(path): \(error.cause)"
-        if error.isAbsent && mayLackFiles { warnings.append(words) } else { problems.append(Problem(position, words)) }
+        if mustStart || error.isAbsent && mayLackFiles {
+          warnings.append(words)
+        } else {
+          problems.append(Problem(position, words))
+        }
       }
     }
     return problems
@@ -42,7 +46,11 @@ extension Configuration {
         if loaded.contains(try Self.passwords(at: path, read: read)) { return nil }
         return
           "the password file \(path) has changed, but its former users are still in force (run afloat apply or afloat reload)"
-      } catch { return "cannot use the password file \(path): \(error.cause)" }
+      } catch {
+        let isLocked = loaded.contains(PasswordFile(path: path))
+        return
+          "cannot use the password file \(path): \(error.cause); its routes admit nobody\(isLocked ? "" : " after the next start")"
+      }
     }
   }
 

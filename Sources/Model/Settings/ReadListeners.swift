@@ -48,9 +48,7 @@ extension Reader {
       if let span = keepalive(fields["keepalive"]) { listener.keepalive = span }
       if let limits = fields["limits"] { listener.limits = listenerLimits(limits, mode) }
       listener.tls = fields["tls"].flatMap { listenerTLS($0, of: listener) }
-      let matchesCertificates = listener.routes.contains {
-        $0.match.clientCertificate ?? $0.exception.clientCertificate != nil
-      }
+      let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
       if matchesCertificates, listener.tls?.clients == nil, let routes = fields["routes"] {
         add(
           routes.keyPosition, "\(routes.path) match client_certificate, but the listener asks no client for one",

@@ -215,7 +215,7 @@ extension Reader {
     guard let port = ports.first, listener.tls?.clients == nil else { return }
     // The other site would choose its route by our name for it, and not by the client's.
     if listener.tls != nil,
-      listener.routes.contains(where: { $0.match.serverNames != nil || $0.exception.serverNames != nil })
+      listener.routes.contains(where: \.matchesServerName)
     {
       return
     }

@@ -48,6 +48,8 @@ package struct Template: Equatable, Sendable {
         literal.append(rest.removeFirst())
       } else {
         guard character == "{", let close = rest.firstIndex(of: "}") else { throw .strayBrace }
+        // Released files may have it right behind the host, which it must not extend.
+        if place == .url, section == .origin, rest[..<close] == "query" { (literal, section) = (literal + "/", .path) }
         if !literal.isEmpty { parts.append(.text(literal)) }
         parts.append(try Self.value(String(rest[..<close]), place, &section))
         (rest, literal) = (rest[close...].dropFirst(), "")

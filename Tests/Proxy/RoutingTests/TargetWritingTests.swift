@@ -58,6 +58,7 @@ import Testing
     #expect(try redirect("/{path}", "//evil.test") == "/evil.test")
     #expect(try redirect("{uri}", "/\\evil.test\"<>") == "/%5Cevil.test%22%3C%3E")
     #expect(try redirect("https://{host}{uri}", "/a//b") == "https://example.org/a//b")
+    #expect(try redirect("https://a.example{query}", "/?.evil.test") == "https://a.example/.evil.test")
     #expect(try redirect("/{query.to}", "/?to=/evil.test") == "/%2Fevil.test")
   }
 

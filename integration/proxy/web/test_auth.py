@@ -10,7 +10,7 @@ import pytest
 from proxy.http2.peer import dial
 from proxy.web.servers import application, figures, seen
 from support.proxy.peers import plain, request_loop
-from support.proxy.tls_peers import NAME, answer, get, request
+from support.proxy.tls_peers import CLIENTS, NAME, answer, client_context, get, request
 from support.proxy.tls_site import Site
 
 CONFIGURATION = """
@@ -190,3 +190,28 @@ pools: {app: {servers: {s1: $b1:8080}, check: none}}
     said = "".join(fresh.agent.afloat(*words.split()).stdout for words in ("reload", "status --json", "events", "config show"))
     assert "$apr1$" not in said + fresh.logs() and "passwords_outdated" not in said
     assert get(wire, "/", header)[0].status == 401
+
+
+def test_an_unusable_file_locks_its_routes_but_lets_the_agent_start(fresh):
+    (fresh.folder / "users").write_text("no colon\n")
+    fresh.start('listeners: {web: {bind: ["*:80"], routes: [{auth: {basic: "file:$dir/users"}, respond: {}}]}}')
+    assert get(fresh.connect(80), "/", "Authorization: Basic YTpi\r\n")[0].status == 401
+    assert "admit nobody" in str(fresh.agent.query("status")["reasons"])
+
+
+def test_a_revoked_certificate_ends_a_request_that_waits_for_admission(fresh):
+    text = """
+listeners:
+  web:
+    bind: ["*:443"]
+    tls: {certificates: [$dir/www.pem], client_ca: $dir/clients.crt}
+    routes: [{auth: {forward: {pool: played, path: /}}, respond: {}}]
+pools: {played: {servers: {s1: $b1:8082}, check: none}}
+"""
+    fresh.listen(8082)
+    wire = fresh.start(text).secure(443, client_context(identity=CLIENTS.client("alice")))
+    wire.send(request())
+    fresh.accept(8082).head()
+    fresh.reload(text.replace("clients.crt", "root.crt"))
+    with pytest.raises(ConnectionError):
+        wire.head()

@@ -57,7 +57,7 @@ def test_a_growing_share_moves_clients_one_way_on_every_node(stage):
     assert "0 to 100" in refused(first.afloat("switch", "shop", "--to", "canary=101"))
     servers["canary"].close()
     wait_until(lambda: first.server_states("canary") == {"s1": "down"}, 20, "a failed canary")
-    assert len(clients_of(b"app", here, 200)) == 200 and first.afloat("status").returncode != 0
+    assert len(clients_of(b"app", here, 200)) == 200 and first.query("status")["verdict"] == "DEGRADED"
     servers["app"].close()
 
 

@@ -44,17 +44,18 @@ extension APIRoutes {
     guard let pool = request.to?.pool ?? request.pool else { return (nil, configured) }
     let listener = configuration.listeners.first { $0.poolsByRoute[route] != nil }
     var change = RouteSwitch(route: route, pool: pool, identity: listener?.identity(of: route))
-    if let share = request.to, share.percent != 100 {
+    if let share = request.to {
       guard (0...100).contains(share.percent) else { throw Refusal(.invalid, "a share must be from 0 to 100 percent") }
-      // The other clients stay where they are now.
-      let present = (earlier?.shares(in: configuration) ?? []).filter { $0.pool != pool && $0.weight > 0 }
-      let others = present.isEmpty ? configured.filter { $0.pool != pool } : present
-      guard let rest = others.max(by: { $0.weight < $1.weight }) else {
+      let inForce = earlier?.obstacle(configuration.listeners, configuration.pools) == nil ? earlier : nil
+      guard
+        let shared = change.giving(
+          PoolShare(pool: pool, percent: share.percent), configured: configured, earlier: inForce)
+      else {
         throw Refusal(
           .conflict,
-          "route \(route) has no pool for the other clients (name the pool that should get a share of \(pool)'s)")
+          "route \(route) already sends all clients to \(pool) (name another pool to give it a share)")
       }
-      (change.pool, change.share) = (rest.pool, PoolShare(pool: pool, percent: share.percent))
+      change = shared
     }
     try refuse(change.obstacle(configuration.listeners, configuration.pools), route, pool, configuration)
     return change.isConfigured(in: configuration) ? (nil, configured) : (change, change.shares(in: configuration))

@@ -67,7 +67,8 @@ extension Verdict {
     if let site = site(standingInFor: pool.name, sources) {
       return condition(.poolOnFallback, "\(words); its clients go to site \(site)")
     }
-    let standIn = sources.configuration.pools.standIns(behind: pool.name).dropFirst().first { standIn in
+    let listeners = sources.switches.applied(to: sources.configuration.listeners, sources.configuration.pools)
+    let standIn = listeners.fallbacks(of: pool.name, among: sources.configuration.pools).first { standIn in
       sources.pools.contains { $0.name == standIn.name && $0.servers.contains(where: \.takesNewClients) }
     }
     return standIn.map { condition(.poolOnFallback, "\(words); its clients go to fallback pool \($0.name)") }

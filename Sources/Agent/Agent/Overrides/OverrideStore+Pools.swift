@@ -37,7 +37,9 @@ extension OverrideStore: PoolOverrides {
   package func switchRoute(_ route: String, to change: RouteSwitch?, by: String?) async throws -> APISwitchAnswer {
     let intent = change.map { change in
       var intent = RouteIntent(pool: change.pool, identity: change.identity)
-      (intent.sharedWith, intent.percent) = (change.share?.pool, change.share?.percent)
+      (intent.sharedWith, intent.percent, intent.keepsSplit) = (
+        change.share?.pool, change.share?.percent, change.keepsSplit
+      )
       return intent
     }
     let missing = try await record(try key { () throws(IntentsFault) in try .route(route) }) { [author = node] in

@@ -41,7 +41,8 @@ package enum DrainOrders {
     intents.switches.sorted { $0.key < $1.key }.map {
       let intent = $0.value
       let share = intent.sharedWith.map { PoolShare(pool: $0, percent: intent.percent ?? 0) }
-      return RouteSwitch(route: $0.key, pool: intent.pool, identity: intent.identity, share: share)
+      return RouteSwitch(
+        route: $0.key, pool: intent.pool, identity: intent.identity, share: share, keepsSplit: intent.keepsSplit)
     }
   }
 

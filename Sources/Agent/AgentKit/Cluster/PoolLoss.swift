@@ -64,7 +64,7 @@ package struct PoolLoss: Equatable, Sendable {
       else { return nil }
       let others = pool.servers.filter { $0.member != node }
       let missing = others.compactMap { obstacle($0, in: pool.name) }
-      let standIn = balancer.pools.standIns(behind: pool.name).dropFirst().first { standIn in
+      let standIn = listeners.fallbacks(of: pool.name, among: balancer.pools).first { standIn in
         standIn.servers.contains { $0.member != node && obstacle($0, in: standIn.name) == nil }
       }
       return PoolLoss(

@@ -157,9 +157,10 @@ extension Worker {
       case .head where !client.pointee.headHasBegun: finishClosing(index, client)
       case .head, .handshake: closeClient(index, client, abortively: false)
       case .body, .waiting, .tunnel:
-        // A tunnel has no last answer, and a call of gRPC need not have one.
+        // A tunnel has no last answer, and a call of gRPC need not have one. A request that waits for admission may become either.
         guard
           client.pointee.phase == .tunnel || client.pointee.exchange.isCall
+            || client.pointee.exchange.layers?.pointee.head.isEmpty == false
             || client.pointee.exchange.wantsUpgrade && !client.pointee.exchange.headIsSent
         else { break }
         client.pointee.exchange.notes.ending = .termsChanged

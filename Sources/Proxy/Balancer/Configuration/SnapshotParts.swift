@@ -176,9 +176,7 @@ final class ListenerPart {
       servedBy: Int32(source.servedBy),
       servedByName: memory.keep(servedByNames),
       name: memory.text(listener.name), tls: tls.baseAddress,
-      routesByName: listener.routes.contains {
-        [$0.match, $0.exception].contains { $0.serverNames ?? $0.serverNamePatterns != nil }
-      },
+      routesByName: listener.routes.contains(where: \.matchesServerName),
       tellsPort: listener.forwardedPort, errorPages: memory.pages(listener.errorPages),
       http2: listener.http2 == .no ? nil : streams, takesPlainHTTP2: listener.http2 == .yes,
       addsVia: listener.forwardedVia ?? true, halfClosed: listener.timeouts.halfClosed.map(Snapshot.ticks),

@@ -63,6 +63,7 @@ extension Worker {
   @inline(never)
   mutating func serverFailed(_ index: UpstreamIndex, _ upstream: Upstream, _ failure: ServerFailure) {
     if upstream.pointee.session != nil { return carrierFailed(index, upstream, failure) }
+    excuseLateAlert(upstream)
     if let stream = upstream.pointee.stream.http2, tookStreamFailure(index, upstream, stream, failure) { return }
     let place = upstream.pointee.client
     let client = clients[place]

@@ -20,6 +20,11 @@ extension Worker {
 
   var receiveStart: UnsafeMutablePointer<UInt8> { receiveArea + Self.headroom }
 
+  /// For a head that has been accepted before. A reload may have lowered its listener's limits since.
+  var widestLimits: HeadLimits {
+    HeadLimits(headByteCount: receiveByteCount, fieldCount: headScratchFieldCount, targetByteCount: receiveByteCount)
+  }
+
   /// Reads and takes as far as it goes: heads between requests, bodies while a server takes them.
   mutating func readClient(_ index: ClientIndex, _ client: Client) {
     let generation = client.pointee.generation
@@ -150,12 +155,10 @@ extension Worker {
   mutating func restartExchange(_ index: ClientIndex, _ client: Client, _ count: Int) -> Bool {
     var options = snapshot.listeners[Int(client.pointee.listener)].requestOptions
     if client.pointee.isTrusted { options.insert(.trustedSource) }
-    // A reload may have lowered the listener's limits.
-    let limits = HeadLimits(
-      headByteCount: receiveByteCount, fieldCount: headScratchFieldCount, targetByteCount: receiveByteCount)
     var head = RequestHead()
     guard
-      case .complete = head.parse(receiveStart, count: count, limits: limits, options: options, scratch: headScratch)
+      case .complete = head.parse(
+        receiveStart, count: count, limits: widestLimits, options: options, scratch: headScratch)
     else {
       closeClient(index, client, abortively: true)
       return false

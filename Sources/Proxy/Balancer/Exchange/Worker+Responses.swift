@@ -102,7 +102,7 @@ extension Worker {
     if terms.pointee.terms.retries(status: Int32(head.status)), repeatedAfterStatus(index, upstream, place, client) {
       return
     }
-    if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, head, count) { return }
+    if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, &head, count) { return }
     if head.status >= 400, intercepted(place, client, upstream, status: Int(head.status)) { return }
     if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)

@@ -15,9 +15,7 @@ extension RouteBuilder {
 
   func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
     let auths = listener.routes.compactMap(\.auth)
-    let matchesCertificates = listener.routes.contains {
-      $0.match.clientCertificate ?? $0.exception.clientCertificate != nil
-    }
+    let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
     guard !auths.isEmpty || matchesCertificates || listener.compresses || listener.forwardedClient != nil else {
       return nil
     }

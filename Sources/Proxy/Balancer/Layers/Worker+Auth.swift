@@ -90,7 +90,10 @@ extension Worker {
     count += client.pointee.stream.takeInput(receiveStart + count, &buffers)
     let generation = client.pointee.generation
     if restartExchange(index, client, count), client.pointee.generation == generation { readClient(index, client) }
-    if client.pointee.generation == generation { watch(index, client) }
+    guard client.pointee.generation == generation else { return }
+    // No event repeats an end that came during the wait.
+    if client.pointee.stream.peerClosed { goOnLater(index, client) }
+    watch(index, client)
   }
 
   func countAuth(_ client: Client, _ state: AuthState) {

@@ -39,12 +39,12 @@ extension Worker {
   /// The authentication server's final head is among the `count` bytes of the receive area. False: it goes on to the client.
   @inline(never)
   mutating func tookAdmission(
-    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: ResponseHead,
+    _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ head: inout ResponseHead,
     _ count: Int
   ) -> Bool {
     let layers = layers(of: client)
     // For a client's HEAD, the body of the response to our GET stays unread.
-    if client.pointee.exchange.method.isHead { upstream.pointee.isOutdated = true }
+    if client.pointee.exchange.method.isHead { head.flags.remove(.keepAlive) }
     guard case .asking(let identity) = layers.pointee.auth, head.status < 300 else {
       layers.pointee.auth = .turnedAway
       return false

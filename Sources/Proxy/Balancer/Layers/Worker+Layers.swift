@@ -68,14 +68,11 @@ extension Worker {
     return refusedByTemplates(index, client, request, count, own)
   }
 
-  /// A side of a split without a healthy server loses its clients to the others, unless its pool has a fallback of its own.
+  /// A side of a split without a healthy server loses its clients to the others.
   func pool(of route: RouteRecord, for source: IPAddress) -> PoolSlot {
     guard let (unmanaged, pools) = route.layers?.pointee.split else { return route.pool }
     let plan = unmanaged.takeUnretainedValue()
-    let usable = plan.choose(for: source) { place in
-      let terms = snapshot.pools[pools[place]].terms
-      return tables[pools[place]].hasHealthyServer || terms.standIn.exists || !terms.sorry.isNone
-    }
+    let usable = plan.choose(for: source) { tables[pools[$0]].hasHealthyServer }
     return pools[usable ?? plan.choose(for: source) ?? 0]
   }
 
@@ -114,6 +111,7 @@ extension Worker {
   mutating func endLayers(_ client: Client, _ layers: Layers) {
     countAuth(client, layers.pointee.auth)
     var ended = layers.pointee
+    if client.pointee.exchange.isWithAuthServer { client.pointee.lastServer = ended.lastServer }
     if let encoder = ended.encoder { compressor.end(encoder) }
     buffers.give(&ended.head)
     buffers.give(&ended.user)

@@ -61,7 +61,7 @@ extension Worker {
     client.pointee.exchange.isCall = true
     // Metadata of gRPC may have "_" in its names, and no such server mistakes that for "-".
     _ = head.parse(
-      receiveStart, count: Int(head.byteCount), limits: snapshot.listeners[Int(client.pointee.listener)].headLimits,
+      receiveStart, count: Int(head.byteCount), limits: widestLimits,
       options: options.union(.keepsUnderscoreNames), scratch: headScratch)
     cutReservedHeaders(client, &head)
   }

@@ -163,6 +163,7 @@ extension Worker {
   mutating func carrierFailed(_ index: UpstreamIndex, _ carrier: Upstream, _ failure: ServerFailure) {
     guard let session = carrier.pointee.session else { return }
     if carrier.pointee.phase == .idle { return dropIdle(index, carrier) }
+    excuseLateAlert(carrier)
     let streams = session.owners.map(EventToken.init)
     // One connection is one failure, or a single client could get a server ejected.
     // It is none if a request was beyond the server's limits, as a large cookie is for nginx.

@@ -65,6 +65,14 @@ extension Worker {
     return snapshot.servers[server].limit > 0 ? takeShared(server, reuse, named: name) : .nobody
   }
 
+  /// In TLS 1.3 a server's refusal arrives after our half of the handshake.
+  func excuseLateAlert(_ upstream: Upstream) {
+    guard followsHost(upstream.pointee.server), !upstream.pointee.isReused,
+      upstream.pointee.stream.tls?.status == .failed
+    else { return }
+    excuseHandshake(upstream)
+  }
+
   /// The client has chosen the name, so a failed handshake must not get the server ejected.
   func excuseHandshake(_ upstream: Upstream) {
     upstream.pointee.isExcused = true

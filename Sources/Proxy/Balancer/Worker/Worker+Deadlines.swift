@@ -46,7 +46,9 @@ extension Worker {
     // Who has ended its direction may have gone: another server gets no more time for it than the one before.
     let hasEnded =
       client.pointee.stream.peerClosed && client.pointee.phase == .waiting
-      && client.pointee.exchange.notes.retryCount > 0 && !client.pointee.exchange.headIsSent
+      && (client.pointee.exchange.notes.retryCount > 0
+        || client.pointee.exchange.layers?.pointee.auth ?? AuthState.none != AuthState.none)
+      && !client.pointee.exchange.headIsSent
     timers.set(index, tick &+ (hasEnded ? min(time, Self.patienceAfterClientEnded) : time))
   }
 
