@@ -47,6 +47,8 @@ struct ImportCommand: ParsableCommand {
   private struct Report: Encodable {
     var configuration: String?
     var scripts: [String: String]
+    /// Only the paths, since the files hold passwords or a token.
+    var secrets: [String]
     var notes: [Note]
     var errors: [String]
   }
@@ -54,19 +56,22 @@ struct ImportCommand: ParsableCommand {
   func run() throws {
     let translation = try translation()
     let errors = errors(in: translation)
-    if let output, let yaml = translation.yaml { try write(yaml, to: output, translation.scripts) }
+    if let output, let yaml = translation.yaml { try write(yaml, to: output, translation) }
     if json {
       let scripts = Dictionary(uniqueKeysWithValues: translation.scripts.map { ($0.path, $0.text) })
       Terminal.write(
         try JSONLine.text(
-          Report(configuration: translation.yaml, scripts: scripts, notes: translation.notes, errors: errors)))
+          Report(
+            configuration: translation.yaml, scripts: scripts, secrets: secrets(translation).map(\.path),
+            notes: translation.notes, errors: errors)))
     } else {
       if output == nil { Terminal.write(translation.yaml ?? "") }
       Terminal.write((report(translation) + errors).map { Words.printable($0) + "\n" }.joined(), toError: true)
     }
     if !errors.isEmpty { throw ExitCode(2) }
     let lacksScripts = output == nil && !json && !translation.scripts.isEmpty
-    if lacksScripts || translation.notes.contains(where: \.kind.needsDecision) { throw ExitCode(3) }
+    let lacksPasswords = output == nil && !translation.passwordFiles.isEmpty
+    if lacksScripts || lacksPasswords || translation.notes.contains(where: \.kind.needsDecision) { throw ExitCode(3) }
   }
 
   /// Only the result shows which certificates Afloat would leave out, so those need a second pass.
@@ -136,11 +141,35 @@ struct ImportCommand: ParsableCommand {
     }
   }
 
-  private func write(_ yaml: String, to path: String, _ scripts: [Translation.Script]) throws {
+  private func besideOutput(_ name: String) -> String {
+    String((output ?? "").reversed().drop { $0 != "/" }.reversed()) + name
+  }
+
+  private func secrets(_ translation: Translation) -> [Translation.File] {
+    let token =
+      translation.needsToken ? [Translation.File(path: Translation.tokenFile, text: KeygenCommand.newKey())] : []
+    return (translation.passwordFiles + token).map { Translation.File(path: besideOutput($0.path), text: $0.text) }
+  }
+
+  private func write(_ yaml: String, to path: String, _ translation: Translation) throws {
+    let scripts = translation.scripts
+    // Keeping a different file would admit its users, and replacing it would lose them.
+    for file in translation.passwordFiles {
+      let place = besideOutput(file.path)
+      if Files.exists(place), (try? Self.text(of: place)) != file.text {
+        throw CommandFailure(
+          "\(place) exists with other contents, and even --force keeps password files (move it away)", exitStatus: 2)
+      }
+    }
     if !force, let taken = ([path] + scripts.map(\.path)).first(where: Files.exists) {
       throw CommandFailure("\(taken) exists already (add --force to replace it)", exitStatus: 2)
     }
     do throws(SystemError) {
+      for file in secrets(translation) where !Files.exists(file.path) {
+        let temporary = besideOutput(".afloat-import")
+        try Files.remove(temporary)
+        try Files.replace(file.path, with: Array(file.text.utf8), mode: 0o600, temporary: temporary)
+      }
       // Checks and header rules may hold passwords.
       try Files.replace(path, with: Array(yaml.utf8), mode: 0o640)
       for script in scripts {
@@ -159,6 +188,18 @@ struct ImportCommand: ParsableCommand {
     lines += translation.scripts.map {
       output == nil
         ? "The configuration needs the script \($0.path). Run again with --output to write it." : "Wrote \($0.path)."
+    }
+    for file in translation.passwordFiles {
+      lines.append(
+        output == nil
+          ? "The configuration needs the password file \(file.path). Run again with --output to write it."
+          : "The users are in \(besideOutput(file.path)).")
+    }
+    if translation.needsToken, translation.yaml != nil {
+      lines.append(
+        output == nil
+          ? "Before you start Afloat, run this beside the configuration: (umask 077; afloat keygen > \(Translation.tokenFile))"
+          : "The dashboard's token is in \(besideOutput(Translation.tokenFile)).")
     }
     let counts = groups.map { "\($0.count) \($0[0].kind.rawValue)" }.joined(separator: ", ")
     return lines + ["Imported \(translation.summary). Notes: \(groups.isEmpty ? "none" : counts)."]

@@ -26,13 +26,13 @@ struct Advice {
     table.first { $0.keywords.contains { $0.before("*").map(word.hasPrefix) ?? ($0 == word) } }
   }
 
-  static let statistics =
+  private static let statistics =
     "This way of monitoring is not imported. Afloat shows its statistics in `afloat top`, "
     + "on its dashboard and at /metrics instead. "
     + "To serve the dashboard and /metrics, set `api.listen` and `api.token`."
   private static let ciphers =
     "Afloat's own TLS settings replace this one: it supports only TLS 1.2 and 1.3, "
-    + "and always uses the ciphers of Mozilla's intermediate profile."
+    + "and `tls` can set only `min_version`, `ciphers` and `ciphersuites`."
   private static let resolver =
     "This DNS setting is ignored: Afloat resolves server names through the system resolver, every 10 s."
   private static let ownSource =
@@ -68,6 +68,9 @@ struct Advice {
       "Afloat's own admin socket replaces HAProxy's stats socket. "
         + "Use `afloat pools` to view servers and `afloat server` to change them."),
     Advice(.missing, "stats option+contstats option+socket-stats", statistics),
+    Advice(
+      .needless, "ssl-default-bind-cipher* ssl-default-server-cipher*",
+      "This line is ignored, because no imported TLS connection uses it."),
     Advice(.changed, "ssl-default-* ssl-dh-param-file", ciphers),
     Advice(.changed, "resolvers", resolver),
     Advice(
@@ -99,17 +102,23 @@ struct Advice {
         + "Set up the forwarder or program as a separate service."),
     Advice(
       .missing,
-      "log log-* error-log-format capture declare option+log* option+dontlog-normal unique-id-format ring traces",
-      "This logging setting is ignored: Afloat's access log has one destination and no custom formats. "
-        + "For the most detail, including a request ID, set `log.access.format` to json."
+      "log log-tag log-send-hostname ring",
+      "This setting is ignored: Afloat's access log has one destination (`log.access.to`) and a fixed syslog header. "
+        + "The agent writes its own messages to the journal."
+    ),
+    Advice(
+      .missing, "log-* error-log-format capture declare option+log* option+dontlog-normal unique-id-format traces",
+      "This logging setting is ignored. To shape the access log, set `to`, `format` and `only` under `log.access`."
     ),
     Advice(
       .incomplete, "unique-id-header",
-      "Servers no longer get this header. Afloat sends them X-Request-ID if you set `log.access.format` to json."),
+      "Servers no longer get this header. Set it to the template {request_id} in the routes, "
+        + "or set `log.access.format` to json, which sends X-Request-ID."),
     Advice(
-      .missing, "compression filter+compression cache filter+cache",
-      "Responses are no longer compressed or cached: Afloat supports neither. "
-        + "Enable compression or caching on the backend servers."),
+      .needless, "filter+compression compression+algo compression+type compression+offload",
+      "This line is not needed: HTTP listeners and routes compress wherever they have `compress`."),
+    Advice(.incomplete, "compression", "This line is ignored. Afloat compresses only responses, as set by `compress`."),
+    Advice(.missing, "cache filter+cache", "Afloat does not cache responses. Cache them on the backend servers."),
     Advice(
       .open, "filter",
       "This filter no longer runs: Afloat does not support filters. "
@@ -126,16 +135,14 @@ struct Advice {
       "Lua scripts no longer run: Afloat does not support Lua. "
         + "To respond, redirect or edit headers, use routes instead."),
     Advice(
-      .missing, "userlist",
-      "These users are not imported: Afloat has no password authentication. "
-        + "Require client certificates (`tls.client_ca`), or check passwords on the backend servers."),
+      .needless, "userlist", "These users are left out, because no imported route asks for their passwords."),
     Advice(
       .missing, "mailers email-alert",
       "This mail setting is not imported. To get alerts by mail, add `alerts: [{mail: ADDRESS}]`."),
     Advice(.incomplete, "source transparent option+transparent option+originalto", ownSource),
     Advice(
       .missing, "errorloc* http-error errorfile errorfiles",
-      "This error response is not imported. For custom error pages, set `error_pages` in an HTTP listener."),
+      "This error response is not imported. For custom error pages, set `error_pages` in an HTTP listener or a pool."),
     Advice(
       .incomplete, "option+accept-*",
       "This option is ignored, so malformed HTTP is now refused. Fix the clients or servers that send it."),
@@ -166,9 +173,7 @@ struct Advice {
       "This line is ignored, because no imported health check uses it. "
         + "For a custom check, use `check: {script: PATH}`."),
     Advice(
-      .missing, "timeout+client-fin timeout+server-fin timeout+tarpit",
-      "This line is ignored: Afloat has no such timeout. "
-        + "The nearest equivalent is the listener's `timeouts.tunnel`, which closes idle connections."),
+      .missing, "timeout+tarpit", "This line is ignored: Afloat refuses requests at once, without a delay."),
     Advice(
       .needless,
       "acl timeout retries balance maxconn mode cookie default-server default_backend contimeout clitimeout srvtimeout http-reuse "
@@ -183,7 +188,7 @@ struct Advice {
     Advice(.incomplete, "force-sslv3 force-tlsv10 force-tlsv11", ciphers),
     Advice(
       .changed,
-      "prefer-client-ciphers ssl-reuse tls-tickets tls-ticket-keys ciphers ciphersuites curves ecdhe no-ssl* no-tls* force-* ssl-m* allow-0rtt",
+      "prefer-client-ciphers ssl-reuse tls-tickets tls-ticket-keys curves ecdhe no-ssl* no-tls* force-* ssl-m* allow-0rtt",
       ciphers),
     Advice(
       .changed, "alpn npn proto",
@@ -209,14 +214,14 @@ struct Advice {
       .needless, "inter fastinter downinter rise fall port",
       "This server has no `check` option, so the setting had no effect in HAProxy either."),
     Advice(
-      .needless, "ca-file verifyhost sni crt verify",
+      .needless, "ca-file verifyhost sni crt verify ciphers ciphersuites",
       "Without `ssl` or `verify`, this option had no effect in HAProxy either."),
     Advice(
       .incomplete, "agent-*",
       "The server's check agent is no longer polled: Afloat has no agent checks. "
         + "Have your program set states and weights with `afloat server`."),
     Advice(
-      .missing, "minconn maxqueue maxconn",
+      .missing, "minconn maxconn",
       "This limit is not imported. Use a server's `max_connections`, a pool's `queue` or a listener's `limits` instead."
     ),
     Advice(
@@ -242,11 +247,11 @@ struct Advice {
       .missing, "cache-*", "This rule is left out: Afloat does not cache responses. Cache them on the backend servers."),
     Advice(
       .missing, "capture set-log-level",
-      "This rule is left out: routes cannot change what Afloat logs. "
-        + "For the most detailed access log, set `log.access.format` to json."),
+      "This rule is left out. To log a header, put its placeholder into a template in `log.access.format`. "
+        + "To silence an HTTP route, set `log: no`."),
     Advice(
       .missing, "set-var* unset-var* sc-*",
-      "This rule is left out: Afloat has no variables or general-purpose counters. "
+      "This rule is left out: Afloat has no general-purpose counters, and the import inlines only simple variables. "
         + "Rules that read them have their own notes in this report."),
     Advice(
       .missing, "set-nice set-tos set-priority* wait-for-* early-hint strict-mode",

@@ -36,7 +36,7 @@ final class Directive {
     let beforeSecrets = ["auth_pass", "password", "insecure-password", "setenv", "presetenv", "cluster-secret"]
     let mark = written.firstIndex {
       beforeSecrets.contains($0) || $0.hasSuffix("-key") || $0.lowercased().contains("authorization")
-        || $0 == "auth" && self[0] == "stats"
+        || $0 == "auth" && self[0] == "stats" || self[0] == "user" && $0 == written[at: 1] && written.count > 2
     }
     let visible = mark.map { written[..<$0] + [String(written[$0].prefix { $0 != ":" }), "…"] } ?? written[...]
     let text = visible.joined(separator: " ").printable

@@ -15,6 +15,8 @@ final class Draft {
   var statistics: [Set<String>] = []
   private(set) var scripts: [Translation.Script] = []
   private var scriptNames = Mapping()
+  private(set) var passwordFiles: [Translation.File] = []
+  private var passwordNames = Mapping()
   private var directives: [Directive] = []
   private var bound: [String: [ClosedRange<Int>]] = [:]
 
@@ -49,6 +51,17 @@ final class Draft {
     }
     bound[host, default: []].append(ports)
     return true
+  }
+
+  func isBound(_ port: Int) -> Bool { bound.values.joined().contains { $0.contains(port) } }
+
+  /// Returns the name of an htpasswd file with these users.
+  func passwordFile(_ users: UserSet) -> String {
+    let text = "# Written by afloat import from the userlist \(users.list.printable).\n" + users.entries.joined()
+    if let known = passwordFiles.first(where: { $0.text == text }) { return known.path }
+    let name = passwordNames.add(([users.list] + users.groups).joined(separator: "-"), "") + ".htpasswd"
+    passwordFiles.append(.init(path: name, text: text))
+    return name
   }
 
   /// Returns the path of a shell script with these lines.

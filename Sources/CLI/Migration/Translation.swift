@@ -5,6 +5,8 @@ package import Primitives
 package struct Translation {
   /// Limit of each file that is read.
   package static let maximumFileByteCount = 4 << 20
+  /// The API's token, beside the configuration.
+  package static let tokenFile = "api.token"
 
   package struct File: Equatable, Sendable {
     package var path: String
@@ -53,6 +55,9 @@ package struct Translation {
   package let notes: [Note]
   /// Afloat runs programs without arguments, so command lines become small scripts.
   package let scripts: [Script]
+  /// Their paths are relative to the configuration. Their text must never be printed.
+  package let passwordFiles: [File]
+  package let needsToken: Bool
   package let summary: String
 
   package init(_ files: [File], _ surroundings: Surroundings = Surroundings()) throws(TranslationFault) {
@@ -78,6 +83,8 @@ package struct Translation {
     VRRPTranslator(nodes: nodes, replacesHAProxy: replacesHAProxy, draft: draft).translate()
     notes = draft.finishNotes()
     scripts = draft.scripts
+    passwordFiles = draft.passwordFiles
+    needsToken = draft.others["api"] != nil
     yaml = draft.listeners.isEmpty && draft.vips.isEmpty ? nil : draft.text(sources: files.map(\.path), notes: notes)
     summary = [(draft.vips, "VIP"), (draft.listeners, "listener"), (draft.pools, "pool")]
       .map { "\($0.entries.count) \($1)\($0.entries.count == 1 ? "" : "s")" }.joined(separator: ", ")

@@ -15,13 +15,15 @@ enum YAML: Hashable, ExpressibleByStringLiteral {
   /// Nil if no value is left.
   static func of(_ pairs: KeyValuePairs<String, YAML?>) -> YAML? { Mapping(pairs).value }
   static func number(_ value: Int) -> YAML { .word("\(value)") }
-  static func oneOrList(_ texts: [String]) -> YAML? {
-    texts.count > 1 ? .list(texts.map(text)) : texts.first.map(text)
-  }
+  static func oneOrList(_ texts: [String]) -> YAML? { oneOrList(values: texts.map(text)) }
+  static func oneOrList(values: [YAML]) -> YAML? { values.count > 1 ? .list(values) : values.first }
 
   /// The values of our own words.
   var integer: Int? { if case .word(let text) = self { Int(text) } else { nil } }
   var milliseconds: Int? { if case .word(let text) = self { text.milliseconds() } else { nil } }
+
+  var string: String? { if case .text(let text) = self { text } else { nil } }
+  var mapping: Mapping? { if case .map(let map) = self { map } else { nil } }
 
   private var inline: String {
     switch self {

@@ -1,4 +1,4 @@
-// Health checks of a backend. HAProxy's checks of databases and mail become dialogues of bytes.
+// Health checks of a backend. HAProxy's checks of mail and directories become dialogues of bytes.
 
 struct CheckTranslator {
   private static let kinds =
@@ -7,6 +7,7 @@ struct CheckTranslator {
 
   let backend: Section
   let servers: [Server]
+  let global: [Directive]
   let draft: Draft
 
   func check() -> YAML {
@@ -29,7 +30,13 @@ struct CheckTranslator {
       check["tls"] = checked.shared("check-ssl") { $0.has("check-ssl") ? "yes" : nil } ?? check["tls"]
     }
     if check["tls"] != nil, let plain = checked.first(where: { !$0.options.has("ssl") }) {
-      check = Self.withHello(insteadOf: check, plain.line)
+      if checked.allSatisfy({ $0.options["verify"] ?? global.take("ssl-server-verify")?[1] == "none" }),
+        !plain.options.has("crt")
+      {
+        check["tls"] = .of(["verify": "no"])
+      } else {
+        check = Self.withHello(insteadOf: check, plain.line)
+      }
     }
     // A stricter check than a connection to its own port may take an unchecked server down for good.
     _ = servers.shared("check", check == Self.dialogue([]) ? .changed : .incomplete) { $0.has("check") ? "yes" : nil }
@@ -67,19 +74,15 @@ struct CheckTranslator {
     switch option[1] {
     case "httpchk": return http(option)
     case "tcp-check": return tcp()
-    case "redis-check": return Self.dialogue([("send", .text("PING\r\n")), ("expect", .text("+PONG"))])
+    case "redis-check": return Mapping(["redis": "yes"])
     case "smtpchk":
       let greeting = option.words.count == 4 ? "\(option[2]) \(option[3])" : "HELO localhost"
       return Self.dialogue([("expect", .text("220")), ("send", .text(greeting + "\r\n")), ("expect", .text("250"))])
-    case "pgsql-check":
-      // A StartupMessage of protocol 3.0, answered by an authentication request.
-      let body = Array("\0\u{3}\0\0user\0\(option[3])\0\0".utf8)
-      let message = (body.count + 4).hex(digits: 8) + body.map { $0.hex(digits: 2) }.joined()
-      return Self.dialogue([("send", Self.hex(message)), ("expect", Self.hex("52000000"))])
+    case "pgsql-check": return Mapping(["postgresql": Self.account(option)])
     case "ldap-check":
       // An anonymous bind, answered by success.
       return Self.dialogue([("send", Self.hex("300c020101600702010304008000")), ("expect", Self.hex("0a0100"))])
-    case "mysql-check": return mysql(option)
+    case "mysql-check": return Mapping(["mysql": Self.account(option)])
     case "ssl-hello-chk": return Self.hello
     default: return external(option)
     }
@@ -91,12 +94,12 @@ struct CheckTranslator {
     return dialogue([("send", hex("160301002f 0100002b 0303 \(random) 00 0004c02bc02f 0100")), ("expect", hex("03"))])
   }
 
-  /// Afloat verifies the certificate when only the check speaks TLS, which would take most such servers down.
-  static func withHello(insteadOf check: Mapping, _ line: Directive) -> Mapping {
+  /// When only the check speaks TLS, it has no CA or client certificate of its own, so a full handshake might fail.
+  private static func withHello(insteadOf check: Mapping, _ line: Directive) -> Mapping {
     line.note(
       check["tcp"] == "yes" ? .changed : .incomplete,
       "The health check now only tests that the server responds to a TLS ClientHello. For a full check, "
-        + "set `check: {tls: yes}` if this host trusts the server's certificate, or use `check: {script: PATH}`."
+        + "set `check: {tls: yes}` if this host trusts the server's certificate, or else `check: {tls: {verify: no}}`."
     )
     var result = hello
     result["port"] = check["port"]
@@ -109,13 +112,8 @@ struct CheckTranslator {
     Mapping(["tcp": steps.isEmpty ? "yes" : .list(steps.map { .map(Mapping([$0: $1])) })])
   }
 
-  private func mysql(_ option: Directive) -> Mapping {
-    option.note(
-      .incomplete,
-      "`mysql-check` becomes a TCP check that reads the greeting and disconnects without logging in, "
-        + "which MySQL counts against max_connect_errors. "
-        + "Set skip_name_resolve in MySQL, or run `mysqladmin ping` from `check: {script: PATH}`.")
-    return Self.dialogue([("expect", Self.hex("0000000a"))])
+  private static func account(_ option: Directive) -> YAML {
+    .of(["user": option.words.value(after: "user").map(YAML.text)]) ?? "yes"
   }
 
   private func external(_ option: Directive) -> Mapping {
@@ -201,13 +199,18 @@ struct CheckTranslator {
         )
       }
     }
+    var fields = Mapping()
     for (name, value, line) in headers {
       if name.lowercased() == "host", value.isMade(of: ".-_:") {
         check["host"] = .text(value)
-      } else {
+      } else if name.isToken, !name.lowercased().isOne(of: "host " + ActionReader.ofOneHop), fields[name] == nil,
+        let text = ActionReader.fieldValue(value)
+      {
+        fields[name] = .text(text)
+      } else if "\(name) \(value)".lowercased() != "connection close" {
         line.note(
-          name.lowercased().isOne(of: "connection user-agent") ? .missing : .incomplete,
-          "The health check no longer sends this \(name) header: only a fixed Host header can be set. "
+          name.lowercased() == "connection" ? .missing : .incomplete,
+          "The health check no longer sends this \(name) header: `check.headers` takes fixed values, and no hop-by-hop headers. "
             + "To send a raw request, use `check: {tcp: {send, expect}}`."
         )
       }
@@ -222,7 +225,10 @@ struct CheckTranslator {
         "The health check now always uses HTTP/1.1, and sends the server's address in a Host header. "
           + "Set `check.host` to change that header.")
     }
-    check.merge(Mapping(["http": .text(path), "method": .text(method.uppercased()), "expect": expect.value]))
+    check.merge(
+      Mapping([
+        "http": .text(path), "method": .text(method.uppercased()), "headers": fields.value, "expect": expect.value,
+      ]))
     return check
   }
 

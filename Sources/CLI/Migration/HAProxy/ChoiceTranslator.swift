@@ -6,12 +6,18 @@ struct ChoiceTranslator {
   /// The other backends of the file that have several servers.
   let others: [Section]
 
-  func keys() -> Mapping { Mapping(["balance": balance(), "affinity": cookieAffinity() ?? tableAffinity()]) }
+  func keys() -> Mapping {
+    var group: YAML?
+    var keys = Mapping(["balance": balance(&group)])
+    keys["affinity"] = cookieAffinity() ?? tableAffinity(&group)
+    keys["affinity_group"] = group
+    return keys
+  }
 
   /// With one server every algorithm gives the same result.
   private var loss: Note.Kind { servers.count > 1 || servers[0].line[0] == "server-template" ? .incomplete : .changed }
 
-  private func balance() -> YAML? {
+  private func balance(_ group: inout YAML?) -> YAML? {
     guard let line = backend.lines.take("balance") else { return nil }
     let sample = Sample(line[1] == "hash" ? line[2] : line[1])
     let hash: YAML?
@@ -27,15 +33,14 @@ struct ChoiceTranslator {
       }
       return "random_two"
     case "first":
-      line.note(
-        loss,
-        "`balance first` becomes round robin: "
-          + "Afloat spreads traffic over all servers instead of filling one after another. "
-          + "To use only one server, set `backup: yes` on the others.")
-      return nil
+      let numbers = servers.compactMap { $0.options["id"].flatMap { Int($0) } }
+      if !numbers.isEmpty, numbers.count < servers.count || numbers != numbers.sorted() {
+        line.note(loss, "Afloat fills the servers in the order of the file, not by `id`. Reorder them.")
+      }
+      return "first"
     case "source", "src":
       hash = "source"
-      noteSharing(line) { $0.lines.all("balance").last?.words == line.words && sharesHosts(with: $0) }
+      group = sharedGroup(line) { $0.lines.all("balance").last?.words == line.words && sharesHosts(with: $0) }
     case "uri" where backend.isHTTP:
       hash = "uri"
       if line.words(from: 2) != ["whole"] {
@@ -75,14 +80,24 @@ struct ChoiceTranslator {
       || Set(addresses).intersection(servers.map { $0.line[2] }).count > 1
   }
 
-  /// HAProxy can keep a client on one host across backends. Afloat's hashes and cookies include the pool's name.
-  private func noteSharing(_ line: Directive, with isPartner: (Section) -> Bool) {
-    guard servers.count > 1, let other = others.first(where: isPartner) else { return }
+  /// HAProxy can keep a client on one host across backends. Pools of one group do so too, if their servers have the same names.
+  private func sharedGroup(_ line: Directive, isBySource: Bool = true, with isPartner: (Section) -> Bool) -> YAML? {
+    func hosts(_ section: Section) -> Set<[String?]> {
+      Set(
+        section.lines.all("server").map {
+          [$0[1], SocketAddress($0[2])?.host, $0.words.value(after: "weight"), "\($0.words.contains("backup"))"]
+        })
+    }
+    let partners = servers.count > 1 ? others.filter(isPartner) : []
+    guard let other = partners.first(where: { !isBySource || hosts($0) != hosts(backend) }) else {
+      return partners.isEmpty ? nil : "by-source"
+    }
     line.note(
       .incomplete,
       "Each pool chooses its server independently, so a client may reach a different host in this backend "
-        + "than in \(other.name). Use a single pool if clients must stay on one host."
+        + "than in \(other.name). To keep it on one host, give both pools the same server names and `affinity_group`."
     )
+    return nil
   }
 
   private static func cookieOfServer(_ name: String) -> YAML? {
@@ -142,7 +157,7 @@ struct ChoiceTranslator {
     ])
   }
 
-  private func tableAffinity() -> YAML? {
+  private func tableAffinity(_ group: inout YAML?) -> YAML? {
     func tables(_ section: Section) -> Set<String> {
       Set(section.lines.all("stick").map { $0.words.value(after: "table") ?? section.name })
     }
@@ -158,7 +173,7 @@ struct ChoiceTranslator {
             : "The stick table becomes `affinity: source` for all requests: "
               + "Afloat picks the server by a hash of the client's address."
         )
-        noteSharing(rule) { !tables($0).isDisjoint(with: tables(backend)) }
+        group = sharedGroup(rule, isBySource: !isCookie) { !tables($0).isDisjoint(with: tables(backend)) }
       }
       if !isCookie, let line = backend.lines.all("balance").last, line[1].isOne(of: "leastconn first") {
         line.note(

@@ -19,6 +19,7 @@ struct FailureTranslator {
       let usual = YAML.word(min(connect?.milliseconds ?? .max, 3_600_000).asDuration)
       pool["queue"] = .of(["size": "100000", "timeout": wait ?? usual])
     }
+    noteServerQueues()
     pool["retry"] = retry(pause: min(connect?.milliseconds ?? 1000, 1000))
     pool["when_unreachable"] = backend.isHTTP ? "error 503" : nil
     pool["slow_start"] = servers.shared("slowstart") { $0.duration("slowstart") }
@@ -39,6 +40,23 @@ struct FailureTranslator {
     }
     if observing.isEmpty { pool["passive"] = "none" }
     return pool
+  }
+
+  /// `maxqueue` refuses nobody, so it is not `queue.size`. It sends clients that are bound to a full server to another one.
+  private func noteServerQueues() {
+    let algorithm = backend.lines.all("balance").last?[1] ?? ""
+    let isFree = !backend.isSticky && (algorithm.isEmpty || algorithm.isOne(of: "roundrobin static-rr first leastconn"))
+    for server in servers {
+      guard let option = server.options.all("maxqueue").last, option.value != "0" else { continue }
+      if server.options["maxconn"] ?? "0" == "0" || isFree && algorithm != "leastconn" {
+        option.line.note(
+          .needless, "maxqueue: no client waits for one particular server here, so it had no effect in HAProxy either.")
+      } else {
+        option.line.note(
+          isFree ? .changed : .incomplete,
+          "maxqueue: Afloat has one queue per pool, and no limit per server. Limit the wait with the pool's `queue`.")
+      }
+    }
   }
 
   private func retry(pause: Int) -> YAML? {
@@ -83,8 +101,7 @@ struct FailureTranslator {
         "Unlike in HAProxy, a retry may reach this backup server before health checks have marked the "
           + "other servers down.")
     }
-    let isSticky = backend.lines.contains { $0[0].isOne(of: "cookie appsession stick") }
-    if !isHash && !isSticky { return 0 }
+    if !isHash && !backend.isSticky { return 0 }
     if !isHash {
       line.note(
         .changed,

@@ -1,15 +1,32 @@
 // The fields that tell servers of the client. HAProxy passes on all that a client sends and adds only what the file says, so a
-// listener trusts everybody and leaves the rest to its routes. Routes write fixed values only; a file that needs more gets
-// Afloat's own X-Forwarded-* fields instead.
+// listener trusts everybody and leaves the rest to its routes. A file with `option forwarded` gets Afloat's own fields instead.
 
 struct Forwarding {
+  let frontend: Section
+  let backends: [Section]
   /// Whether Afloat writes all its fields, and drops those of clients. Backends are shared, so this holds for the whole file.
   let isAfloats: Bool
+  let client: ClientSource?
 
-  init(_ sections: [Section]) {
-    isAfloats = sections.flatMap(\.head.children).contains {
-      $0.words.starts(with: ["option", "forwarded"]) || Self.writes("host", $0) && Self.isOwnValue($0[3], of: $0[2])
-    }
+  /// Whether routes write X-Forwarded-For, because the listener would append the peer's address to every request.
+  var isByRoutes: Bool {
+    let options = ([frontend] + backends).compactMap { $0.lines.take("option", "forwardfor") }
+    return !isAfloats && (client != nil || options.contains { $0.words.contains("if-none") || !Self.hasUsualName($0) })
+  }
+
+  /// `option forwardfor` as a rule, unless the listener fulfils it. HAProxy adds one header, under the backend's name for it.
+  func rules(for backend: Section) -> [Rule] {
+    let options = [frontend, backend].compactMap { $0.lines.take("option", "forwardfor") }
+    guard let line = options.last, !Self.hasUsualName(line) || isByRoutes else { return [] }
+    let name = line.words.value(after: "header") ?? "X-Forwarded-For"
+    var tests = options.compactMap { $0.words.value(after: "except") }.flatMap { ["!{", "src", $0, "}"] }
+    if options.allSatisfy({ $0.words.contains("if-none") }) { tests += ["!{", "hdr(\(name))", "-m", "found", "}"] }
+    let edit = HeaderEdit(isOfResponse: false, name: name, format: "%[src]", replaces: false)
+    return [Rule(line: line, proxy: backend, phase: .fallback, condition: ["if"] + tests, action: .edit(edit))]
+  }
+
+  private static func hasUsualName(_ option: Directive) -> Bool {
+    option.words.value(after: "header")?.lowercased() ?? "x-forwarded-for" == "x-forwarded-for"
   }
 
   /// Whether Afloat's own field of that name has the value of this log format.
@@ -29,22 +46,22 @@ struct Forwarding {
 
   /// `option forwardfor`, unless it names another field.
   private static func option(of proxy: Section) -> Directive? {
-    let line = proxy.lines.take("option", "forwardfor")
-    return line?.words.value(after: "header")?.lowercased() ?? "x-forwarded-for" == "x-forwarded-for" ? line : nil
+    proxy.lines.take("option", "forwardfor").flatMap { hasUsualName($0) ? $0 : nil }
   }
 
   /// The listener's `forwarded`.
-  func keys(frontend: Section, backends: [Section]) -> YAML? {
+  func keys() -> YAML? {
     let proxies = [frontend] + backends
     let options = proxies.compactMap(Self.option)
-    for line in options where line.words.contains(where: { $0.isOne(of: "except if-none") }) {
+    for line in options where !isByRoutes && line.words.contains(where: { $0.isOne(of: "except if-none") }) {
       line.note(
         .changed,
         "`except` and `if-none` no longer suppress X-Forwarded-For: "
           + "Afloat appends the client's address on every request."
       )
     }
-    var keys = isAfloats ? own(proxies, options) : passing(frontend, backends)
+    var keys = isAfloats ? own(proxies, options) : passing()
+    keys.merge(client?.keys ?? Mapping())
     keys["via"] = "no"
     let restriction = proxies.compactMap { $0.lines.take("option", "http-restrict-req-hdr-names") }.last {
       $0[2] != "preserve"
@@ -57,12 +74,12 @@ struct Forwarding {
     return keys.value
   }
 
-  private func passing(_ frontend: Section, _ backends: [Section]) -> Mapping {
+  private func passing() -> Mapping {
     func addsClient(_ proxy: Section) -> Bool {
       Self.option(of: proxy) != nil
         || proxy.lines.contains { Self.writes("for", $0) && Self.isOwnValue($0[3], of: $0[2]) }
     }
-    let adding = addsClient(frontend) ? [true] : backends.map(addsClient).distinct
+    let adding = isByRoutes ? [] : addsClient(frontend) ? [true] : backends.map(addsClient).distinct
     if adding.count > 1 {
       frontend.head.note(.changed, "X-Forwarded-For is now sent to all backends of this frontend, not just some.")
     }
@@ -91,10 +108,12 @@ struct Forwarding {
   }
 
   /// Notes an edit that Afloat's own fields do not fulfil. Routes cannot make it.
-  static func noteUnwritten(_ edit: HeaderEdit, on bind: Bind, _ line: Directive) {
-    let own = ["x-forwarded-proto": BindValue.scheme, "x-forwarded-port": .port][edit.name.lowercased()]
-    guard let value = edit.value, own == nil || edit.bindValue != own, value != own?.text(for: bind) else { return }
-    line.note(
+  static func noteUnwritten(_ edit: HeaderEdit, _ reader: FormatReader) {
+    let own = ["x-forwarded-proto": "%[ssl_fc,iif(https,http)]", "x-forwarded-port": "%fp"][edit.name.lowercased()]
+    guard let format = edit.format, own == nil || reader.template(format) != own.flatMap(reader.template) else {
+      return
+    }
+    reader.line.note(
       .incomplete,
       "Servers do not get this value, because Afloat manages the forwarding headers itself. "
         + "To set the header in a route, change the listener's `forwarded.style` to x-forwarded-for or none."

@@ -44,7 +44,7 @@ extension HAProxyTranslator {
         )
         return []
       }
-      let tls = options.has("ssl") ? tls(options, line) : nil
+      let tls = options.has("ssl") ? tls(options, line, isHTTP: isHTTP) : nil
       if options.has("ssl"), tls == nil { return [] }
       defer { options.noteTheRest() }
       let offersHTTP2 = tls == nil ? nil : offersHTTP2(options, line, isHTTP: isHTTP)
@@ -94,25 +94,32 @@ extension HAProxyTranslator {
       .contains { $0.host == "*" && $0.port == port }
   }
 
-  private func tls(_ options: Options, _ line: Directive) -> Mapping? {
-    var files = options.all("crt").map(\.value)
-    for list in options.all("crt-list") {
-      guard let entries = draft.entries(of: list.value, for: line), !entries.contains(where: { $0.contains("verify") })
-      else {
-        line.note(
-          .closed,
-          "This bind is left out: the crt-list \(list.value) must be readable and have no `verify` options. "
-            + "List the certificates with `crt` instead, and import again.")
-        return nil
+  /// `side` is `bind` or `server`.
+  func ciphers(_ options: Options, side: String) -> Mapping {
+    var keys = Mapping()
+    for key in ["ciphers", "ciphersuites"] {
+      let common = global.take("ssl-default-\(side)-\(key)")
+      guard let list = options[key] ?? common?[1] else { continue }
+      if list.hasPrefix("PROFILE=") {
+        (options.all(key).last?.line ?? common)?.note(
+          .changed, "Afloat's default ciphers replace the system's profile. To choose others, set `tls.\(key)`.")
+      } else {
+        keys[key] = .text(list)
       }
-      files += entries.compactMap(\.fields.first)
-      line.note(
-        .changed,
-        "The crt-list becomes `tls.certificates`, without its SNI filters and options. "
-          + "Afloat chooses a certificate by the host names in the certificate."
-      )
     }
-    let paths = files.flatMap {
+    return keys
+  }
+
+  private func tls(_ options: Options, _ line: Directive, isHTTP: Bool) -> Mapping? {
+    guard let list = CertificateList(options, line, draft), let (demand, names) = list.clients(isHTTP: isHTTP) else {
+      line.note(
+        .closed,
+        "This bind is left out: its crt-list is unreadable, or its `verify` options do not fit `tls.client_names`. "
+          + "That key needs mode http, one CA, SNI filters on the entries that verify, and a first entry that does not."
+      )
+      return nil
+    }
+    let paths = list.files.flatMap {
       $0.hasPrefix("@") ? stored($0) : bundle(path($0, base: "crt-base", for: line), for: line)
     }
     for words in paths.flatMap({ draft.surroundings.unservedCertificates[$0] ?? [] }) {
@@ -121,8 +128,8 @@ extension HAProxyTranslator {
     // HAProxy finds a key beside its certificate by itself.
     let keys = paths.map { $0 + ".key" }.filter { draft.read($0, for: line) != nil }
     var tls = Mapping(["certificates": .oneOrList((paths + keys).distinct)])
-    let verify = options["verify"] ?? "none"
-    let authorities = options["ca-verify-file"] ?? options["ca-file"]
+    tls.merge(ciphers(options, side: "bind"))
+    let (verify, authorities) = (demand.verify, demand.authorities)
     guard !paths.isEmpty, verify == "none" || authorities != nil else {
       line.note(
         .closed,
@@ -138,7 +145,9 @@ extension HAProxyTranslator {
       tls["min_version"] = "1.3"
     } else {
       line.note(
-        .changed, "Old clients can no longer connect if they need TLS before 1.2, a CBC cipher or RSA key exchange.")
+        .changed,
+        "Old clients can no longer connect if they need TLS before 1.2"
+          + (tls["ciphers"] == nil ? ", a CBC cipher or RSA key exchange. `tls.ciphers` can allow such ciphers." : "."))
     }
     if verify != "none", let authorities {
       line.note(
@@ -157,7 +166,8 @@ extension HAProxyTranslator {
       }
       tls["client_ca"] = .text(file)
       tls["client_auth"] = verify == "optional" ? "optional" : "required"
-      tls["client_crl"] = options["crl-file"].map { .text(path($0, base: "ca-base", for: line)) }
+      tls["client_names"] = names.isEmpty ? nil : .list(names.map(YAML.text))
+      tls["client_crl"] = demand.revocations.map { .text(path($0, base: "ca-base", for: line)) }
     }
     return tls
   }

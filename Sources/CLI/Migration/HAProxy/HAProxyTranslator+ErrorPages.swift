@@ -1,4 +1,4 @@
-// `errorfile` lines. HAProxy prefers a backend's page to the frontend's, while Afloat's pages belong to the listener.
+// `errorfile` lines. A backend's page takes precedence over the frontend's, as a pool's does over the listener's.
 
 extension HAProxyTranslator {
   /// The `errorfile` lines of a proxy, with those of the `http-errors` sections that it names.
@@ -13,44 +13,62 @@ extension HAProxyTranslator {
     }
   }
 
+  /// Returns the listener's pages, and gives the pools those that differ.
   func errorPages(_ frontend: Section, _ used: [Section]) -> YAML? {
-    func usable(_ proxy: Section) -> [Directive] {
-      errorFiles(proxy).filter { (400...599).contains(Int($0[1]) ?? 0) && $0[2] != "/dev/null" }
+    let common = pages(errorFiles(frontend))
+    for backend in used {
+      guard let pool = pools[backend.name] else { continue }
+      var own = pages(errorFiles(backend))
+      for entry in common.entries where own[entry.key] == entry.value { own[entry.key] = nil }
+      add(own, to: pool)
     }
-    var pages = Mapping()
-    for line in usable(frontend) { pages[line[1]] = .text(path(line.take()[2], base: "", for: line)) }
-    let backends = used.filter { pools[$0.name] != nil }
-    for status in backends.flatMap(usable).map({ $0[1] }).distinct {
-      let own = backends.map { backend in usable(backend).last { $0[1] == status } }
-      if own.map({ $0?[2] }).distinct.count == 1 {
-        for case let line? in own { pages[status] = .text(path(line.take()[2], base: "", for: line)) }
-        continue
-      }
-      let common = usable(frontend).last { $0[1] == status }?[2]
-      for case (let backend, let line?) in zip(backends, own) where line.take()[2] != common {
-        if status != "503" || !addSorryPage(of: backend, line) {
-          line.note(
-            .missing,
-            "Clients now get this backend's error page only from deny rules. "
-              + "For other errors, they get the listener's error page.")
-        }
-      }
-    }
-    return pages.value
+    return common.value
   }
 
-  /// False for a pool with a fallback pool, which leaves no room for a page.
-  private func addSorryPage(of backend: Section, _ line: Directive) -> Bool {
-    guard let name = pools[backend.name], case .map(var pool) = draft.pools[name] else { return false }
-    let page = YAML.map(ActionReader(line: line, proxy: backend, translator: self).errorPage(503))
-    guard pool["when_all_down"] ?? page == page else { return false }
-    pool["when_all_down"] = page
-    draft.pools[name] = .map(pool)
-    line.note(
-      .changed,
-      "This page becomes the pool's `when_all_down`, so clients get it while all servers are down. "
-        + "When the queue is full, they get the listener's error page instead."
-    )
-    return true
+  /// Runs after all routes are known.
+  func finishErrorPages(_ proxies: [Section]) {
+    for pool in draft.pools.entries.map(\.key) {
+      guard let routes = interceptions[pool] else { continue }
+      var pages = Mapping()
+      // The first rule for a status wins.
+      for entry in routes[0].flatMap(\.pages.entries) where pages[entry.key] ?? pages["\(entry.key.prefix(1))xx"] == nil
+      {
+        pages[entry.key] = entry.value
+      }
+      let agree = routes.map { $0.map(\.pages) }.distinct.count == 1
+      if agree { add(pages, to: pool, intercepts: true) }
+      for rule in routes.joined() {
+        rule.line.note(
+          agree ? .changed : .open,
+          agree
+            ? "This rule becomes the pool's `intercept_errors`. Afloat has one page per status for the servers' errors and its own."
+            : "Clients now get the error responses of \(pool), because `intercept_errors` would apply to all routes to that pool."
+        )
+      }
+    }
+    for line in proxies.flatMap(errorFiles) where !line.isTaken && line[2] != "/dev/null" {
+      line.note(.needless, "This page is left out, because no imported HTTP listener can send it.")
+    }
+  }
+
+  private func pages(_ lines: [Directive]) -> Mapping {
+    var pages = Mapping()
+    for line in lines where (400...599).contains(Int(line[1]) ?? 0) && line[2] != "/dev/null" {
+      pages[line[1]] = .text(path(line.take()[2], base: "", for: line))
+    }
+    return pages
+  }
+
+  /// The fallback pools of the backend's backups get the pages too.
+  private func add(_ pages: Mapping, to first: String, intercepts: Bool = false) {
+    var next = pages.isEmpty ? nil : first
+    while let name = next, var pool = draft.pools[name]?.mapping {
+      var all = pool["error_pages"]?.mapping ?? Mapping()
+      all.merge(pages)
+      pool["error_pages"] = all.value
+      if intercepts { pool["intercept_errors"] = .list(pages.entries.map { .word($0.key) }) }
+      draft.pools[name] = .map(pool)
+      next = pool["when_all_down"]?.mapping?["pool"]?.string
+    }
   }
 }

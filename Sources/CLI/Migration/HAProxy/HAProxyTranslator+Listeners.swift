@@ -9,17 +9,16 @@ extension HAProxyTranslator {
 
   func addListeners(_ frontend: Section, _ rules: RuleBook) {
     let used = rules.backends(of: frontend)
-    let showsStatistics = frontend.head.children.contains { $0[0] == "stats" || $0[2] == "prometheus-exporter" }
     let addresses = [frontend.head[2]] + frontend.lines.all("bind").flatMap { $0[1].parts(",") }
     let ownPorts = addresses.compactMap { SocketAddress($0)?.port }
     for line in ([frontend] + used).flatMap({ $0.lines.all("stats", "uri") }) {
       let path = line[2].parts("?")[0]
       for port in ownPorts { draft.statistics.append(port.isOne(of: "80 443") && path != "/" ? [path] : [port, path]) }
     }
-    if showsStatistics, used.allSatisfy({ pools[$0.name] == nil }), frontend.lines.all("monitor-uri").isEmpty {
+    if showsOnlyStatistics(frontend, rules) {
       for port in ownPorts { draft.statistics.append([port]) }
-      let isScraped = frontend.head.children.contains { $0[2] == "prometheus-exporter" }
-      return frontend.head.noteBlock(isScraped ? .incomplete : .missing, Advice.statistics)
+      statisticsFrontends.append(frontend.head)
+      return frontend.head.takeBlock()
     }
     // HAProxy reads HTTP as soon as the backend does.
     let isHTTP = frontend.isHTTP || !used.isEmpty && used.allSatisfy(\.isHTTP)
@@ -40,7 +39,8 @@ extension HAProxyTranslator {
         // HAProxy recognises HTTP/2 on every plain port, and clients of gRPC rely on that.
         let hasCalls = bind.tls == nil && used.contains(where: \.speaksHTTP2)
         body["http2"] = bind.takesPlainHTTP2 || hasCalls ? "yes" : bind.offersHTTP2 == false ? "no" : nil
-        body["forwarded"] = forwarding.keys(frontend: frontend, backends: used)
+        body["forwarded"] = compiler.forwarding.keys()
+        body["compress"] = compiler.compress
         body["error_pages"] = errorPages(frontend, used)
       }
       let place = groups.firstIndex {
@@ -161,7 +161,15 @@ extension HAProxyTranslator {
           + "The longest now applies to all of them.")
     }
     let tunnel = tunnels.max(by: isShorter)
-    guard isHTTP else { return .of(["tunnel": tunnel]) }
+    let closing = [frontend.timeout("client-fin")] + used.map { $0.timeout("server-fin") }
+    let halfClosed = closing.compactMap { $0 }.max(by: isShorter)
+    if closing.distinct.count > 1 {
+      frontend.head.note(
+        .changed,
+        "The longest of `client-fin` and `server-fin` becomes `timeouts.half_closed`, which applies to all backends, whichever side closes first."
+      )
+    }
+    guard isHTTP else { return .of(["tunnel": tunnel, "half_closed": halfClosed]) }
     let client = frontend.timeout("client") ?? "24h"
     // `idle` also limits a client that reads slowly, so a short time between requests would cut downloads.
     (frontend.lines.take("timeout", "http-keep-alive") ?? frontend.lines.take("timeout", "http-request"))?
@@ -171,7 +179,7 @@ extension HAProxyTranslator {
           + "Afloat has one setting (`timeouts.idle`) for both idle clients and slow downloads.")
     return .of([
       "request_head": frontend.timeout("http-request") ?? client, "idle": client, "client_body": client,
-      "tunnel": tunnel,
+      "tunnel": tunnel, "half_closed": halfClosed,
     ])
   }
 }

@@ -63,7 +63,7 @@ extension HAProxyTranslator {
     var pool = Mapping(["servers": "", "port": first.portRule.map(YAML.word)], comment: backend.head.origin)
     if servers.count == 1, first.line[0] == "server-template", IPAddress(first.host) == nil {
       pool["servers"] = .of(["dns": .text(first.host), "port": .number(first.port)])
-      pool["tls"] = tls(first, host: nil)
+      pool["tls"] = tls(first, of: backend, host: nil)
       for option in first.options.all("maxconn") where option.value != "0" {
         option.line.note(
           .missing,
@@ -72,7 +72,7 @@ extension HAProxyTranslator {
     } else {
       pool["servers"] = entries(servers, of: backend)
     }
-    pool["check"] = CheckTranslator(backend: backend, servers: servers, draft: draft).check()
+    pool["check"] = CheckTranslator(backend: backend, servers: servers, global: global, draft: draft).check()
     let others = sections.filter {
       $0.isBackend && $0.head !== backend.head && $0.head.children.all("server").count > 1
     }
@@ -155,7 +155,9 @@ extension HAProxyTranslator {
       }
       let options = server.options
       let address = YAML.text(server.host.withPort(server.port))
-      var entry = Mapping(["address": address, "host": host.map(YAML.text), "tls": tls(server, host: host)])
+      var entry = Mapping([
+        "address": address, "host": host.map(YAML.text), "tls": tls(server, of: backend, host: host),
+      ])
       if weights.distinct.count > 1 || weight == "0" { entry["weight"] = weight }
       if options["maxconn"] != "0" { entry["max_connections"] = options.number("maxconn", 1...1_000_000) }
       if options.has("backup"), servers.count > 1 { entry["backup"] = "yes" }
@@ -175,18 +177,27 @@ extension HAProxyTranslator {
   }
 
   /// `host` is the backend's fixed Host, which Afloat also uses as the name.
-  private func tls(_ server: Server, host: String?) -> YAML? {
+  private func tls(_ server: Server, of backend: Section, host: String?) -> YAML? {
     let (options, line) = (server.options, server.line)
     let verifies = options["verify"] ?? global.take("ssl-server-verify")?[1] != "none"
     guard options.has("ssl") else { return nil }
-    let isHost = options["sni"]?.lowercased().isOne(of: "hdr(host) req.hdr(host)") == true
+    let sni = Sample(options["sni"] ?? "")
+    let isHost = backend.isHTTP && sni.isHost && (sni.dropsPort || ["", ",lower"].contains(sni.converters))
+    let followsHost = isHost && host == nil
     let fixed = isHost ? host?.parts(":")[0] : options["sni"]?.after("str(")?.before(")")
     let name = fixed ?? options["verifyhost"]
-    if options.has("sni") && fixed == nil {
+    if followsHost {
+      if verifies, options.has("check") {
+        line.note(
+          .incomplete,
+          "Health checks have no request to take the SNI name from, and Afloat verifies a name for them too. "
+            + "Make sure that they pass, or set `check: {tls: {verify: no}}`.")
+      }
+    } else if options.has("sni") && fixed == nil {
       line.note(
         .incomplete,
-        "The `sni` expression is ignored: Afloat sends a fixed SNI name to a server, "
-          + "by default the host name in its address. To send another name, set the server's `tls.name`.")
+        "The `sni` expression is ignored: Afloat sends the host name in the server's address. "
+          + "To send another name or the request's host, set the server's `tls.name`.")
     } else if verifies && name == nil {
       line.note(
         .incomplete,
@@ -203,11 +214,13 @@ extension HAProxyTranslator {
         .incomplete, "`ssl-max-ver` is ignored: Afloat requires TLS 1.2 or later. Enable TLS 1.2 on the server.")
     }
     let authorities = options["ca-file"].flatMap { verifies && $0 != "@system-ca" ? $0 : nil }
-    return .of([
-      "verify": verifies ? "yes" : "no", "name": name.map(YAML.text),
+    var tls = Mapping([
+      "verify": verifies ? "yes" : "no", "name": followsHost ? Template(text: "{host}").yaml : name.map(YAML.text),
       "ca": authorities.map { .text(path($0, base: "ca-base", for: line)) },
       "certificate": options["crt"].map { .text(path($0, base: "crt-base", for: line)) },
     ])
+    tls.merge(ciphers(options, side: "server"))
+    return tls.value
   }
 
   private func connections(_ backend: Section, _ servers: [Server]) -> Mapping {

@@ -1,7 +1,5 @@
 // Turns the sections of haproxy.cfg into pools, listeners and the few global keys.
 
-import Primitives
-
 final class HAProxyTranslator {
   let sections: [Section]
   let draft: Draft
@@ -9,14 +7,21 @@ final class HAProxyTranslator {
   private(set) var backends: [String: Section] = [:]
   /// The pool of each backend that has servers.
   var pools: [String: String] = [:]
-  let forwarding: Forwarding
+  let managesForwarding: Bool
+  /// The variables that rules can inline.
+  let variables: Set<String>
+  /// By pool: the interceptions of each route that leads there.
+  var interceptions: [String: [[Interception]]] = [:]
+  /// The heads of the frontends that the API replaces.
+  var statisticsFrontends: [Directive] = []
   /// Values of `isHTTP` whose general differences are in the report.
   var notedModes: Set<Bool> = []
 
   init(sections: [Section], draft: Draft) {
     self.sections = sections
     self.draft = draft
-    forwarding = Forwarding(sections)
+    managesForwarding = sections.contains { !$0.head.children.all("option", "forwarded").isEmpty }
+    variables = Variable.traceable(in: sections)
     global = sections.filter { $0.kind == "global" }.flatMap(\.lines)
   }
 
@@ -37,9 +42,13 @@ final class HAProxyTranslator {
     }
     let rules = RuleBook(self)
     for frontend in proxies where frontend.isFrontend { addListeners(frontend, rules) }
+    addAPI(proxies)
+    finishErrorPages(proxies)
+    noteIdlePersistence(proxies)
     for proxy in proxies { rules.noteUnreached(proxy) }
     draft.others["balancer"] = .of(["threads": global.take("nbthread").flatMap { $0.number($0[1], 1...64) }])
-    addLog(proxies.filter(\.isFrontend))
+    let serving = proxies.filter { proxy in proxy.isFrontend && !statisticsFrontends.contains { $0 === proxy.head } }
+    draft.others["log"] = .of(["access": LogTranslator(translator: self).access(serving)])
     noteNameServers()
   }
 
@@ -69,34 +78,14 @@ final class HAProxyTranslator {
     return name
   }
 
-  private func addLog(_ frontends: [Section]) {
-    for section in sections {
-      _ = section.option(among: "httplog tcplog httpslog")
-      for line in section.lines.all("log", "global") { line.take() }
+  private func noteIdlePersistence(_ proxies: [Section]) {
+    func modifiers(_ proxy: Section) -> [Directive] {
+      proxy.lines.filter { $0[0].isOne(of: "force-persist ignore-persist") || $0.words == ["option", "persist"] }
     }
-    let targets = frontends.flatMap { $0.lines.all("log") }.flatMap { $0[1] == "global" ? global.all("log") : [$0] }
-    for line in targets
-    where !line.words(from: 3).contains(where: { $0.isOne(of: "notice warning err crit alert emerg") }) {
-      guard let target = Self.logTarget(line[1]) else { continue }
-      draft.others["log"] = .of(["access": .of(["to": .text(target), "format": "hap"])])
-      if target == "stdout" {
-        line.take()
-      } else {
-        line.note(
-          .changed,
-          "This target becomes `log.access.to`. "
-            + "All listeners now log to it, always with the tag afloat and priority local0.info.")
-      }
-      return
+    let effective = proxies.filter(\.isSticky).flatMap(modifiers)
+    for line in proxies.filter(\.isBackend).flatMap(modifiers) where !effective.contains(where: { $0 === line }) {
+      line.note(
+        .needless, "Without a cookie or a stick rule in the backend, this line had no effect in HAProxy either.")
     }
-  }
-
-  private static func logTarget(_ text: String) -> String? {
-    if text.isOne(of: "stdout stderr fd@1 fd@2") { return "stdout" }
-    if text.hasPrefix("/") { return "syslog" }
-    guard let address = SocketAddress(text.after("udp@") ?? text),
-      IPAddress(address.host) != nil || HostName.isValid(address.host)
-    else { return nil }
-    return "syslog://" + address.host.withPort(address.port.port ?? 514)
   }
 }

@@ -33,9 +33,9 @@ final class Options {
     name.isOne(of: flags) || ["no-", "force-", "send-proxy"].contains(where: name.hasPrefix)
   }
 
-  func all(_ name: String) -> [Option] {
-    taken.insert(name)
-    return options.filter { $0.name == name }
+  func all(_ names: String...) -> [Option] {
+    taken.formUnion(names)
+    return options.filter { names.contains($0.name) }
   }
 
   subscript(name: String) -> String? { all(name).last?.value }

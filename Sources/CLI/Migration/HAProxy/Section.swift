@@ -10,6 +10,7 @@ struct Section {
   var isFrontend: Bool { kind == "frontend" || kind == "listen" }
   var isBackend: Bool { kind == "backend" || kind == "listen" }
   var isHTTP: Bool { lines.take("mode")?[1] == "http" }
+  var isSticky: Bool { lines.contains { $0[0].isOne(of: "cookie appsession stick persist") } }
   var isDisabled: Bool { last(of: "disabled enabled")?[0] == "disabled" }
   /// The option that closes connections after each response.
   var closing: Directive? {

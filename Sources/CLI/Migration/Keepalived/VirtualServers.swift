@@ -141,7 +141,7 @@ struct VirtualServers {
         "The check now only opens a TCP connection. "
           + "For a custom check, use `check: {script: PATH}`; the script gets each server's address and port.")
     }
-    if checker[0] == "SSL_GET" { check = CheckTranslator.withHello(insteadOf: check, checker) }
+    if checker[0] == "SSL_GET" { check["tls"] = .of(["verify": "no"]) }
     check["port"] = lines.take("connect_port").flatMap { $0.number($0[1], 1...65_535) }
     check["timeout"] = lines.take("connect_timeout").flatMap { $0.duration($0[1]) }
     check["fast"] = lines.take("delay_before_retry").flatMap { $0.duration($0[1]) }

@@ -5,12 +5,17 @@ struct ActionReader {
     "set-var", "unset-var", "track-sc", "sc-", "capture", "cache-", "set-log-level", "set-nice", "set-tos", "set-mark",
     "set-priority", "set-timeout", "wait-for-", "early-hint", "disable-l7-retry", "strict-mode", "inspect-delay",
   ]
-  private static let ofOneHop =
+  static let ofOneHop =
     "connection content-length expect keep-alive max-forwards proxy-authenticate proxy-authorization proxy-connection te "
     + "trailer transfer-encoding upgrade via date"
-  /// Afloat's limits for the body of `respond` and for a header's value.
+  /// Afloat's limit for the body of `respond`.
   private static let largestBody = 16 * 1024
-  private static let largestValue = 1024
+  static let rewriteAdvice =
+    "This rewrite cannot be imported, so the requests that it might apply to are now refused. "
+    + "A route's `rewrite` can replace a path's prefix, or build a path from placeholders and groups of `path_regex`."
+  static let headerRewriteAdvice =
+    "This rule is left out, so the header is not rewritten. A route can set, add and remove headers, "
+    + "and its `rewrite.location` can replace a prefix of Location."
 
   let line: Directive
   let proxy: Section
@@ -30,11 +35,8 @@ struct ActionReader {
       return .close(
         "Matching requests are now refused: a route can select a pool, but not a single server. "
           + "Give this server a backend of its own.")
-    case "monitor-uri": return .answer(Self.respond(200))
-    case "stats":
-      line.note(.missing, Advice.statistics)
-      return .answer(Self.respond(404))
-    case "option": return edit(words.value(after: "header") ?? "", "%[src]", replaces: false)
+    case "monitor-uri": return .answer(errorPage(200))
+    case "stats": return .answer(Self.respond(404))
     case "block": return .deny(errorPage(403))
     case "redirect": return redirect(rest)
     case "tcp-request", "tcp-response": return modern(line[1] == "inspect-delay" ? rest : Array(rest.dropFirst()))
@@ -57,11 +59,23 @@ struct ActionReader {
         "These headers are no longer removed, because Afloat cannot match header names by pattern. "
           + "Use one del-header rule per name, and import again.")
     case "replace-header", "replace-value":
-      line.note(
-        isOfResponse ? .incomplete : .open,
-        "This rule is left out, so the header is not rewritten. A route can only set, add and remove headers."
-      )
+      if isOfResponse, first.lowercased() == "location", let action = location(second, words[at: 3] ?? "") {
+        return action
+      }
+      line.note(isOfResponse ? .incomplete : .open, Self.headerRewriteAdvice)
       return isOfResponse ? nil : .alter(.header(first.lowercased()))
+    case "capture" where Captures(proxy).request.contains { $0.line === line && $0.expression != nil }:
+      line.take()
+      return nil
+    case "set-log-level" where line[0].hasPrefix("http-"):
+      if first != "silent" {
+        line.note(.missing, "Afloat's access log has no levels, so these requests are logged like all others.")
+      }
+      return .log(isSilent: first == "silent")
+    case _ where translator.variables.contains(verb.after("set-") ?? ""):
+      return .setVariable(String(verb.dropFirst(4)), expression: first)
+    case _ where translator.variables.contains(verb.after("unset-") ?? ""):
+      return .unsetVariable(String(verb.dropFirst(6)))
     case _ where Self.harmless.contains(where: verb.hasPrefix):
       return skip(Advice.on(option: verb).kind, Advice.on(option: verb).text)
     case _ where isOfResponse:
@@ -85,22 +99,21 @@ struct ActionReader {
         )
     case "redirect": return redirect(Array(words.dropFirst()))
     case "replace-path", "replace-uri", "replace-pathq":
-      return rewrite(PrefixRewrite(pattern: first, replacement: second))
-    case "set-path", "set-uri", "set-pathq": return rewrite(verb == "set-path" ? PrefixRewrite(format: first) : nil)
-    case "set-src":
-      line.note(
-        .incomplete,
-        "This rule is left out: set-src is not supported. "
-          + "The client address now comes from the connection or from a PROXY header (set `proxy_protocol` on the bind)."
-      )
-      return .alter(.source)
+      let prefix = PrefixRewrite(pattern: first, replacement: second)
+      return prefix == nil && verb == "replace-path" ? .setPath(to: second, pattern: first) : rewrite(prefix)
+    case "set-path":
+      guard let prefix = PrefixRewrite(format: first) else { return .setPath(to: first, pattern: nil) }
+      return rewrite(prefix)
+    case "set-uri", "set-pathq": return rewrite(nil)
+    case "set-src": return .setSource
     case "auth":
-      return .close(
-        "Clients now get 403 instead of a password prompt: Afloat has no password authentication. "
-          + "Require client certificates (`tls.client_ca`), or check passwords on the backend servers.")
-    case "use-service" where first == "prometheus-exporter":
-      line.note(.incomplete, Advice.statistics)
-      return .answer(Self.respond(404))
+      let realm = first == "realm" ? second : proxy.name
+      let usable = realm.filter { String($0).isPlainASCII && !"\"\\".contains($0) }.prefix(128).trimmed
+      if usable != realm {
+        line.note(.changed, "The realm now has at most 128 ASCII characters, without quotes or backslashes.")
+      }
+      return .challenge(realm: usable)
+    case "use-service" where first == "prometheus-exporter": return .answer(Self.respond(404))
     default:
       return .close(
         "Matching requests are now refused, because Afloat does not support the action \(verb). "
@@ -142,11 +155,7 @@ struct ActionReader {
 
   /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
   private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
-    guard let rewrite else {
-      return .close(
-        "This rewrite cannot be imported, so the requests that it might apply to are now refused. "
-          + "Afloat can only replace a path prefix, with a route's `rewrite: {prefix: {from, to}}`.")
-    }
+    guard let rewrite else { return .close(Self.rewriteAdvice) }
     if rewrite.from == rewrite.to {
       return skip(.needless, "This rule is left out, because it does not change the path.")
     }
@@ -159,13 +168,24 @@ struct ActionReader {
     return .rewrite(rewrite)
   }
 
+  /// Recognises `^PREFIX(.*) OTHER\1`.
+  private func location(_ pattern: String, _ replacement: String) -> Rule.Action? {
+    let whole = pattern.before("$") ?? pattern
+    let slash = whole.hasSuffix("(/.*)") ? "/" : ""
+    guard let start = whole.before("(\(slash).*)"), let to = replacement.before("\\1") else { return nil }
+    let from = (start.after("^") ?? start).replacing("\\.", with: ".").replacing("\\/", with: "/") + slash
+    guard from.isMade(of: ":/._-~"), start.hasPrefix("^") || from.hasPrefix("http") else { return nil }
+    if !start.hasPrefix("^") { line.note(.changed, "This rule now applies only if Location starts with \(from).") }
+    return .location(from: from, to: to + slash)
+  }
+
   /// The text of a log format without placeholders.
   private static func literal(_ format: String) -> String? {
     format.replacing("%%", with: "").contains("%") ? nil : format.replacing("%%", with: "%")
   }
 
-  private static func fieldValue(_ format: String) -> String? {
-    literal(format.trimmed).flatMap { $0.isPlainASCII && (1...largestValue).contains($0.count) ? $0 : nil }
+  static func fieldValue(_ format: String) -> String? {
+    literal(format.trimmed).flatMap { $0.isPlainASCII && (1...Template.largestValue).contains($0.count) ? $0 : nil }
   }
 
   private func edit(_ name: String, _ format: String?, replaces: Bool = true) -> Rule.Action? {
@@ -178,35 +198,12 @@ struct ActionReader {
             + "and import again."
         )
       }
-    } else if !isOfResponse, let format, Forwarding.isOwnValue(format, of: name) {
-      // The listener adds the value behind the routes' edits.
-      if line.words.contains(where: { $0.isOne(of: "if unless") }) {
-        line.note(.changed, "The condition is ignored: Afloat adds this header value to every request.")
-      }
-      if replaces { return .edit(HeaderEdit(isOfResponse: false, name: name)) }
     } else if !name.isToken || lower.isOne(of: Self.ofOneHop) {
       line.note(
         lower.isOne(of: "connection keep-alive proxy-connection upgrade") ? .missing : .incomplete,
         "This rule is left out, because routes cannot change this header. Afloat writes hop-by-hop headers itself.")
-    } else if let source = format.flatMap(BindValue.init) {
-      return .edit(
-        HeaderEdit(isOfResponse: isOfResponse, name: name, value: format, replaces: replaces, bindValue: source))
     } else {
-      let value = format.flatMap(Self.fieldValue)
-      if format != nil, value == nil {
-        if isOfResponse {
-          return skip(
-            .incomplete,
-            "This rule is left out, because routes can set only fixed header values. Let the servers send this header.")
-        }
-        line.note(
-          .incomplete,
-          "Routes can set only fixed header values, so \(name) is removed to prevent spoofing. Let the servers read "
-            + (format == "%[src]" || format == "%ci" ? "the last X-Forwarded-For" : "X-Forwarded-* or Client-Cert")
-            + " instead. The listener's `forwarded.style` selects the forwarding headers that Afloat adds."
-        )
-      }
-      return .edit(HeaderEdit(isOfResponse: isOfResponse, name: name, value: value, replaces: replaces || value == nil))
+      return .edit(HeaderEdit(isOfResponse: isOfResponse, name: name, format: format, replaces: replaces))
     }
     return isOfResponse ? nil : .alter(.header(lower))
   }
@@ -268,7 +265,9 @@ struct ActionReader {
       case "hdr":
         let content = rest.popFirst().flatMap(Self.fieldValue)
         if content == nil {
-          line.note(.incomplete, "\(value): routes can set only fixed header values, so this header is left out.")
+          line.note(
+            .incomplete,
+            "\(value): a fixed response has only fixed headers. Set this one in the route's `headers.response`.")
         }
         if !value.lowercased().isOne(of: Self.ofOneHop) { headers[value] = content.map(YAML.text) }
       default: text = nil
@@ -287,7 +286,7 @@ struct ActionReader {
 
   private func redirect(_ words: [String]) -> Rule.Action {
     let addsSlash = words.contains("append-slash")
-    let tail = addsSlash ? "{path}/" : words.contains("drop-query") ? "{path}" : "{uri}"
+    let tail = addsSlash ? "%[path]/" : words.contains("drop-query") ? "%[path]" : "%[pathq]"
     if words.contains("keep-query") {
       line.note(
         .incomplete, "The redirect now drops the query string. To keep it, add {query} to the route's `redirect.to`.")
@@ -296,32 +295,20 @@ struct ActionReader {
       line.note(
         .changed, "The redirect now appends a slash even if the path already ends in one, and drops the query string.")
     }
-    var target =
-      words.value(after: "location") ?? words.value(after: "prefix").map { ($0 == "/" ? "" : $0) + tail }
-      ?? words.value(after: "scheme").map { $0 + "://{host}" + tail } ?? ""
-    let placeholders = [
-      ("{host}", "hdr(host) hdr(Host) req.hdr(host) req.hdr(Host)"), ("{uri}", "capture.req.uri url pathq"),
-      ("{path}", "path"), ("{query}", "query"),
-    ]
-    for (ours, samples) in placeholders {
-      for sample in samples.fields { target = target.replacing("%[\(sample)]", with: ours) }
+    // The directive `redirect` has plain text where the rule has a log format.
+    func format(after key: String) -> String? {
+      words.value(after: key).map { line[0] == "redirect" && !$0.contains("%[") ? $0.replacing("%", with: "%%") : $0 }
     }
-    guard let to = line[0] == "redirect" && !target.contains("%[") ? target : Self.literal(target), !to.hasPrefix("//"),
-      ["/", "http://", "https://", "{uri}", "{path}"].contains(where: to.hasPrefix),
+    let start =
+      format(after: "prefix").map { $0 == "/" ? "" : $0 } ?? format(after: "scheme").map { $0 + "://%[hdr(host)]" }
+    guard let target = format(after: "location") ?? start.map({ $0 + tail }),
       let status = Int(words.value(after: "code") ?? "302")
     else {
-      return .close(
-        "Matching requests are now refused instead of redirected. "
-          + "A redirect target must be a path or a URL, with {host}, {uri}, {path} and {query} as its only variables.")
+      return .close("Matching requests are now refused, because this redirect needs a target and a numeric code.")
     }
-    if to.contains("{host}") {
-      line.note(.changed, "The host in the redirect target is now lower-cased, and loses its port.")
-    }
-    var route = Mapping(["redirect": .of(["to": .text(to), "status": .number(status)])])
     let cookie =
       words.value(after: "set-cookie").map { $0 + "; path=/;" }
       ?? words.value(after: "clear-cookie").map { $0 + "; path=/; Max-Age=0;" }
-    route["headers"] = .of(["response": .of(["add": .of(["Set-Cookie": cookie.map(YAML.text)])])])
-    return .answer(route)
+    return .redirect(to: target, status: status, cookie: cookie)
   }
 }

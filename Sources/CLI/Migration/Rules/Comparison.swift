@@ -16,6 +16,19 @@ struct Sample {
     }
     converters = String(rest)
   }
+
+  /// Without the converters.
+  var fetch: String { argument.isEmpty ? name : "\(name)(\(argument))" }
+  var isHost: Bool { name.isOne(of: "hdr fhdr") && argument.lowercased() == "host" }
+  var dropsPort: Bool { converters.replacing(",lower", with: "").isOne(of: ",field(1,:) ,word(1,:) ,host_only") }
+
+  var constant: String? {
+    switch name {
+    case "str", "int": argument
+    case "bool": ["true": "1", "1": "1", "false": "0", "0": "0"][argument]
+    default: nil
+    }
+  }
 }
 
 struct Comparison {
@@ -82,6 +95,23 @@ struct Comparison {
       if isEscaped || isInClass { return String(character) }
       return character == "^" ? start : character == "$" ? end : String(character)
     }.joined()
+  }
+
+  /// Compares a text that is known during the import; nil for methods that need a pattern.
+  func holds(forText text: String) -> Bool? {
+    let (text, values) = ignoresCase ? (text.lowercased(), values.map { $0.lowercased() }) : (text, values)
+    switch method {
+    case "found": return true
+    case "bool": return Int(text).map { $0 != 0 }
+    case "int": return Int(text).flatMap(holds)
+    // Without a method, the type of a number decides how HAProxy compares it.
+    case "str":
+      return values.isEmpty || Int(text) != nil && values.contains { Int($0) == nil } ? nil : values.contains(text)
+    case "beg": return values.contains(where: text.hasPrefix)
+    case "end": return values.contains(where: text.hasSuffix)
+    case "sub": return values.contains { text.contains($0) }
+    default: return nil
+    }
   }
 
   /// Compares as integers; nil if the values are none.

@@ -7,15 +7,27 @@ struct ConditionReader {
     "TRUE": "always_true", "FALSE": "always_false", "LOCALHOST": "src 127.0.0.0/8 ::1", "METH_GET": "method GET HEAD",
     "HTTP": "proto_http", "HTTP_URL_SLASH": "path_beg /", "WAIT_END": "wait_end",
   ]
+  /// A random number from a larger range counts as a condition that Afloat cannot test.
+  private static let largestRandomRange = 10_000
 
   let rule: Rule
   let bind: Bind
   let isHTTP: Bool
-  let treatment: Treatment
   let book: RuleBook
+  var view = MessageView()
+  var variables: [String: Variable] = [:]
+  /// The outcome to assume for a password in `http-request auth`, or for a random number in `use_backend`.
+  var guess: Bool?
+  private(set) var users: Set<UserSet> = []
+  private(set) var chances: [Double] = []
   /// The value that every counter of a stick table is taken to have.
   var counterValue = 0
   private(set) var counters: [Comparison] = []
+
+  var bounds: Bounds {
+    var reader = self
+    return reader.read()
+  }
 
   mutating func read() -> Bounds {
     guard let keyword = rule.condition.first else { return Bounds(true) }
@@ -45,7 +57,8 @@ struct ConditionReader {
     return text.map { test($0.fields, rule.line) } ?? Bounds(unknown: name)
   }
 
-  private mutating func test(_ words: [String], _ line: Directive) -> Bounds {
+  mutating func test(_ words: [String], _ line: Directive) -> Bounds {
+    if let variable = variables[Sample(words.first ?? "").fetch] { return test(variable, words, line) }
     let comparison = Comparison(words) { [book] in book.list($0, for: line) }
     if let fault = comparison.fault { return Bounds(unknown: fault) }
     let name = comparison.sample.name
@@ -57,8 +70,66 @@ struct ConditionReader {
       return Bounds(holds)
     }
     let found =
-      ofConnection(comparison, line) ?? (isHTTP && rule.phase != .response ? ofRequest(comparison, line) : nil)
+      guessed(comparison) ?? ofConnection(comparison, line)
+      ?? (isHTTP && !view.isResponse ? ofRequest(comparison, line) : nil)
     return found ?? Bounds(unknown: line[0] == "acl" ? "\(line[2]) in line \(line.line)" : words.first ?? "{ }")
+  }
+
+  private mutating func test(_ variable: Variable, _ words: [String], _ line: Directive) -> Bounds {
+    guard case .sample(let expression, let earlier) = variable else { return Bounds(false) }
+    var inner = ConditionReader(rule: rule, bind: bind, isHTTP: isHTTP, book: book, view: earlier)
+    let bounds = inner.test([expression + Sample(words[0]).converters] + words.dropFirst(), line)
+    let (sample, method) = (Sample(expression), words.value(after: "-m"))
+    let unknown = Bounds(unknown: "\(words[0]) in line \(line.line)")
+    if sample.constant != nil || sample.isHost
+      || sample.name.isOne(of: "path url method src dst_port ssl_fc_sni ssl_c_s_dn")
+    {
+      return bounds
+    }
+    guard sample.name.isOne(of: "hdr fhdr cook cookie urlp url_param") else { return unknown }
+    // The variable holds one occurrence, whereas a route matches any.
+    return method == "found" ? bounds : bounds.and(unknown)
+  }
+
+  private mutating func guessed(_ comparison: Comparison) -> Bounds? {
+    if !view.isResponse, view.shows(header: "authorization"),
+      let set = UserSet(comparison, in: book.translator.sections)
+    {
+      if view.signIn?.isSubset(of: set) == true { return Bounds(true) }
+      guard case .challenge = rule.action else { return nil }
+      users.insert(set)
+      return guess.map(Bounds.init)
+    }
+    guard let guess, case .backend = rule.action, comparison.sample.name == "rand",
+      let range = Int(comparison.sample.argument),
+      (1...Self.largestRandomRange).contains(range), comparison.holds(for: 0) != nil
+    else { return nil }
+    chances.append(Double((0..<range).count { comparison.holds(for: $0) == true }) / Double(range))
+    return Bounds(guess)
+  }
+
+  /// For the subjects that routes compare only with whole values.
+  private func exact(_ subject: Criterion.Subject, _ comparison: Comparison) -> Bounds? {
+    if comparison.method == "found" { return Bounds(subject, [.prefix("")]) }
+    guard comparison.method == "str", comparison.values.allSatisfy({ $0.isMade(of: " .,-_~@/:") }),
+      !(comparison.ignoresCase && comparison.values.joined().contains(where: \.isLetter))
+    else { return nil }
+    return Bounds(subject, comparison.values.map { .exact($0) })
+  }
+
+  private func parameter(_ comparison: Comparison) -> Bounds? {
+    let name = comparison.sample.argument
+    guard name.isMade(of: "-_."), let bounds = exact(.parameter(name), comparison) else { return nil }
+    let kind: Note.Kind =
+      switch rule.action {
+      case .allow, .deny, .close, .challenge, .answer, .setVariable, .unsetVariable: .open
+      default: .changed
+      }
+    rule.line.note(
+      kind,
+      "This condition becomes `match.query`. Afloat decodes parameters and does not split them at `;`. "
+        + "If a parameter is repeated, later rules may see only the value that an earlier rule matched.")
+    return bounds
   }
 
   private func ofConnection(_ comparison: Comparison, _ line: Directive) -> Bounds? {
@@ -70,8 +141,17 @@ struct ConditionReader {
     case "always_false": return Bounds(false)
     case "proto_http" where isHTTP: return Bounds(true)
     case "ssl_fc" where isBare: return Bounds(bind.tls != nil)
-    case "ssl_c_used" where isBare && bind.tls?["client_auth"] != "optional":
-      return Bounds(bind.tls?["client_auth"] != nil)
+    case "str", "int", "bool": return comparison.sample.constant.flatMap(comparison.holds(forText:)).map(Bounds.init)
+    case "res.hdr" where comparison.method == "found" && comparison.sample.argument.lowercased() == "location":
+      if case .location = rule.action { return Bounds(true) } else { return nil }
+    case "ssl_c_used" where isBare && comparison.method.isOne(of: "str bool"):
+      guard let demand = bind.tls?["client_auth"] else { return Bounds(false) }
+      if demand == "required", bind.tls?["client_names"] == nil { return Bounds(true) }
+      return isHTTP ? Bounds(.certificate, [.prefix("")]) : nil
+    case "ssl_c_s_dn" where isHTTP && comparison.sample.argument.lowercased() == "cn" && comparison.method == "str":
+      // A bare `on` would mean any certificate.
+      if comparison.values.contains(where: { $0.lowercased() == "on" }) { return nil }
+      return bind.tls?["client_auth"] == nil ? Bounds(false) : exact(.certificate, comparison)
     case "ssl_c_verify" where bind.tls != nil: return comparison.holds(for: 0).map(Bounds.init)
     case "dst_port" where !bind.acceptsProxy:
       let results = bind.ports.map(comparison.holds).distinct
@@ -81,7 +161,9 @@ struct ConditionReader {
       return Bounds(networks.contains { $0.contains(address) })
     case "src" where areNetworks:
       // Rules on the connection see the proxy, and Afloat's routes see the client that it names.
-      if treatment.altered.contains(.source) || bind.acceptsProxy && rule.phase == .connection { return nil }
+      if view.altered.contains(.source) || view.seesPeer || bind.acceptsProxy && rule.phase == .connection {
+        return nil
+      }
       return networks.contains(where: \.address.isMapped) ? nil : Bounds(.source, networks.map { .network($0) })
     case "ssl_sni" where !isHTTP && bind.tls == nil, "ssl_fc_sni" where !isHTTP && bind.tls != nil:
       return serverNames(comparison)
@@ -100,18 +182,20 @@ struct ConditionReader {
     switch comparison.sample.name {
     case "method" where comparison.method == "str" && comparison.values.allSatisfy(\.isToken):
       return Bounds(.method, comparison.values.map { $0.uppercased() }.filter { $0 != "CONNECT" }.map { .exact($0) })
+    case "urlp", "url_param": return parameter(comparison)
     case "path": return path(comparison)
-    case "url" where comparison.method == "beg" && comparison.values.allSatisfy { $0.hasPrefix("/") }:
+    case "url"
+    where comparison.method == "beg" && comparison.values.allSatisfy { $0.hasPrefix("/") && !$0.contains("?") }:
       return path(comparison)
     case "url":
       return path(comparison)?.or(
         Bounds(unknown: "the query string of `url` (line \(line.line); use `path` if the query does not matter)"))
     case "hdr", "fhdr":
-      guard canSee(name) else { return nil }
+      guard view.shows(header: name) else { return nil }
       if name == "host" { return host(comparison) }
       // `hdr` compares each part of a list.
       let patterns =
-        comparison.sample.name == "hdr"
+        comparison.sample.name == "hdr" && comparison.method != "found"
         ? comparison.patterns(start: #"(?:^|,\s*)"#, end: #"\s*(?:,|$)"#) : comparison.patterns()
       return patterns.map { Bounds(.header(name), $0) }
     case "hdr_cnt", "fhdr_cnt":
@@ -120,26 +204,25 @@ struct ConditionReader {
         name.isOne(of: "host content-length")
         ? [1] : [1, .max] + comparison.values.compactMap { Int($0) }.filter { $0 > 0 }
       let results = counts.map(comparison.holds).distinct
-      guard canSee(name), results.count == 1, let withField = results[0],
+      guard view.shows(header: name), results.count == 1, let withField = results[0],
         !comparison.values.joined().contains(":")
       else { return nil }
       if withField == comparison.holds(for: 0) { return Bounds(withField) }
       let present = Bounds(.header(name), [.pattern("^")])
       return withField ? present : present.negated
-    case "cook" where comparison.method.isOne(of: "str beg found") && name.isToken && canSee("cookie"):
-      let start = #"(?:^|[;,])\s*"# + comparison.sample.argument.escapedForPattern + #"\s*=\s*"#
-      return comparison.patterns(start: start, end: #"\s*(?:[;,]|$)"#).map { Bounds(.header("cookie"), $0) }
+    case "cook", "cookie": return name.isToken && view.shows(header: "cookie") ? cookie(comparison) : nil
     default: return nil
     }
   }
 
-  /// Routes see a field as the client sent it, and only if servers get it.
-  private func canSee(_ name: String) -> Bool {
-    guard name.isToken, !name.contains("_"), !name.hasPrefix("proxy-"), !treatment.altered.contains(.header(name))
-    else {
-      return false
-    }
-    return !HeaderEdit.isForwarded(name) || !book.translator.forwarding.isAfloats
+  /// A pattern on the header also finds a cookie behind a comma, as HAProxy does.
+  private func cookie(_ comparison: Comparison) -> Bounds? {
+    guard comparison.method.isOne(of: "str beg end sub found") else { return nil }
+    var anchored = comparison
+    anchored.method = ["end": "str", "sub": "beg"][comparison.method] ?? comparison.method
+    let gap = anchored.method == comparison.method ? "" : "[^;,]*"
+    let start = #"(?:^|[;,])\s*\#(comparison.sample.argument.escapedForPattern)\s*=\s*"# + gap
+    return anchored.patterns(start: start, end: #"\s*(?:[;,]|$)"#).map { Bounds(.header("cookie"), $0) }
   }
 
   private static func plainName(_ value: String, method: String) -> Criterion.Value? {
@@ -149,14 +232,12 @@ struct ConditionReader {
   }
 
   private func serverNames(_ comparison: Comparison) -> Bounds? {
-    guard comparison.method.isOne(of: "str end dom sub") else { return nil }
     let plain = comparison.values.compactMap { Self.plainName($0, method: comparison.method) }
-    if plain.count == comparison.values.count { return Bounds(.sni, plain) }
-    let below = comparison.values.flatMap {
-      [Self.plainName($0, method: "str"), Self.plainName("." + $0, method: "end")]
-    }
-    return Bounds(.sni, plain + (comparison.method == "str" ? [] : below.compactMap { $0 }))
-      .or(Bounds(unknown: "partial SNI names, only whole names and domains"))
+    if !plain.isEmpty, plain.count == comparison.values.count { return Bounds(.sni, plain) }
+    if comparison.method == "found" { return Bounds(.sni, [.pattern(".")]) }
+    var caseless = comparison
+    caseless.ignoresCase = true
+    return caseless.patterns().map { Bounds(.sni, $0) }
   }
 
   /// `host` ignores case, port and a final dot. Patterns do so too, or a spelling could pass a refusal and fit a later route.
@@ -169,6 +250,7 @@ struct ConditionReader {
   }
 
   private func path(_ comparison: Comparison) -> Bounds? {
+    if let path = view.path { return path.literal.flatMap(comparison.holds(forText:)).map(Bounds.init) }
     // Afloat compares decoded paths without empty and dot segments, where such values could never fit.
     let marks =
       ["%", "//"]
@@ -179,7 +261,7 @@ struct ConditionReader {
       usable.method.isOne(of: "str beg") && usable.values.allSatisfy { $0.hasPrefix("/") && !$0.hasSuffix("/.") }
       && !(usable.ignoresCase && usable.values.joined().contains(where: \.isLetter))
     var values = isPlain ? usable.values.map { usable.method == "str" ? .exact($0) : .prefix($0) } : usable.patterns()
-    if let rewrite = treatment.rewrite { values = isPlain ? values?.flatMap(rewrite.originals) : nil }
+    if let rewrite = view.rewrite { values = isPlain ? values?.flatMap(rewrite.originals) : nil }
     guard let values else { return nil }
     let bounds = Bounds(.path, values)
     return usable.values == comparison.values

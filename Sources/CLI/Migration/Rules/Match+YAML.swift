@@ -4,7 +4,8 @@ import Primitives
 
 extension Match {
   /// One entry for each route that is needed, since long lists are split. At most one criterion may be excluded.
-  var yaml: [YAML?] {
+  /// The groups of the path pattern `groups` keep their numbers.
+  func yaml(groups: String?) -> [YAML?] {
     precondition(excluded.count <= 1)
     var variants: [[Criterion]] = [[]]
     for criterion in required {
@@ -14,21 +15,26 @@ extension Match {
       variants = variants.prefix([Match].maximumCount + 1).flatMap { start in pieces.map { start + [$0] } }
     }
     return variants.map {
-      var match = Self.mapping($0)
+      var match = Self.mapping($0, groups: groups)
       match["not"] = Self.mapping(excluded).value
       return match.value
     }
   }
 
-  private static func mapping(_ criteria: [Criterion]) -> Mapping {
+  private static func mapping(_ criteria: [Criterion], groups: String? = nil) -> Mapping {
     var match = Mapping()
     var headers = Mapping()
-    var paths: [[String]] = []
+    var query = Mapping()
+    var paths: [[String]] = groups.map { [[$0]] } ?? []
+    var names: [[String]] = []
     for criterion in criteria {
       let texts = criterion.values.map(\.text)
       switch criterion.subject {
       case .host: match["host"] = .oneOrList(texts)
-      case .sni: match["sni"] = .oneOrList(texts)
+      case .sni where criterion.isPlain: match["sni"] = .oneOrList(texts)
+      case .sni: names.append(criterion.patterns)
+      case .certificate: match["client_certificate"] = texts.contains("") ? "yes" : .oneOrList(texts)
+      case .parameter(let name): query[name] = .oneOrList(texts.contains("") ? ["*"] : texts)
       case .method: match["method"] = .oneOrList(texts)
       case .source: match["source"] = .oneOrList(texts)
       case .path:
@@ -44,12 +50,20 @@ extension Match {
         headers[spellings.first { headers[$0] == nil } ?? "\(name) too often"] = .oneOrList(texts)
       }
     }
-    let together = "^" + paths.map { "(?=.*(?:" + $0.map { "(?:\($0))" }.joined(separator: "|") + "))" }.joined()
-    let patterns = paths.count > 1 ? [together] : paths.first ?? []
+    let patterns = conjunction(paths.distinct)
     // A decoded path may hold a line break, which a dot has to match too.
     match["path_regex"] = .oneOrList(patterns.map { $0.replacing("\\.", with: "").contains(".") ? "(?s)" + $0 : $0 })
     match["header_regex"] = headers.value
+    match["query"] = query.value
+    match["sni_regex"] = .oneOrList(conjunction(names))
     return match
+  }
+
+  /// Patterns for the texts that match one alternative of each list.
+  private static func conjunction(_ lists: [[String]]) -> [String] {
+    guard lists.count > 1 else { return lists.first ?? [] }
+    let tests = lists.map { $0.map { "(?:\($0))" }.joined(separator: "|") }
+    return ["^" + tests.map { "(?=.*?(?:\($0)))" }.joined()]
   }
 }
 
@@ -75,6 +89,7 @@ extension Criterion {
       switch $0 {
       case .exact(let text): "^\(text.escapedForPattern)$"
       case .prefix(let text): "^\(text.escapedForPattern)"
+      case .suffix(let text): "\(text.escapedForPattern)$"
       default: $0.text
       }
     }

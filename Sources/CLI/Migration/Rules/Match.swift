@@ -7,6 +7,9 @@ struct Criterion: Hashable {
   enum Subject: Hashable {
     case host, sni, path, method, source
     case header(String)
+    /// For these two, the empty prefix stands for any value.
+    case certificate
+    case parameter(String)
   }
 
   enum Value: Hashable {
@@ -30,7 +33,7 @@ struct Criterion: Hashable {
   var values: [Value]
 
   /// Two plain values of one subject are either nested or disjoint. Patterns are opaque.
-  private var isPlain: Bool { !values.contains { if case .pattern = $0 { true } else { false } } }
+  var isPlain: Bool { !values.contains { if case .pattern = $0 { true } else { false } } }
 
   private func covers(_ value: Value) -> Bool { values.contains { $0.covers(value) } }
   func covers(_ other: Criterion) -> Bool {

@@ -54,7 +54,7 @@ struct PrefixRewrite {
   var yaml: YAML? {
     // The root's slash belongs to `from`, so `to` has to bring its own.
     let (from, to) = from.isEmpty ? ("/", to + "/") : (from, to.isEmpty ? "/" : to)
-    return .of(["prefix": .of(["from": .text(from), "to": .text(to)])])
+    return .of(["from": .text(from), "to": .text(to)])
   }
 
   /// The paths that fit an exact value or a prefix once they are rewritten.

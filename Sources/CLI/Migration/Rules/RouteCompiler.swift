@@ -13,29 +13,47 @@ final class RouteCompiler {
     var treatment = Treatment()
     var origin: Directive?
     var depth = 0
+    /// The percentages of the pools, once a backend with servers is chosen.
+    var shares = Mapping()
   }
 
-  private typealias Fork = (matches: [Match], action: Rule.Action)
+  typealias Fork = (matches: [Match], action: Rule.Action)
 
-  private let book: RuleBook
-  private let frontend: Section
-  private let bind: Bind
-  private let isHTTP: Bool
+  let book: RuleBook
+  let frontend: Section
+  let bind: Bind
+  let isHTTP: Bool
   private var table = RouteTable()
   private var steps = 0
-  private(set) var connectionsPerSource: YAML?
+  var connectionsPerSource: YAML?
+  let forwarding: Forwarding
+  /// The listener's `compress`, if all its backends agree.
+  let compress: YAML?
 
   init(_ book: RuleBook, frontend: Section, bind: Bind, isHTTP: Bool) {
     self.book = book
     self.frontend = frontend
     self.bind = bind
     self.isHTTP = isHTTP
+    let backends = book.backends(of: frontend)
+    forwarding = Forwarding(
+      frontend: frontend, backends: backends, isAfloats: book.translator.managesForwarding,
+      client: ClientSource(frontend, bind, book))
+    let kinds = backends.filter { isHTTP && book.translator.pools[$0.name] != nil }.map {
+      Compression(frontend: frontend, backend: $0).yaml
+    }
+    compress = kinds.distinct.count == 1 ? kinds[0] : nil
   }
 
   /// The listener's `routes` and `pool`. Empty in mode tcp if every connection is refused.
   func compile() -> Mapping {
+    var start = Treatment()
+    start.view = MessageView(seesPeer: forwarding.client != nil, hidesForwarded: forwarding.isAfloats)
+    start.variables = Captures(frontend).variables(start.view)
+    for name in book.translator.variables { start.variables[name] = .unset }
+    start.isSilent = isHTTP && !frontend.lines.all("no", "log").map { $0.take() }.isEmpty && frontend.logLines.isEmpty
     do {
-      try follow(Run(rules: book.rules(of: frontend).filter { $0.phase != .response }[...]))
+      try follow(Run(rules: book.rules(of: frontend).filter { $0.phase != .response }[...], treatment: start))
       return try table.keys(isHTTP: isHTTP)
     } catch {
       frontend.head.note(
@@ -54,6 +72,10 @@ final class RouteCompiler {
       steps += 1
       guard steps <= Self.maximumSteps, run.depth <= Self.maximumDepth else { throw RouteTable.Overflow() }
       rule.line.take()
+      run.treatment.view.isResponse = rule.phase == .response
+      for name in book.translator.variables where rule.phase == .response && name.hasPrefix("var(req.") {
+        run.treatment.variables[name] = nil
+      }
       for (matches, action) in forks(of: rule, in: run) {
         let narrowed = matches.compactMap(run.match.and)
         if narrowed.contains(run.match) {
@@ -61,46 +83,83 @@ final class RouteCompiler {
           return
         }
         for match in narrowed {
-          var fork = Run(
-            rules: run.rules, match: match, treatment: run.treatment, origin: rule.line, depth: run.depth + 1)
+          var fork = run
+          (fork.match, fork.origin, fork.depth) = (match, rule.line, run.depth + 1)
           if try apply(action, of: rule, to: &fork) { try follow(fork) }
         }
       }
     }
-    try table.add(run.match, unavailable(frontend), comment: "HAProxy has no backend for these requests.")
+    try finish(run, with: unavailable(frontend), comment: "HAProxy has no backend for these requests.")
+  }
+
+  private func finish(_ run: Run, with action: Mapping, comment: String?) throws(RouteTable.Overflow) {
+    var route = action
+    let treatment = run.treatment
+    if let users = treatment.view.signIn {
+      let file = book.translator.draft.passwordFile(users)
+      route["auth"] = .of([
+        "basic": .text("file:" + file), "realm": treatment.realm.isEmpty ? nil : .text(treatment.realm),
+      ])
+    }
+    if treatment.isSilent { route["log"] = "no" }
+    if run.shares.isEmpty {
+      for canary in treatment.canaries { canary.line.note(.incomplete, Self.canaryAdvice) }
+    }
+    try table.add(run.match, route, comment: comment)
   }
 
   private func unavailable(_ proxy: Section) -> Mapping {
-    ActionReader(line: proxy.head, proxy: proxy, translator: book.translator).errorPage(503)
+    let owner = book.translator.errorFiles(proxy).contains { $0[1] == "503" } ? proxy : frontend
+    return ActionReader(line: owner.head, proxy: owner, translator: book.translator).errorPage(503)
   }
 
   /// Chooses the safe side of a condition for each kind of action.
   private func forks(of rule: Rule, in run: Run) -> [Fork] {
-    var reader = ConditionReader(rule: rule, bind: bind, isHTTP: isHTTP, treatment: run.treatment, book: book)
+    // The condition of this rule has become `forwarded.trust`.
+    if rule.line === forwarding.client?.line { return [([Match()], rule.action)] }
+    var reader = ConditionReader(
+      rule: rule, bind: bind, isHTTP: isHTTP, book: book, view: run.treatment.view, variables: run.treatment.variables)
+    if case .challenge(let realm) = rule.action { return signInForks(reader, realm: realm) }
+    if case .backend(let name) = rule.action, let forks = canaryForks(reader, backend: name) { return forks }
     var bounds = reader.read()
-    if case .rewrite(let rewrite) = rule.action, !rewrite.from.isEmpty {
+    if case .setPath(_, let pattern?) = rule.action {
+      bounds = bounds.and(reader.test(["path_reg", "--", pattern], rule.line))
+    }
+    if case .rewrite(let rewrite) = rule.action, !rewrite.from.isEmpty, reader.view.path == nil {
       bounds = bounds.and(
-        Bounds(.path, run.treatment.rewrite.map { rewrite.paths.flatMap($0.originals) } ?? rewrite.paths))
+        Bounds(.path, reader.view.rewrite.map { rewrite.paths.flatMap($0.originals) } ?? rewrite.paths))
     }
     // The usual `accept` only ends the wait for a ClientHello, and skips nothing.
     if case .allow = rule.action, run.rules.first?.phase != rule.phase { return [] }
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
     guard let doubt = bounds.doubt else { return certain + limits }
-    let cause = "Afloat cannot evaluate \(doubt)."
+    return doubtfulForks(of: rule, bounds, cause: "Afloat cannot evaluate \(doubt).") + limits
+  }
+
+  private func doubtfulForks(of rule: Rule, _ bounds: Bounds, cause: String) -> [Fork] {
+    let certain: [Fork] = [(bounds.surely, rule.action)]
     switch rule.action {
-    case .close, .alter: return [(bounds.possibly, rule.action)]
+    case .close, .alter, .setSource: return [(bounds.possibly, rule.action)]
+    case .setVariable(let name, _), .unsetVariable(let name):
+      return certain + [(bounds.possibly, .setVariable(name, expression: nil))]
+    case .log(let isSilent):
+      rule.line.note(
+        .incomplete, "\(cause) Requests that depend on this condition are now logged. See `log.access.only`.")
+      return isSilent ? certain : [(bounds.possibly, rule.action)]
+    case .location:
+      rule.line.note(.incomplete, "\(cause) Responses that depend on this condition keep their Location.")
+      return certain
     case .allow:
       rule.line.note(
         .closed,
         "\(cause) Requests that relied on this condition to be allowed now go on to the later rules, which may deny them."
       )
       return certain
-    case .edit(var edit) where !edit.isOfResponse || edit.value == nil:
+    case .edit(let edit) where !edit.isOfResponse || edit.format == nil:
       rule.line.note(
         .incomplete, "\(cause) To be safe, the \(edit.name) header is removed whenever this condition might match.")
-      (edit.value, edit.bindValue, edit.replaces) = (nil, nil, true)
-      return certain + [(bounds.possibly, .edit(edit))]
+      return certain + [(bounds.possibly, .edit(edit.removal))]
     case .edit:
       rule.line.note(
         .incomplete,
@@ -122,7 +181,6 @@ final class RouteCompiler {
               + "Rewrite the condition to match on host, path, header or source address, or remove the line.")
         )
       ]
-        + limits
     }
   }
 
@@ -131,7 +189,7 @@ final class RouteCompiler {
     guard let backend = book.translator.backends[name], book.translator.pools[name] != nil else { return true }
     return book.rules(of: backend).contains {
       switch $0.action {
-      case .deny, .close: true
+      case .deny, .close, .challenge: true
       default: false
       }
     }
@@ -139,66 +197,81 @@ final class RouteCompiler {
 
   /// Returns whether the run goes on.
   private func apply(_ action: Rule.Action, of rule: Rule, to run: inout Run) throws(RouteTable.Overflow) -> Bool {
-    var ending: (action: Mapping, comment: String?)?
+    let ending: (action: Mapping, comment: String?)
     switch action {
-    case .allow: run.rules = run.rules.drop { $0.phase == rule.phase && $0.proxy.head === rule.proxy.head }
-    case .edit(let edit): apply(edit, of: rule.line, to: &run.treatment)
-    case .alter(let subject): run.treatment.altered.insert(subject)
-    case .limit(let limit):
-      if run.treatment.rateLimit != nil {
-        rule.line.note(.open, "This limit is left out: a route has only one rate_limit, and an earlier rule sets it.")
-      }
-      run.treatment.rateLimit = run.treatment.rateLimit ?? limit
-    case .rewrite(let rewrite):
-      guard run.treatment.rewrite == nil else {
-        return try apply(
-          .close(
-            "Requests that match both this rewrite and an earlier one are now refused: "
-              + "a route can rewrite the path only once. Combine the two rules, and import again."), of: rule, to: &run)
-      }
-      run.treatment.rewrite = rewrite
+    case .allow:
+      run.rules = run.rules.drop { $0.phase == rule.phase && $0.proxy.head === rule.proxy.head }
+      return true
     case .backend(let name):
       run.rules = rules(ofBackend: name, chosenBy: rule)[...]
       run.origin = run.origin ?? rule.line
-    case .deny(let answer), .answer(let answer):
-      if run.treatment.rewrite != nil, answer["redirect"] != nil {
-        rule.line.note(
-          .changed, "This redirect now uses the path that the client sent. HAProxy used the rewritten path.")
+      if let backend = book.translator.backends[name], let pool = book.translator.pools[name] {
+        run.shares = shares(of: backend, pool: pool, run.treatment)
       }
-      ending = (answer, rule.line.origin)
+      return true
+    case .deny(let answer), .answer(let answer): ending = (answer, rule.line.origin)
+    case .redirect(let target, let status, let cookie):
+      return try apply(redirect(to: target, status: status, cookie: cookie, rule, run.treatment), of: rule, to: &run)
     case .close(let advice):
       rule.line.note(.closed, advice)
       ending = (Self.closed, "CLOSED for \(rule.line.origin)")
-    case .forward(let pool):
-      let treatment = run.treatment
-      let headers = YAML.of([
-        "request": treatment.headers(ofResponse: false), "response": treatment.headers(ofResponse: true),
-      ])
-      let route = Mapping([
-        "pool": .text(pool), "rewrite": treatment.rewrite?.yaml, "headers": headers, "rate_limit": treatment.rateLimit,
-      ])
+    case .forward(let backend, let pool):
+      var route = run.shares.entries.count > 1 ? Mapping(["split": run.shares.value]) : Mapping(["pool": .text(pool)])
+      route.merge(run.treatment.keys)
+      if isHTTP, compress == nil { route["compress"] = Compression(frontend: frontend, backend: backend).yaml }
+      for share in run.shares.entries {
+        book.translator.interceptions[share.key, default: []].append(run.treatment.interceptions)
+      }
       ending = (route, run.origin?.origin)
+    default:
+      guard let advice = treat(action, of: rule, &run.treatment) else { return true }
+      return try apply(.close(advice), of: rule, to: &run)
     }
-    if let ending { try table.add(run.match, ending.action, comment: ending.comment) }
-    return ending == nil
+    try finish(run, with: ending.action, comment: ending.comment)
+    return false
   }
 
-  private func apply(_ edit: HeaderEdit, of line: Directive, to treatment: inout Treatment) {
-    if !edit.isOfResponse, HeaderEdit.isForwarded(edit.name.lowercased()), book.translator.forwarding.isAfloats {
-      return Forwarding.noteUnwritten(edit, on: bind, line)
-    }
-    var edit = edit
-    if let source = edit.bindValue {
-      edit.value = source.text(for: bind)
-      if edit.value == nil {
-        line.note(
-          .incomplete,
-          "Routes can set only fixed header values, so \(edit.name) is removed on binds where its value varies per request."
-        )
-        edit.replaces = true
+  /// Applies an action that lets the request go on. Returns the reason if the request must be refused instead.
+  private func treat(_ action: Rule.Action, of rule: Rule, _ treatment: inout Treatment) -> String? {
+    switch action {
+    case .edit(let edit): apply(edit, of: rule, to: &treatment)
+    case .alter(let subject): treatment.view.altered.insert(subject)
+    case .limit(let limit):
+      if treatment.rateLimit != nil {
+        rule.line.note(.open, "This limit is left out: a route has only one rate_limit, and an earlier rule sets it.")
       }
+      treatment.rateLimit = treatment.rateLimit ?? limit
+    case .rewrite where treatment.view.isRewritten, .setPath where treatment.view.isRewritten:
+      return "Requests that match both this rewrite and an earlier one are now refused: "
+        + "a route can rewrite the path only once. Combine the two rules, and import again."
+    case .rewrite(let rewrite): treatment.view.rewrite = rewrite
+    case .setPath(let format, let pattern):
+      if !setPath(format, pattern: pattern, rule, &treatment) { return ActionReader.rewriteAdvice }
+    case .location(let from, let to): rewriteLocation(from: from, to: to, rule, &treatment)
+    case .setVariable(let name, let expression):
+      // HAProxy keeps the former value if the new sample is absent.
+      let isUnset = if case .unset? = treatment.variables[name] { true } else { false }
+      let known = isUnset || Sample(expression ?? "").constant != nil ? expression : nil
+      treatment.variables[name] = known.map { [view = treatment.view] in .sample($0, view) }
+    case .unsetVariable(let name): treatment.variables[name] = .unset
+    case .setSource where rule.line === forwarding.client?.line: treatment.view.seesPeer = false
+    case .setSource:
+      rule.line.note(.incomplete, ClientSource.advice)
+      treatment.view.altered.insert(.source)
+    case .log(let isSilent): treatment.isSilent = isSilent
+    case .intercept(let interception): treatment.interceptions.append(interception)
+    case .canary(let backend, let share): treatment.canaries.append((backend, share, rule.line))
+    case .signIn(let users, let realm):
+      guard let both = (treatment.view.signIn ?? users).intersection(users) else {
+        return
+          "Requests that need a password from two userlists are now refused. Use groups of one list, and import again."
+      }
+      if treatment.view.signIn == nil { treatment.realm = realm }
+      treatment.view.signIn = both
+    case .allow, .backend, .deny, .answer, .redirect, .close, .forward, .challenge:
+      preconditionFailure("this action is no treatment")
     }
-    treatment.apply(edit)
+    return nil
   }
 
   private func rules(ofBackend name: String, chosenBy rule: Rule) -> [Rule] {
@@ -222,67 +295,13 @@ final class RouteCompiler {
     let own = book.rules(of: backend).filter { rule in
       !ofFrontends.contains(rule.phase) && !front.contains { $0.line === rule.line }
     }
-    let last = book.translator.pools[name].map { Rule.Action.forward(pool: $0) } ?? .answer(unavailable(backend))
-    return own + front.filter { $0.phase == .response } + end(last)
-  }
-
-  // MARK: Counters
-
-  /// Conditions take counters as zero, which is true of a new client. Two kinds of threshold become limits.
-  private func limits(of rule: Rule, _ reader: ConditionReader) -> [Fork] {
-    let counter = reader.counters[0]
-    let tracking = (frontend.lines + rule.proxy.lines).filter { $0.words.contains { $0.hasPrefix("track-sc") } }
-    let tracksSources =
-      !tracking.isEmpty
-      && tracking.allSatisfy { $0.words.contains("src") && !$0.words.contains { $0.isOne(of: "if unless") } }
-    if case .deny = rule.action, tracksSources, reader.counters.count == 1, counter.values.count == 2,
-      counter.values[0].isOne(of: "gt ge"), let threshold = Int32(counter.values[1])
-    {
-      let most = rule.line.number("\(Int(threshold) - (counter.values[0] == "ge" ? 1 : 0))", 1...1_000_000)
-      var exceeded = reader
-      exceeded.counterValue = .max
-      let matches = exceeded.read().possibly
-      if counter.sample.name.hasSuffix("_conn_cur"), matches == [Match()] {
-        let hasExemption = book.rules(of: rule.proxy).prefix { $0.line !== rule.line }.contains {
-          if case .allow = $0.action { $0.phase == rule.phase } else { false }
-        }
-        rule.line.note(
-          hasExemption ? .incomplete : .changed,
-          "This rule becomes `limits.connections_per_source`, which applies to every client of the listener, with no exemptions."
-        )
-        connectionsPerSource = most
-        return []
-      }
-      if counter.sample.name.hasSuffix("_http_req_rate"), isHTTP, let period = period(tracking, rule.proxy) {
-        rule.line.note(
-          .changed,
-          "This rule becomes `rate_limit`, which counts a client's requests separately for each route. "
-            + "Clients over the limit get 429.")
-        return [
-          (
-            matches,
-            .limit(.of(["per": "source", "requests": most, "every": rule.line.duration(period, 1...86_400_000)]))
-          )
-        ]
-      }
+    let last =
+      book.translator.pools[name].map { Rule.Action.forward(backend, pool: $0) } ?? .answer(unavailable(backend))
+    var options = isHTTP ? forwarding.rules(for: backend) : []
+    if isHTTP, let line = Compression(frontend: frontend, backend: backend).offload {
+      let edit = HeaderEdit(isOfResponse: false, name: "Accept-Encoding")
+      options.append(Rule(line: line, proxy: backend, phase: .fallback, action: .edit(edit)))
     }
-    rule.line.note(
-      .open,
-      "This rule now behaves as if \(counter.sample.name) were always 0, "
-        + "because Afloat does not track that counter. "
-        + "The nearest equivalents are a route's `rate_limit` and a listener's `limits.connections_per_source`."
-    )
-    return []
-  }
-
-  /// The period of `http_req_rate`, if all tracked tables agree on it.
-  private func period(_ tracking: [Directive], _ proxy: Section) -> String? {
-    let names = tracking.flatMap { line in line.words.value(after: "table").map { [$0] } ?? [frontend.name, proxy.name]
-    }
-    let tables = book.translator.sections.filter { names.contains($0.name) }.flatMap { $0.lines.all("stick-table") }
-    let periods = tables.flatMap(\.words).flatMap { $0.parts(",") }.compactMap {
-      $0.after("http_req_rate(")?.before(")")
-    }
-    return periods.distinct.count == 1 ? periods[0] : nil
+    return own + front.filter { $0.phase == .response } + options + end(last)
   }
 }

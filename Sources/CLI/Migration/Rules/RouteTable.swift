@@ -14,6 +14,8 @@ struct RouteTable {
     }
   }
 
+  /// In an action: the path pattern whose groups it uses. This moves into the route's match.
+  static let groupsKey = "groups"
   /// Of routes before they are merged.
   private static let maximumDrafts = 1024
   private var routes: [Route] = []
@@ -31,9 +33,10 @@ struct RouteTable {
       pool = routes.removeLast().action["pool"]
     }
     let items = routes.flatMap { route in
-      route.match.yaml.map { match -> YAML in
+      route.match.yaml(groups: route.action[Self.groupsKey]?.string).map { match -> YAML in
         var item = Mapping(["match": match], comment: route.comment)
         item.merge(route.action)
+        item[Self.groupsKey] = nil
         return .map(item)
       }
     }
@@ -82,7 +85,7 @@ struct RouteTable {
     var admitted = [Match()]
     var result: [Route] = []
     for route in routes {
-      guard route.action["pool"] != nil else {
+      guard route.action["pool"] ?? route.action["split"] != nil else {
         guard let fewer = admitted.and(route.match.negated) else { throw Overflow() }
         admitted = fewer
         continue

@@ -15,12 +15,26 @@ struct Rule {
     case answer(Mapping)
     case backend(String)
     /// The end of a backend's rules.
-    case forward(pool: String)
+    case forward(Section, pool: String)
     case edit(HeaderEdit)
     /// A change that is not written into the route.
     case alter(Criterion.Subject)
     case rewrite(PrefixRewrite)
     case limit(YAML?)
+    /// The targets of these three are log formats.
+    case redirect(to: String, status: Int, cookie: String?)
+    case setPath(to: String, pattern: String?)
+    case location(from: String, to: String)
+    /// A nil expression stands for an unknown value.
+    case setVariable(String, expression: String?)
+    case unsetVariable(String)
+    case setSource
+    case log(isSilent: Bool)
+    case intercept(Interception)
+    /// `http-request auth`, which becomes `signIn` once its condition has named the users.
+    case challenge(realm: String)
+    case signIn(UserSet, realm: String)
+    case canary(String, share: Double)
     /// Afloat cannot do this, and it may guard something. The text says why.
     case close(String)
   }

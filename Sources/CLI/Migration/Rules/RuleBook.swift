@@ -59,6 +59,9 @@ final class RuleBook {
       return []
     }
     if phase == .switching, line[1].contains("%"), condition.isEmpty, let rules = mapped(line, proxy) { return rules }
+    if let interception = Interception(line, condition: condition, of: proxy, translator) {
+      return [Rule(line: line, proxy: proxy, phase: phase, action: .intercept(interception))]
+    }
     if phase == .monitor { condition = ["if", "{", "path", line[1], "}"] }
     if phase == .statistics { condition = ["if", "{", "path_beg", line[2], "}"] }
     let reader = ActionReader(line: line, proxy: proxy, isOfResponse: phase == .response, translator: translator)
@@ -72,7 +75,6 @@ final class RuleBook {
     case "monitor-uri": .monitor
     case "block": .block
     case "http-request": .request
-    case "option" where line[1] == "forwardfor" && line.words.contains("header"): .oldRequest
     case "stats" where line[1] == "uri" && !line[2].contains("?"): .statistics
     case "redirect", "use-server": .redirect
     case "use_backend": .switching

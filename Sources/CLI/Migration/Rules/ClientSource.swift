@@ -1,0 +1,51 @@
+// `http-request set-src` as a listener's `forwarded.client`, where that lets no further client choose its address.
+
+struct ClientSource {
+  static let advice =
+    "This rule is left out. To take the client's address from a header, set the listener's `forwarded.client`, "
+    + "and list your proxies in `forwarded.trust`. Or restrict the rule with `if { src PROXIES }`, and import again."
+
+  let line: Directive
+  private let header: String
+  /// Empty if the rule applies to every peer.
+  private var proxies: [String] = []
+
+  init?(_ frontend: Section, _ bind: Bind, _ book: RuleBook) {
+    let rules = book.rules(of: frontend)
+    guard let rule = rules.first(where: { $0.line.words.starts(with: ["http-request", "set-src"]) }) else { return nil }
+    let sample = Sample(rule.line[2])
+    let arguments = sample.argument.lowercased().parts(",")
+    (line, header) = (rule.line, arguments[0])
+    let earlier = frontend.lines.all("tcp-request") + frontend.lines.all("http-request").prefix { $0 !== rule.line }
+    let interferes = earlier.contains { other in
+      other[1] == "allow" || other[2].lowercased() == arguments[0] || other.words.contains { $0.hasPrefix("track-sc") }
+    }
+    let bounds = ConditionReader(rule: rule, bind: bind, isHTTP: true, book: book).bounds
+    guard sample.name.isOne(of: "hdr hdr_ip fhdr"), sample.converters.isEmpty, header.isMade(of: "-"), !interferes,
+      bounds.doubt == nil, bounds.surely.count == 1, bounds.surely[0].excluded.isEmpty
+    else { return nil }
+    for criterion in bounds.surely[0].required
+    where criterion != Criterion(subject: .header(header), values: [.pattern("^")]) {
+      guard criterion.subject == .source, criterion.values.count <= Criterion.maximumValues else { return nil }
+      proxies = criterion.values.map(\.text)
+    }
+    // Afloat takes the leftmost address if it trusts everybody, and a client can prepend one to X-Forwarded-For.
+    let trustsAll = proxies.isEmpty || proxies.contains { $0.hasSuffix("/0") }
+    let positions = !trustsAll ? "-1" : header == "x-forwarded-for" ? "1" : "1 -1"
+    guard (arguments[at: 1] ?? "-1").isOne(of: positions) else { return nil }
+    line.note(
+      .changed,
+      "This rule becomes `forwarded.client`. Connection limits still count proxies. "
+        + (trustsAll
+          ? "Afloat takes the header's first address from any peer, so narrow `forwarded.trust` to your proxies."
+          : "Afloat skips trusted addresses in the header, and removes it and X-Forwarded-* from requests of other peers.")
+    )
+  }
+
+  var keys: Mapping {
+    Mapping([
+      "trust": .list((proxies.isEmpty ? ["0.0.0.0/0", "::/0"] : proxies).map(YAML.text)),
+      "client": header == "x-forwarded-for" ? .text(header) : .of(["header": .text(header)]),
+    ])
+  }
+}

@@ -1,0 +1,61 @@
+// Rules on the counters of stick tables.
+
+extension RouteCompiler {
+  /// Conditions take counters as zero, which is true of a new client. Two kinds of threshold become limits.
+  func limits(of rule: Rule, _ reader: ConditionReader) -> [Fork] {
+    let counter = reader.counters[0]
+    let tracking = (frontend.lines + rule.proxy.lines).filter { $0.words.contains { $0.hasPrefix("track-sc") } }
+    let tracksSources =
+      !tracking.isEmpty
+      && tracking.allSatisfy { $0.words.contains("src") && !$0.words.contains { $0.isOne(of: "if unless") } }
+    if case .deny = rule.action, tracksSources, reader.counters.count == 1, counter.values.count == 2,
+      counter.values[0].isOne(of: "gt ge"), let threshold = Int32(counter.values[1])
+    {
+      var most: YAML? { rule.line.number("\(Int(threshold) - (counter.values[0] == "ge" ? 1 : 0))", 1...1_000_000) }
+      var exceeded = reader
+      exceeded.counterValue = .max
+      let matches = exceeded.read().possibly
+      if counter.sample.name.hasSuffix("_conn_cur"), matches == [Match()] {
+        let hasExemption = book.rules(of: rule.proxy).prefix { $0.line !== rule.line }.contains {
+          if case .allow = $0.action { $0.phase == rule.phase } else { false }
+        }
+        rule.line.note(
+          hasExemption ? .incomplete : .changed,
+          "This rule becomes `limits.connections_per_source`, which applies to every client of the listener, with no exemptions."
+        )
+        connectionsPerSource = most
+        return []
+      }
+      if counter.sample.name.hasSuffix("_http_req_rate"), isHTTP, let period = period(tracking, rule.proxy) {
+        rule.line.note(
+          .changed,
+          "This rule becomes `rate_limit`, which counts a client's requests separately for each route. "
+            + "Clients over the limit get 429.")
+        return [
+          (
+            matches,
+            .limit(.of(["per": "source", "requests": most, "every": rule.line.duration(period, 1...86_400_000)]))
+          )
+        ]
+      }
+    }
+    rule.line.note(
+      .open,
+      "This rule now behaves as if \(counter.sample.name) were always 0, "
+        + "because Afloat does not track that counter. "
+        + "The nearest equivalents are a route's `rate_limit` and a listener's `limits.connections_per_source`."
+    )
+    return []
+  }
+
+  /// The period of `http_req_rate`, if all tracked tables agree on it.
+  private func period(_ tracking: [Directive], _ proxy: Section) -> String? {
+    let names = tracking.flatMap { line in line.words.value(after: "table").map { [$0] } ?? [frontend.name, proxy.name]
+    }
+    let tables = book.translator.sections.filter { names.contains($0.name) }.flatMap { $0.lines.all("stick-table") }
+    let periods = tables.flatMap(\.words).flatMap { $0.parts(",") }.compactMap {
+      $0.after("http_req_rate(")?.before(")")
+    }
+    return periods.distinct.count == 1 ? periods[0] : nil
+  }
+}

@@ -1,0 +1,65 @@
+// Conditions on a password or a random number, which no route can match. Reading such a condition once for each outcome shows
+// the requests that need `auth` or `split`.
+
+extension RouteCompiler {
+  func signInForks(_ start: ConditionReader, realm: String) -> [Fork] {
+    var (stranger, user) = (start, start)
+    (stranger.guess, user.guess) = (false, true)
+    let asked = stranger.read()
+    let refusal = Rule.Action.close(
+      "Clients now get 403 instead of a password prompt. Give the rule a condition with one test of a userlist, "
+        + "as in `unless { http_auth(LIST) }`, and import again. Or set `auth` in the route.")
+    guard stranger.users.count == 1, let users = stranger.users.first, stranger.counters.isEmpty else {
+      if !stranger.counters.isEmpty { return [([Match()], refusal)] }
+      return [(start.bounds.possibly, refusal)]
+    }
+    if let doubt = asked.doubt {
+      start.rule.line.note(
+        .closed, "Afloat cannot evaluate \(doubt). Every request that might match now needs a password.")
+    }
+    return [(user.read().possibly, refusal), (asked.possibly, .signIn(users, realm: realm))]
+  }
+
+  /// Nil unless one random number decides.
+  func canaryForks(_ start: ConditionReader, backend: String) -> [Fork]? {
+    var (hit, miss) = (start, start)
+    (hit.guess, miss.guess) = (true, false)
+    let chosen = hit.read()
+    guard hit.chances.count == 1, hit.counters.isEmpty, case let always = miss.read(), chosen.doubt == nil,
+      always.doubt == nil,
+      always.surely.allSatisfy({ match in chosen.surely.contains { $0.covers(match) } })
+    else { return nil }
+    return [(always.surely, .backend(backend)), (chosen.surely, .canary(backend, share: hit.chances[0]))]
+  }
+
+  /// The percentages of the pools that share the requests for `backend`.
+  func shares(of backend: Section, pool: String, _ treatment: Treatment) -> Mapping {
+    func terms(_ proxy: Section) -> [[String]] {
+      let settings = proxy.lines.filter { $0[0].isOne(of: "acl compression") || $0.words.contains("forwardfor") }
+      return (book.rules(of: proxy).map(\.line) + settings).map(\.words) + [["\(proxy.isHTTP)"]]
+    }
+    var (shares, rest) = (Mapping(), 100)
+    for (name, share, line) in treatment.canaries {
+      guard let canary = book.translator.backends[name], let other = book.translator.pools[name],
+        terms(canary) == terms(backend)
+      else {
+        line.note(.incomplete, Self.canaryAdvice)
+        continue
+      }
+      for rule in book.rules(of: canary) { rule.line.take() }
+      line.note(
+        .changed,
+        "This rule becomes `split`, in whole percents. The client's address now decides, so each client stays in one pool."
+      )
+      let percent = min(max(Int((Double(rest) * share).rounded()), share > 0 ? 1 : 0), rest)
+      shares[other] = .number((shares[other]?.integer ?? 0) + percent)
+      rest -= percent
+    }
+    shares[pool] = .number((shares[pool]?.integer ?? 0) + rest)
+    return shares
+  }
+
+  static let canaryAdvice =
+    "This backend no longer gets its random share of some requests: the backends of a `split` need servers and the same rules. "
+    + "Move their rules to the frontend, and import again."
+}
