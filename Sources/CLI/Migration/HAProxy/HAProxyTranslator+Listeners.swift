@@ -166,7 +166,8 @@ extension HAProxyTranslator {
     if closing.distinct.count > 1 {
       frontend.head.note(
         .changed,
-        "The longest of `client-fin` and `server-fin` becomes `timeouts.half_closed`, which applies to all backends, whichever side closes first."
+        "The longest of `client-fin` and `server-fin` becomes `timeouts.half_closed`, "
+          + "which applies to all backends, whichever side closes first."
       )
     }
     guard isHTTP else { return .of(["tunnel": tunnel, "half_closed": halfClosed]) }

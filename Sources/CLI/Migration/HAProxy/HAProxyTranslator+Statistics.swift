@@ -37,7 +37,8 @@ extension HAProxyTranslator {
       let replacement =
         line[0] == "stats"
         ? "Afloat's dashboard replaces this page, only at http://127.0.0.1:\(port), with a token instead of passwords. "
-        : "Prometheus must now scrape http://127.0.0.1:\(port)/metrics\(isGuarded ? " with the token" : ""), and the metrics have other names. "
+        : "Prometheus must now scrape http://127.0.0.1:\(port)/metrics\(isGuarded ? " with the token" : ""), "
+          + "and the metrics have other names. "
       line.note(.changed, replacement + "For access from other hosts, change `api.listen` and set `api.tls`.")
     }
     for frontend in proxies where statisticsFrontends.contains(where: { $0 === frontend.head }) {
@@ -50,7 +51,8 @@ extension HAProxyTranslator {
         else { continue }
         server.note(
           .incomplete,
-          "This server was HAProxy's own statistics page, so its requests now fail. Remove its pool and routes, and use the dashboard."
+          "This server was HAProxy's own statistics page, so its requests now fail. "
+            + "Remove its pool and routes, and use the dashboard."
         )
       }
     }

@@ -103,7 +103,8 @@ struct LogTranslator {
     if !lost.isEmpty {
       line.note(
         .incomplete,
-        "The log now has - in place of \(lost.distinct.joined(separator: " ")). Adapt `log.access.format`, or the programs that read the log."
+        "The log now has - in place of \(lost.distinct.joined(separator: " ")). "
+          + "Adapt `log.access.format`, or the programs that read the log."
       )
     }
     line.note(

@@ -309,6 +309,6 @@ struct ActionReader {
     let cookie =
       words.value(after: "set-cookie").map { $0 + "; path=/;" }
       ?? words.value(after: "clear-cookie").map { $0 + "; path=/; Max-Age=0;" }
-    return .redirect(to: target, status: status, cookie: cookie)
+    return .redirect(.init(target: target, status: status, cookie: cookie))
   }
 }

@@ -32,16 +32,33 @@ extension RouteCompiler {
     if !edit.isOfResponse { treatment.apply(edit.removal, value: nil) }
   }
 
-  func redirect(to format: String, status: Int, cookie: String?, _ rule: Rule, _ treatment: Treatment) -> Rule.Action {
-    guard let target = reader(rule, treatment).template(format), target.isURL else {
+  /// For a redirect that ends in `%[path,regsub(^/old,/new)]`: one route for paths with that prefix, and one for the others.
+  func substitutionForks(_ bounds: Bounds, _ start: ConditionReader) -> [Fork]? {
+    guard case .redirect(let redirect) = start.rule.action, !start.view.isRewritten,
+      case let parts = redirect.target.split(separator: "%[path,regsub(^", omittingEmptySubsequences: false),
+      parts.count == 2,
+      let paths = String(parts[1]).before(")]")?.parts(","), paths.count == 2,
+      paths.allSatisfy({ $0.hasPrefix("/") && $0.isMade(of: "/-_") })
+    else { return nil }
+    var (reader, replacing, keeping) = (start, redirect, redirect)
+    let below = bounds.and(reader.test(["path_beg", paths[0]], start.rule.line))
+    (replacing.target, replacing.replacedPrefix) = (String(parts[0]) + paths[1], paths[0])
+    keeping.target = String(parts[0]) + "%[path]"
+    start.rule.line.note(.changed, "The redirect now uses the normalised path, so %2F becomes /.")
+    return below.doubt == nil ? [(below.surely, .redirect(replacing)), (bounds.surely, .redirect(keeping))] : nil
+  }
+
+  func response(to redirect: Rule.Redirect, _ rule: Rule, _ treatment: Treatment) -> Rule.Action {
+    guard let target = reader(rule, treatment).template(redirect.target), target.isURL else {
       return .close(
         "Matching requests are now refused instead of redirected. The target must be a path or a URL, "
           + "and can use only values of the original request that have a placeholder (docs/reference/routing.md).")
     }
     noteEncoding(target, rule)
-    let headers = YAML.of(["response": .of(["add": .of(["Set-Cookie": cookie.map(YAML.text)])])])
-    return .answer(
-      Mapping(["redirect": .of(["to": .text(target.text), "status": .number(status)]), "headers": headers]))
+    let headers = YAML.of(["response": .of(["add": .of(["Set-Cookie": redirect.cookie.map(YAML.text)])])])
+    let groups = redirect.replacedPrefix.map { YAML.text("^\($0)(.*)") }
+    let keys = YAML.of(["to": .text(target.text + (groups == nil ? "" : "{1}")), "status": .number(redirect.status)])
+    return .answer(Mapping(["redirect": keys, "headers": headers, RouteTable.groupsKey: groups]))
   }
 
   /// False if no template gives this path.

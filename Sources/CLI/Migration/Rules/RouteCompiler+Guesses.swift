@@ -35,8 +35,11 @@ extension RouteCompiler {
   /// The percentages of the pools that share the requests for `backend`.
   func shares(of backend: Section, pool: String, _ treatment: Treatment) -> Mapping {
     func terms(_ proxy: Section) -> [[String]] {
-      let settings = proxy.lines.filter { $0[0].isOne(of: "acl compression") || $0.words.contains("forwardfor") }
-      return (book.rules(of: proxy).map(\.line) + settings).map(\.words) + [["\(proxy.isHTTP)"]]
+      let rules = ownRules(of: proxy).map(\.line)
+      let settings = proxy.lines.filter {
+        $0[0] == "acl" && !rules.isEmpty || $0[0] == "compression" || $0.words.contains("forwardfor")
+      }
+      return (rules + settings).map(\.words) + [["\(proxy.isHTTP)"]]
     }
     var (shares, rest) = (Mapping(), 100)
     for (name, share, line) in treatment.canaries {
@@ -46,7 +49,7 @@ extension RouteCompiler {
         line.note(.incomplete, Self.canaryAdvice)
         continue
       }
-      for rule in book.rules(of: canary) { rule.line.take() }
+      for rule in ownRules(of: canary) { rule.line.take() }
       line.note(
         .changed,
         "This rule becomes `split`, in whole percents. The client's address now decides, so each client stays in one pool."

@@ -96,6 +96,8 @@ final class RouteCompiler {
     var route = action
     let treatment = run.treatment
     if let users = treatment.view.signIn {
+      // A redirect or fixed response also tells whether a guessed password is right.
+      route["rate_limit"] = treatment.rateLimit
       let file = book.translator.draft.passwordFile(users)
       route["auth"] = .of([
         "basic": .text("file:" + file), "realm": treatment.realm.isEmpty ? nil : .text(treatment.realm),
@@ -133,7 +135,7 @@ final class RouteCompiler {
     if case .allow = rule.action, run.rules.first?.phase != rule.phase { return [] }
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
-    guard let doubt = bounds.doubt else { return certain + limits }
+    guard let doubt = bounds.doubt else { return (substitutionForks(bounds, reader) ?? certain) + limits }
     return doubtfulForks(of: rule, bounds, cause: "Afloat cannot evaluate \(doubt).") + limits
   }
 
@@ -210,8 +212,7 @@ final class RouteCompiler {
       }
       return true
     case .deny(let answer), .answer(let answer): ending = (answer, rule.line.origin)
-    case .redirect(let target, let status, let cookie):
-      return try apply(redirect(to: target, status: status, cookie: cookie, rule, run.treatment), of: rule, to: &run)
+    case .redirect(let redirect): return try apply(response(to: redirect, rule, run.treatment), of: rule, to: &run)
     case .close(let advice):
       rule.line.note(.closed, advice)
       ending = (Self.closed, "CLOSED for \(rule.line.origin)")
@@ -274,6 +275,15 @@ final class RouteCompiler {
     return nil
   }
 
+  /// A `listen` section, and defaults that both sides share, run their rules once.
+  func ownRules(of backend: Section) -> [Rule] {
+    let front = book.rules(of: frontend)
+    let ofFrontends: [Rule.Phase] = [.connection, .session, .monitor, .switching, .fallback]
+    return book.rules(of: backend).filter { rule in
+      !ofFrontends.contains(rule.phase) && !front.contains { $0.line === rule.line }
+    }
+  }
+
   private func rules(ofBackend name: String, chosenBy rule: Rule) -> [Rule] {
     func end(_ action: Rule.Action) -> [Rule] {
       [Rule(line: rule.line, proxy: frontend, phase: .fallback, action: action)]
@@ -289,12 +299,6 @@ final class RouteCompiler {
           "Connections for this backend are now refused: a listener in mode tcp cannot use an HTTP backend. "
             + "Give the HTTP backend a frontend of its own."))
     }
-    // A `listen` section, and defaults that both sides share, run their rules once.
-    let front = book.rules(of: frontend)
-    let ofFrontends: [Rule.Phase] = [.connection, .session, .monitor, .switching, .fallback]
-    let own = book.rules(of: backend).filter { rule in
-      !ofFrontends.contains(rule.phase) && !front.contains { $0.line === rule.line }
-    }
     let last =
       book.translator.pools[name].map { Rule.Action.forward(backend, pool: $0) } ?? .answer(unavailable(backend))
     var options = isHTTP ? forwarding.rules(for: backend) : []
@@ -302,6 +306,6 @@ final class RouteCompiler {
       let edit = HeaderEdit(isOfResponse: false, name: "Accept-Encoding")
       options.append(Rule(line: line, proxy: backend, phase: .fallback, action: .edit(edit)))
     }
-    return own + front.filter { $0.phase == .response } + options + end(last)
+    return ownRules(of: backend) + book.rules(of: frontend).filter { $0.phase == .response } + options + end(last)
   }
 }

@@ -7,6 +7,15 @@ struct Rule {
       response
   }
 
+  struct Redirect {
+    /// A log format.
+    var target: String
+    var status: Int
+    var cookie: String?
+    /// The part of the path behind this prefix is appended to the target.
+    var replacedPrefix: String?
+  }
+
   enum Action {
     /// Skips the rest of the phase.
     case allow
@@ -21,8 +30,8 @@ struct Rule {
     case alter(Criterion.Subject)
     case rewrite(PrefixRewrite)
     case limit(YAML?)
-    /// The targets of these three are log formats.
-    case redirect(to: String, status: Int, cookie: String?)
+    case redirect(Redirect)
+    /// The targets of these two are log formats.
     case setPath(to: String, pattern: String?)
     case location(from: String, to: String)
     /// A nil expression stands for an unknown value.
