@@ -31,7 +31,7 @@ import Testing
       ("balance hdr(X-User)", "{hash: {header: X-User}}"),
       (#"option httpchk HEAD /up HTTP/1.1\r\nHost:\ example.org"#, "http: /up, method: HEAD, host: example.org"),
       ("option httpchk\nhttp-check expect rstatus (2|3)[0-9][0-9]", "status: 200-399"),
-      ("option pgsql-check user a", "000000100003000075736572006100"),
+      ("option pgsql-check user a", "postgresql: {user: a}"),
       (#"reqrep ^([^\ :]*)\ /cam/(.*) \1\ /\2"#, "{from: /cam, to: /}"),
       (#"rspadd X-A:\ it\'s\ \"b\""#, #"X-A: 'it''s "b"'"#),
       ("http-request set-path /app%[path]", "{from: /, to: /app/}"),
@@ -58,7 +58,7 @@ import Testing
       ("bind :443 ssl crt /s.pem alpn http/1.1", "http2: no"),
       ("http-request set-header X-Forwarded-For %[src]", "remove: X-Forwarded-For"),
       ("http-request set-header X-Forwarded-For %[src]", "style: x-forwarded-for"),
-      ("http-request set-header X-Forwarded-Host %[req.hdr(Host)]", "forwarded: {via: no, underscores: yes}"),
+      ("option forwarded", "forwarded: {style: both, via: no, underscores: yes}"),
       ("http-request set-header X-Scheme %[ssl_fc,iif(https,http)]", "X-Scheme: http}"),
       ("backend x\nserver s 192.0.2.29:81 backup\nserver r 192.0.2.22", "{r: 192.0.2.22:80}"),
     ])
@@ -72,8 +72,8 @@ import Testing
       "http-request auth unless { http_auth(x) }", "http-request deny if { src -f /absent }", "http-request lua.guard",
       "http-request deny if undefined", "http-request deny if { hdr(x_y) 1 }", "http-request deny if { path_sub %2e }",
       "http-request allow if { rand lt 5 }\nhttp-request deny", "redirect location /in unless { var(txn.a) -m found }",
-      "http-request set-src hdr(a)\nhttp-request deny if { src 192.0.2.1 }", "reqideny ^x",
-      "http-request set-path /only",
+      "http-request set-src urlp(a)\nhttp-request deny if { src 192.0.2.1 }", "reqideny ^x",
+      "http-request set-path %[path,lower]",
       "http-request deny if { src bad.example }",
     ])
   func closes(_ lines: String) throws {
@@ -174,25 +174,25 @@ import Testing
     "a serious loss is incomplete, and names the nearest equal",
     arguments: [
       ("stick on dst", "backup"), ("bind :21,:30000-32767", "split"),
-      ("http-request set-header X-Real-IP %[src]", "X-Forwarded-For"),
+      ("http-request set-header X-Network %[src,ipmask(24)]", "placeholders"),
       ("server b /run/b.sock", "IP address"), ("server b 192.0.2.22 check", "port"),
-      ("server b 192.0.2.22:80 check\nbalance first", "backup"), ("server b 192.0.2.22:80 check\nbalance uri", "query"),
+      ("server b 192.0.2.22:80 check id 1\nbalance first", "Reorder"),
+      ("server b 192.0.2.22:80 check\nbalance uri", "query"),
       ("server b 192.0.2.22:80 check\nbalance url_param id", "source"),
       ("server b 192.0.2.22:80 check cookie b\ncookie S insert domain example.org", "domain"),
       (
-        "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver b 192.0.2.22:1",
-        "a single pool"
+        "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver c 192.0.2.22:1",
+        "affinity_group"
       ),
       ("server b 192.0.2.22:80\noption httpchk", "all servers"), ("server b 192.0.2.22:80 track x/b", "script"),
       ("server b 192.0.2.22:443 check ssl ca-file /c.pem", "`tls.name`"),
-      ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(host)", "`tls.name`"),
-      ("option httpchk\nhttp-check send hdr X-Token 1", "raw request"),
+      ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(a)", "`tls.name`"),
+      ("option httpchk\nhttp-check send hdr X-Token %[date]", "raw request"),
       ("option tcp-check\ntcp-check connect\ntcp-check connect port 81", "script"),
-      ("http-response set-header X-Server %s", "servers send"), ("unique-id-header X-Id", "X-Request-ID"),
-      ("http-request set-header X-Forwarded-Host %[hdr(host)]", "trust"),
+      ("http-response set-header X-Cipher %sslc", "servers send"), ("unique-id-header X-Id", "X-Request-ID"),
+      ("option forwarded", "trust"),
       ("option forwarded\nhttp-request set-header X-Forwarded-Proto https", "style"),
       ("resolvers consul\nnameserver a 192.0.2.9:8600", "resolver"), ("log-forward logs", "separate service"),
-      ("http-request use-service prometheus-exporter if { path /metrics }", "/metrics"),
     ])
   func losses(_ line: String, _ equal: String) throws {
     #expect(try translate(site(line)).notes.contains { $0.kind == .incomplete && $0.advice.contains(equal) })

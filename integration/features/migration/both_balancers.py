@@ -18,7 +18,8 @@ def both_balancers(afloat: Callable[..., CompletedProcess[str]], lan: Lan, names
     environment = {**os.environ, "SERVERS": lan.backends[0].address, "FILES": str(folder)}
     lan.nodes[0].run("haproxy", "-c", "--", *files, env=environment)
     lan.nodes[0].start("haproxy", "-db", "-n", "200", "--", *files, env=environment, log="haproxy.log")
-    report = json.loads(afloat("import", "--json", *files, env=environment).stdout)
+    output = Path(lan.nodes[1].directory, "imported.yaml")
+    report = json.loads(afloat("import", "--json", "--output", output, *files, env=environment).stdout)
     assert report["errors"] == []
     agent = Agent(lan.nodes[1], report["configuration"] + "balancer: {threads: 1}\n").start()
     try:

@@ -31,6 +31,21 @@ def test_a_file_is_checked_and_never_replaced_unasked(afloat, tmp_path):
     assert afloat("check", "afloat.yaml", cwd=tmp_path).returncode == 0
 
 
+def test_passwords_and_the_token_are_private_and_never_replaced(afloat, tmp_path):
+    (tmp_path / "x.cfg").write_text("userlist u\n user anna insecure-password swordfish\nlisten web\n mode http\n bind :80\n"
+                                    " stats uri /s\n http-request auth unless { http_auth(u) }\n server a 192.0.2.21:80\n")
+    printed = afloat("import", "x.cfg", cwd=tmp_path)
+    assert printed.returncode == 3 and "afloat keygen" in printed.stderr and "swordfish" not in printed.stdout + printed.stderr
+    command = ["import", tmp_path / "x.cfg", "--force", "-o", tmp_path / "afloat.yaml"]
+    assert afloat(*command).returncode == 0
+    users, token = tmp_path / "u.htpasswd", tmp_path / "api.token"
+    assert users.stat().st_mode & 0o777 == token.stat().st_mode & 0o777 == 0o600
+    first = token.read_text()
+    assert afloat(*command).returncode == 0 and token.read_text() == first
+    users.write_text("edited")
+    assert afloat(*command).returncode == 2 and users.read_text() == "edited"
+
+
 def test_a_certificate_that_only_haproxy_serves_needs_a_decision(afloat, tmp_path):
     (folder := tmp_path / "certificates").mkdir()
     pki.self_signed("a.example.org").write(folder / "a.pem")
