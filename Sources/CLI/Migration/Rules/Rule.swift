@@ -7,6 +7,15 @@ struct Rule {
       response
   }
 
+  struct Redirect {
+    /// A log format.
+    var target: String
+    var status: Int
+    var cookie: String?
+    /// The part of the path behind this prefix is appended to the target.
+    var replacedPrefix: String?
+  }
+
   enum Action {
     /// Skips the rest of the phase.
     case allow
@@ -15,12 +24,26 @@ struct Rule {
     case answer(Mapping)
     case backend(String)
     /// The end of a backend's rules.
-    case forward(pool: String)
+    case forward(Section, pool: String)
     case edit(HeaderEdit)
     /// A change that is not written into the route.
     case alter(Criterion.Subject)
     case rewrite(PrefixRewrite)
     case limit(YAML?)
+    case redirect(Redirect)
+    /// The targets of these two are log formats.
+    case setPath(to: String, pattern: String?)
+    case location(from: String, to: String)
+    /// A nil expression stands for an unknown value.
+    case setVariable(String, expression: String?)
+    case unsetVariable(String)
+    case setSource
+    case log(isSilent: Bool)
+    case intercept(Interception)
+    /// `http-request auth`, which becomes `signIn` once its condition has named the users.
+    case challenge(realm: String)
+    case signIn(UserSet, realm: String)
+    case canary(String, share: Double)
     /// Afloat cannot do this, and it may guard something. The text says why.
     case close(String)
   }

@@ -1,0 +1,97 @@
+// The actions that have a log format. Its template depends on the bind and on the rules that ran before.
+
+extension RouteCompiler {
+  private func reader(_ rule: Rule, _ treatment: Treatment) -> FormatReader {
+    FormatReader(line: rule.line, bind: bind, view: treatment.view, variables: treatment.variables)
+  }
+
+  func apply(_ edit: HeaderEdit, of rule: Rule, to treatment: inout Treatment) {
+    let (line, name) = (rule.line, edit.name.lowercased())
+    let isManaged = !edit.isOfResponse && HeaderEdit.isForwarded(name) && forwarding.isAfloats
+    if isManaged || !edit.isOfResponse && name == "x-forwarded-for" && !forwarding.isByRoutes,
+      Forwarding.isOwnValue(edit.format ?? "", of: name)
+    {
+      if !rule.condition.isEmpty {
+        line.note(.changed, "The condition is ignored: Afloat adds this header value to every request.")
+      }
+      // The listener adds the value behind the routes' edits.
+      if edit.replaces, !isManaged { treatment.apply(edit.removal, value: nil) }
+      treatment.view.altered.insert(.header(name))
+      return
+    }
+    let reader = reader(rule, treatment)
+    if isManaged { return Forwarding.noteUnwritten(edit, reader) }
+    guard let format = edit.format else { return treatment.apply(edit, value: nil) }
+    if let value = reader.template(format), value.isValue { return treatment.apply(edit, value: value) }
+    line.note(
+      .incomplete,
+      "Afloat's placeholders cannot express this value, so "
+        + (edit.isOfResponse
+          ? "the rule is left out. Let the servers send this header."
+          : "\(edit.name) is removed to prevent spoofing. docs/reference/routing.md lists the placeholders."))
+    if !edit.isOfResponse { treatment.apply(edit.removal, value: nil) }
+  }
+
+  /// For a redirect that ends in `%[path,regsub(^/old,/new)]`: one route for paths with that prefix, and one for the others.
+  func substitutionForks(_ bounds: Bounds, _ start: ConditionReader) -> [Fork]? {
+    guard case .redirect(let redirect) = start.rule.action, !start.view.isRewritten,
+      case let parts = redirect.target.split(separator: "%[path,regsub(^", omittingEmptySubsequences: false),
+      parts.count == 2,
+      let paths = String(parts[1]).before(")]")?.parts(","), paths.count == 2,
+      paths.allSatisfy({ $0.hasPrefix("/") && $0.isMade(of: "/-_") })
+    else { return nil }
+    var (reader, replacing, keeping) = (start, redirect, redirect)
+    let below = bounds.and(reader.test(["path_beg", paths[0]], start.rule.line))
+    (replacing.target, replacing.replacedPrefix) = (String(parts[0]) + paths[1], paths[0])
+    keeping.target = String(parts[0]) + "%[path]"
+    start.rule.line.note(.changed, "The redirect now uses the normalised path, so %2F becomes /.")
+    return below.doubt == nil ? [(below.surely, .redirect(replacing)), (bounds.surely, .redirect(keeping))] : nil
+  }
+
+  func response(to redirect: Rule.Redirect, _ rule: Rule, _ treatment: Treatment) -> Rule.Action {
+    guard let target = reader(rule, treatment).template(redirect.target), target.isURL else {
+      return .close(
+        "Matching requests are now refused instead of redirected. The target must be a path or a URL, "
+          + "and can use only values of the original request that have a placeholder (docs/reference/routing.md).")
+    }
+    noteEncoding(target, rule)
+    let headers = YAML.of(["response": .of(["add": .of(["Set-Cookie": redirect.cookie.map(YAML.text)])])])
+    let groups = redirect.replacedPrefix.map { YAML.text("^\($0)(.*)") }
+    let keys = YAML.of(["to": .text(target.text + (groups == nil ? "" : "{1}")), "status": .number(redirect.status)])
+    return .answer(Mapping(["redirect": keys, "headers": headers, RouteTable.groupsKey: groups]))
+  }
+
+  /// False if no template gives this path.
+  func setPath(_ format: String, pattern: String?, _ rule: Rule, _ treatment: inout Treatment) -> Bool {
+    guard let plain = reader(rule, treatment).template(format) else { return false }
+    let path =
+      pattern == nil ? plain : Template(text: (1...9).reduce(plain.text) { $0.replacing("\\\($1)", with: "{\($1)}") })
+    guard path.isPath else { return false }
+    noteEncoding(path, rule)
+    if path != plain {
+      rule.line.note(.changed, "The groups now come from the normalised path, so %2F reaches the server as /.")
+      treatment.groups = pattern
+    }
+    treatment.view.path = path
+    return true
+  }
+
+  func rewriteLocation(from: String, to format: String, _ rule: Rule, _ treatment: inout Treatment) {
+    // HAProxy applies each rule to the result of the one before, and Afloat applies only one.
+    let isChained = treatment.locations.contains { earlier in
+      let start = earlier.to.text.parts("{")[0]
+      return start.hasPrefix(from) || from.hasPrefix(start)
+    }
+    let isEdited = treatment.locations.isEmpty && treatment.view.alteredInResponse.contains("location")
+    guard !isChained, !isEdited, let to = reader(rule, treatment).template(format),
+      [Template(text: from), to].allSatisfy({ $0.isURL || $0.text.isOne(of: "http:// https://") })
+    else { return rule.line.note(.incomplete, ActionReader.headerRewriteAdvice) }
+    treatment.locations.append((from, to))
+    treatment.view.alteredInResponse.insert("location")
+  }
+
+  private func noteEncoding(_ url: Template, _ rule: Rule) {
+    guard ["{header.", "{cookie.", "{query."].contains(where: { url.text.contains($0) }) else { return }
+    rule.line.note(.changed, "Afloat percent-encodes the headers, cookies and parameters that it inserts into a URL.")
+  }
+}
