@@ -18,7 +18,9 @@ listeners:
       - {match: {cookie: {beta: "1"}}, pool: canary}
       - name: shop
         split: {app: 95, canary: 5}  # afloat switch shop --to canary=25
-        headers: {request: {set: {X-Real-IP: {template: "{source}"}}}}
+        headers:
+          request: {set: {X-Real-IP: {template: "{source}"}}}
+          on_response: [{match: {status: 400-599}, set: {Cache-Control: no-store}}]
         rewrite: {location: {from: "http://app.internal:8080/", to: /}}
   sessions: {bind: ["*:6379"], mode: tcp, pool: redis, timeouts: {half_closed: 30s}}
 

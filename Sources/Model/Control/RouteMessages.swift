@@ -106,6 +106,7 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   package var action: Action
   package var requestFields = FieldEdits()
   package var responseFields = FieldEdits()
+  package var onResponse: [ResponseRule]?
   package var rewrite: PrefixRewrite?
   /// A template for the whole path.
   package var pathRewrite: String?

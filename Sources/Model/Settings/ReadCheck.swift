@@ -293,14 +293,14 @@ extension Reader {
     }
   }
 
-  private func statusRange(_ field: Field) -> ClosedRange<Int>? {
+  func statusRange(_ field: Field, upTo highest: Int = 599) -> ClosedRange<Int>? {
     let parts = (field.text ?? "").split(separator: "-", omittingEmptySubsequences: false)
     let numbers = parts.compactMap {
       $0.utf8.count == 3 && $0.utf8.allSatisfy { (48...57).contains($0) } ? Int($0) : nil
     }
     guard (1...2).contains(parts.count), numbers.count == parts.count, let first = numbers.first,
       let last = numbers.last,
-      first <= last, (100...599).contains(first), (100...599).contains(last)
+      first <= last, first >= 100, last <= highest
     else {
       wrongType(field, "an HTTP status code or a range of codes", example: "200-399")
       return nil

@@ -173,7 +173,7 @@ extension Reader {
   }
 
   /// A map of NAME: VALUE or NAME: [VALUE, …]; "*" is any value.
-  private func matchedFields(_ field: Field, arePatterns: Bool = false) -> [RouteConfiguration.Match.Field] {
+  func matchedFields(_ field: Field, arePatterns: Bool = false) -> [RouteConfiguration.Match.Field] {
     guard case .mapping(let pairs) = field.value.content, !pairs.isEmpty else {
       wrongType(field, "a map of headers", example: "{X-Version: \"2\"}")
       return []

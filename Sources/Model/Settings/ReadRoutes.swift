@@ -185,7 +185,7 @@ extension Reader {
   private func readHeaders(
     _ field: Field, of listener: ListenerConfiguration, into route: inout RouteConfiguration
   ) {
-    let keys = Keys(["request", "response"])
+    let keys = Keys(["request", "response", "on_response"])
     guard let fields = self.fields(field, keys, shape: "{response: {set: {X-Frame-Options: DENY}}}") else { return }
     if let request = fields["request"] {
       route.requestFields = edits(request, of: route, isRequest: true, mayForward: listener.forwardedStyle == .none)
@@ -195,9 +195,12 @@ extension Reader {
         add(request.keyPosition, "\(request.path) has no effect: this route does not forward to a pool", "remove it")
       }
     }
-    if let response = fields["response"] {
-      route.responseFields = edits(response, of: route, isRequest: false)
-      let names = (route.responseFields.set + route.responseFields.add).map(\.name) + route.responseFields.remove
+    route.responseFields = fields["response"].map { edits($0, of: route, isRequest: false) } ?? FieldEdits()
+    route.onResponse = fields["on_response"].map { responseRules($0, of: route) }
+    let all =
+      [(fields["response"], route.responseFields)] + (route.onResponse ?? []).map { (fields["on_response"], $0.edits) }
+    for case (let response?, let own) in all {
+      let names = (own.set + own.add).map(\.name) + own.remove
       for name in names {
         if name.lowercased() == listener.servedByHeader?.lowercased() {
           add(
@@ -217,9 +220,12 @@ extension Reader {
   private func edits(_ field: Field, of route: RouteConfiguration, isRequest: Bool, mayForward: Bool = false)
     -> FieldEdits
   {
+    fields(field, Keys(["set", "add", "remove"]), shape: "{set: {NAME: VALUE}, remove: [NAME]}")
+      .map { edits(in: $0, of: route, isRequest: isRequest, mayForward: mayForward) } ?? FieldEdits()
+  }
+
+  func edits(in fields: Fields, of route: RouteConfiguration, isRequest: Bool, mayForward: Bool = false) -> FieldEdits {
     var edits = FieldEdits()
-    let keys = Keys(["set", "add", "remove"])
-    guard let fields = self.fields(field, keys, shape: "{set: {NAME: VALUE}, remove: [NAME]}") else { return edits }
     if let set = fields["set"] {
       edits.set = headerFields(set, of: route, isRequest: isRequest, mayForward: mayForward)
     }

@@ -66,13 +66,13 @@ extension HeadEditor {
 
   /// Ranges are served only of the uncompressed content.
   package mutating func mark(_ coding: Coding) {
-    remove("accept-ranges")
+    remove(.init("accept-ranges"))
     weakenTag()
     append(.init(coding.line))
   }
 
   package mutating func frameInChunks() {
-    remove("content-length")
+    remove(.init("content-length"))
     if first("transfer-encoding") == nil { append(.init("Transfer-Encoding: chunked\r\n")) }
   }
 }

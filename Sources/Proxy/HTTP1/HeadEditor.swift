@@ -21,8 +21,11 @@ package struct HeadEditor {
 
   package func first(_ name: StaticString) -> HeadField? { fields.first { $0.name.spells(name) } }
 
-  package mutating func remove(_ name: StaticString) {
-    while let field = first(name) { replace(field.line, with: .init(start: nil, count: 0)) }
+  /// `name` is in lower case.
+  package mutating func remove(_ name: UnsafeBufferPointer<UInt8>) {
+    while let field = fields.first(where: { $0.name.spells(name) }) {
+      replace(field.line, with: .init(start: nil, count: 0))
+    }
   }
 
   /// Adds whole lines behind the last field.

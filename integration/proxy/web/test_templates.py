@@ -37,6 +37,9 @@ listeners:
         headers:
           request: {set: {X-Real-IP: {template: "{source}"}, X-All: {template: "{{{peer} {local_port} {method} {1}}}"}, X-Old: "{source}"}}
           response: {set: {X-From: {template: "{pool}/{server} {header.Origin} {response_header.X-Nonce}"}}, remove: [X-Nonce]}
+          on_response:
+            - {match: {status: 200-299, not: {header: {X-Rule: "*"}}}, set: {X-Rule: "{usual}"}}
+            - {match: {header: {X-Nonce: [a, b]}}, add: {X-Rule: {template: "{method}"}}, remove: [X-From]}
   strangers:
     bind: ["*:444"]
     tls: {certificates: [$dir/www.pem], ports: [444]}
@@ -99,6 +102,12 @@ def test_headers_take_values_and_are_never_split(site, ask):
     assert got["x-all"] == f"{{{site.lan.client.address} 443 GET a%0D%0AEvil:%201}}" and "evil" not in got
     assert got["x-old"] == "{source}"
     assert (response.get("x-from"), response.get("x-nonce")) == ("app/s1 https://a.example n", "")
+
+
+def test_response_rules_see_the_servers_own_response(ask):
+    replies = [{}, {"X-Status": "403"}, {"X-Reply": "X-Rule: own"}, {"X-Reply": "X-Nonce: b"}]
+    assert [ask("/", reply).get("x-rule") for reply in replies] == ["{usual}", "", "own", "{usual}, GET"]
+    assert not ask("/", replies[-1]).all("x-from")
 
 
 def test_a_redirect_encodes_each_value_for_its_place(ask):

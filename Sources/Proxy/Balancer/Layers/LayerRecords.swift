@@ -27,6 +27,7 @@ struct RouteLayers {
   /// Whole header lines.
   let requestLines: TemplateParts
   let responseLines: TemplateParts
+  let responseRules: UnsafeBufferPointer<ResponseRuleRecord>
   let path: TemplateParts
   let locations: UnsafeBufferPointer<(from: TemplateParts, to: TemplateParts)>
   /// The values of the request's head that the response needs.

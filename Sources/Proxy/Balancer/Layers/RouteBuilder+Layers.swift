@@ -50,25 +50,24 @@ extension RouteBuilder {
       locations.append((memory.keep(from), memory.keep(to)))
       later += from + to
     }
+    var rules: [ResponseRuleRecord] = []
+    for rule in route.onResponse ?? [] { rules.append(try ResponseRuleRecord(rule, memory)) }
+    later += rules.flatMap(\.lines)
     let all = [request, path, later, redirect].joined()
-    let options: [Any?] = [route.auth, route.split, route.compress, route.log]
+    let options: [Any?] = [route.auth, route.split, route.compress, route.log, route.onResponse]
     if all.isEmpty && options.allSatisfy({ $0 == nil }) { return nil }
     let hasGroups = all.contains { $0.placeholder == .group }
     let layers = RouteLayers(
       auth: try route.auth.flatMap(auth), split: try split(of: route), compression: route.compress.map(rule),
       isLogged: route.log ?? true, requestLines: memory.keep(request), responseLines: memory.keep(response),
-      path: memory.keep(path), locations: memory.keep(locations),
+      responseRules: memory.keep(rules), path: memory.keep(path), locations: memory.keep(locations),
       savedValues: memory.keep(later.filter { $0.placeholder?.stage == .head }),
       groups: try compiled(hasGroups ? route.match.pathPatterns : [], route.name, captures: true))
     return memory.keep([layers]).baseAddress
   }
 
   private func lines(_ edits: FieldEdits, for place: Template.Place) throws(BalancerFault) -> [TemplatePart] {
-    var parts: [TemplatePart] = []
-    for field in edits.set + edits.add where field.isTemplate == true {
-      parts += try memory.template("\(field.name): \(field.value)\r\n", for: place)
-    }
-    return parts
+    try memory.lines((edits.set + edits.add).filter { $0.isTemplate == true }, for: place)
   }
 
   private func slot(_ pool: String) throws(BalancerFault) -> PoolSlot {
@@ -117,6 +116,15 @@ extension RecordMemory {
       throw BalancerFault("\(source) is not a valid template")
     }
     return template.parts.map { TemplatePart($0, isRaw: place == .log, keep: text) }
+  }
+
+  func lines(_ fields: [FieldText], for place: Template.Place) throws(BalancerFault) -> [TemplatePart] {
+    var parts: [TemplatePart] = []
+    for field in fields {
+      parts += try template(
+        "\(field.name): \(field.isTemplate == true ? field.value : Template.escaping(field.value))\r\n", for: place)
+    }
+    return parts
   }
 
   func pages(_ pages: [ErrorPage]?) -> UnsafeBufferPointer<LocalPage> {

@@ -88,12 +88,17 @@ extension Worker {
     case .server where server.exists: output.append(snapshot.servers[server].name)
     case .responseHeader:
       // A route may remove the server's header and use its value elsewhere, so the original head comes first.
-      let original =
-        client.pointee.upstream.exists ? HeadEditor(receiveStart, count: receiveByteCount, capacity: 0) : head
-      let field = original.fields.first { $0.name.spells(part.text) } ?? head.fields.first { $0.name.spells(part.text) }
+      let field =
+        original(head, client).fields.first { $0.name.spells(part.text) }
+        ?? head.fields.first { $0.name.spells(part.text) }
       output.append(field?.value ?? .empty, encoding: part.encoding)
     default: break
     }
+  }
+
+  /// The head as its server sent it, which is still in the receive area. A response of the balancer's own has no other.
+  private func original(_ head: HeadEditor, _ client: Client) -> HeadEditor {
+    client.pointee.upstream.exists ? HeadEditor(receiveStart, count: receiveByteCount, capacity: 0) : head
   }
 
   // MARK: Routes
@@ -130,6 +135,9 @@ extension Worker {
   }
 
   mutating func applyTemplates(_ client: Client, _ route: UnsafePointer<RouteLayers>, to head: inout HeadEditor) {
+    // One bit for each rule, so that no rule sees the edits of another.
+    let rules = route.pointee.responseRules
+    let matching = rules.indices.reduce(0) { rules[$1].applies(to: original(head, client)) ? $0 | 1 << $1 : $0 }
     for rewrite in route.pointee.locations {
       guard let location = head.first("location")?.value else { break }
       let prefix = render(rewrite.from, client, .none, limit: Self.largestRequestText).text
@@ -139,8 +147,15 @@ extension Worker {
       if !output.hasOverflowed { head.replace(location, with: output.text) }
       break
     }
-    let lines = render(route.pointee.responseLines, client, .response(head), limit: Self.largestResponseText).text
-    if let end = lines.lastIndex(of: 10) { head.append(Text(rebasing: lines[...end])) }
+    var room = Self.largestResponseText
+    func edit(cut: UnsafeBufferPointer<Text>, _ parts: TemplateParts) {
+      let lines = render(parts, client, .response(head), limit: room).text
+      room -= lines.count
+      for name in cut { head.remove(name) }
+      if let end = lines.lastIndex(of: 10) { head.append(Text(rebasing: lines[...end])) }
+    }
+    edit(cut: .init(start: nil, count: 0), route.pointee.responseLines)
+    for (place, rule) in rules.enumerated() where matching >> place & 1 == 1 { edit(cut: rule.cut, rule.lines) }
   }
 
   // MARK: Saved values
