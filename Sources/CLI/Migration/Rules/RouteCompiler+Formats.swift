@@ -28,7 +28,7 @@ extension RouteCompiler {
       "Afloat's placeholders cannot express this value, so "
         + (edit.isOfResponse
           ? "the rule is left out. Let the servers send this header."
-          : "\(edit.name) is removed to prevent spoofing. docs/reference/routing.md lists the placeholders."))
+          : "\(edit.name) is removed to prevent spoofing. docs/reference/placeholders.md lists the placeholders."))
     if !edit.isOfResponse { treatment.apply(edit.removal, value: nil) }
   }
 
@@ -52,7 +52,7 @@ extension RouteCompiler {
     guard let target = reader(rule, treatment).template(redirect.target), target.isURL else {
       return .close(
         "Matching requests are now refused instead of redirected. The target must be a path or a URL, "
-          + "and can use only values of the original request that have a placeholder (docs/reference/routing.md).")
+          + "and can use only values of the original request that have a placeholder (docs/reference/placeholders.md).")
     }
     noteEncoding(target, rule)
     let headers = YAML.of(["response": .of(["add": .of(["Set-Cookie": redirect.cookie.map(YAML.text)])])])
