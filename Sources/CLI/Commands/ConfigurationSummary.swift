@@ -123,12 +123,15 @@ package enum ConfigurationSummary {
       switch tls.certificates {
       case .paths(let paths): "from " + (paths.count == 1 ? paths[0] : Words.count(paths.count, "path"))
       case .acme(let acme): "for \(Words.count(acme.names.count, "name")) from \(acme.directory)"
+      case .both(let acme, let paths, _):
+        "for \(Words.count(acme.names.count, "name")) from \(acme.directory) and from \(Words.count(paths.count, "path"))"
       }
     var parts = ["TLS on port \(tls.ports.map(String.init).joined(separator: " and "))", "certificates \(source)"]
     if tls.redirects, listener.bind.contains(where: { !tls.ports.contains($0.port) }) {
       parts.append("other ports redirect to HTTPS")
     }
     if let clients = tls.clients { parts.append("client certificates \(clients.isRequired ? "required" : "optional")") }
+    if let names = tls.clients?.names { parts[parts.count - 1] += " for \(Words.count(names.count, "name"))" }
     return parts.joined(separator: ", ")
   }
 
@@ -171,6 +174,7 @@ package enum ConfigurationSummary {
     switch balance {
     case .roundRobin: "round robin"
     case .leastConnections: "least connections"
+    case .first: "first server with room"
     case .randomTwo: "less loaded of two random servers"
     case .hash(.source): "hash of the source address"
     case .hash(.header(let name)): "hash of the header \(name)"
@@ -192,6 +196,7 @@ package enum ConfigurationSummary {
     case .none: "no health check"
     case .tcp: "checked by tcp every \(Quantities.text(check.every))"
     case .http(let path, let method, _, _): "checked by \(method) \(path) every \(Quantities.text(check.every))"
+    case .database(let database, _): "checked by a \(database.rawValue) greeting every \(Quantities.text(check.every))"
     case .grpc: "checked by gRPC every \(Quantities.text(check.every))"
     case .script(let path): "checked by the script \(path) every \(Quantities.text(check.every))"
     }

@@ -32,8 +32,11 @@ import Testing
     "ProxyProtocol": ["Primitives"],
     "Patterns": ["CPCRE2"],
     "HTTP2": ["CNGHTTP2", "HTTP1"],
-    "Routing": ["Primitives", "HTTP1", "Patterns"],
-    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts"],
+    "Templates": [],
+    "Routing": ["Primitives", "HTTP1", "Patterns", "Templates"],
+    "Compression": ["CCodecs", "HTTP1"],
+    "Passwords": ["CPasswords", "Kernel", "Primitives"],
+    "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
       "Sites", "Apply",
@@ -42,8 +45,10 @@ import Testing
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
     "PostgreSQL": ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"],
-    "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel"],
-    "ACMEClient": ["APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control"],
+    "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"],
+    "ACMEClient": [
+      "APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient",
+    ],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
     "Elector": [
@@ -51,6 +56,7 @@ import Testing
     ],
     "Balancer": [
       "Primitives", "HTTP1", "ProxyProtocol", "Patterns", "Routing", "Balancing", "Health", "Kernel", "Control", "TLS",
+      "Templates", "Compression", "Passwords",
       "HTTP2", "DNS",
     ],
     "APIModel": ["Primitives", "Control"],
@@ -62,7 +68,7 @@ import Testing
     "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum"]),
     "ZoneFeature": agentKit.union(["Zone", "Intents", "Cryptography"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
-    "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography"]),
+    "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography"]),
     "AdoptionFeature": agentKit.union(["Wire"]),
@@ -82,12 +88,12 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply",
+    "DNS", "Apply", "Templates",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
     "Patterns", "Kernel", "Cryptography", "Control", "TLS", "Elector", "Balancer", "afloat-elector", "afloat-balancer",
-    "HTTP2",
+    "HTTP2", "Compression", "Passwords",
   ]
   static let modulesOfTheSystem: Set<String> = ["Glibc", "Synchronization"]
   /// Packages that a room may use beyond that.
