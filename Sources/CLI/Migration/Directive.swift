@@ -36,9 +36,11 @@ final class Directive {
     let beforeSecrets = ["auth_pass", "password", "insecure-password", "setenv", "presetenv", "cluster-secret"]
     let mark = written.firstIndex {
       beforeSecrets.contains($0) || $0.hasSuffix("-key") || $0.lowercased().contains("authorization")
+        || $0.hasPrefix("http_auth_pass") || self[0] == "tcp-check" && $0.lowercased().hasPrefix("auth ")
         || $0 == "auth" && self[0] == "stats" || self[0] == "user" && $0 == written[at: 1] && written.count > 2
     }
-    let visible = mark.map { written[..<$0] + [String(written[$0].prefix { $0 != ":" }), "…"] } ?? written[...]
+    let visible =
+      mark.map { written[..<$0] + [String(written[$0].prefix { $0 != ":" && $0 != " " }), "…"] } ?? written[...]
     let text = visible.joined(separator: " ").printable
     return text.count > 140 ? text.prefix(140) + "…" : text
   }

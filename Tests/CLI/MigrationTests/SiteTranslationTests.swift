@@ -56,6 +56,13 @@ import Testing
       "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver b 192.0.2.22:1",
       "affinity_group: by-source"
     ),
+    ("http-request use-service prometheus-exporter if { src 192.0.2.1 }", "metrics: token"),
+    ("http-after-response del-header A\nhttp-response set-header A 1", "remove: A"),
+    ("http-response allow\nhttp-after-response del-header A", "remove: A"),
+    (
+      "http-request set-src hdr(x-forwarded-for) if { src 192.0.2.1 }\nhttp-request deny if LOCALHOST",
+      "client: x-forwarded-for"
+    ),
     ("bind :7780\nstats uri /s", "listen: 127.0.0.1:7781"),
     (
       "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
@@ -83,6 +90,19 @@ import Testing
     ("http-request del-header Authorization\nhttp-request auth unless { http_auth(u) }", .closed),
     ("http-request auth unless { http_auth(v) }\nuserlist v\nuser a password !", .closed),
     ("http-request deny if { urlp(a) 1 }", .open),
+    ("http-request redirect location /login if { urlp(a) 1 }", .open),
+    ("use_backend x if { urlp(a) 1 }" + canary + "\nhttp-request deny", .open),
+    ("http-request set-src hdr(a)\nhttp-request deny unless { src 192.0.2.1 }", .open),
+    (
+      "http-request set-src hdr(x-forwarded-for) if { src 192.0.2.0/24 }\nhttp-request auth unless LOCALHOST || { http_auth(u) }",
+      .open
+    ),
+    ("option forwarded\nhttp-request set-src hdr(a)\nhttp-request set-header X-Forwarded-Proto http", .open),
+    ("http-request capture path len 2\nhttp-request deny if { capture.req.hdr(0) -m str /a }", .closed),
+    ("log stdout local0\ncapture request header Authorization len 5\nlog-format %hr", .incomplete),
+    (
+      "http-request set-var(txn.a) int(1) if { src_get_gpc0 gt 0 }\nhttp-request deny if { var(txn.a) -m found }", .open
+    ),
     ("use_backend x if { rand(10) 0 }" + canary + "\nhttp-request deny if { path /a }", .incomplete),
     (
       "frontend f\nmode http\nbind :81\ndefault_backend web\nhttp-response return errorfile /e if { status 500 }", .open
@@ -112,6 +132,11 @@ import Testing
   ])
   func `a list of certificates keeps its demands or closes the bind`(_ list: String, _ expected: String) throws {
     #expect(try translate("bind :443 ssl crt-list /list", list: list).yaml?.contains(expected) == true)
+  }
+
+  @Test(arguments: ["http-request deny unless { http_auth_pass swordfish }", #"tcp-check send AUTH\ swordfish"#])
+  func `a note quotes no password`(_ line: String) throws {
+    #expect(try translate(line).yaml?.contains("swordfish") == false)
   }
 
   @Test func `a threshold that becomes no limit is not fitted to a range`() throws {

@@ -30,7 +30,8 @@ def mirror(port):
     def answer(_server, wire, head, _body):
         seen = json.dumps([port, head.first, *(head.get(name) for name in MIRRORED)])
         fails = "/404" in head.first or ("/health" in head.first and head.get("x-seen") != "check")
-        wire.send(f"HTTP/1.1 {'404 Not Found' if fails else '200 OK'}\r\nLocation: http://inner:8080/next?a=1\r\n"
+        nonce = "X-Nonce: n1\r\n" if head.get("origin") else ""
+        wire.send(f"HTTP/1.1 {'404 Not Found' if fails else '200 OK'}\r\nLocation: http://inner:8080/next?a=1\r\n{nonce}"
                   f"Content-Type: application/json\r\nContent-Length: {len(seen)}\r\n\r\n{seen}")
     return request_loop(answer)
 
@@ -45,7 +46,7 @@ def ask(lan, node, port, path="/", fields="", host="www.example.org:8080", tls=N
             head, body = wire.response()
     except (ConnectionError, ssl.SSLError, EOFError):
         return {"status": 0}
-    response = {name: head.get(name) for name in ("location", "x-seen", "x-origin", "content-encoding")}
+    response = {name: head.get(name) for name in ("location", "x-seen", "x-origin", "x-nonce", "content-encoding")}
     if head.status in (200, 404):
         response["body"] = json.loads(gzip.decompress(body) if response["content-encoding"] else body)
     return response | {"status": head.status, "realm": head.get("www-authenticate").split(",")[0]}
@@ -97,7 +98,7 @@ def test_nothing_is_lost_and_no_password_is_shown(lan):
 
 
 @pytest.mark.parametrize("port, statuses", [(80, {200, 302, 404}), (81, {200, 302, 401}), (82, {200, 403, 404}), (83, {200, 404}),
-                                            (84, {200, 404}), (86, {200, 401, 404})])
+                                            (84, {200, 404}), (86, {200, 401, 404}), (88, {200, 404})])
 def test_the_same_requests_get_the_same_responses(lan, port, statuses):
     assert {agreed(lan, port, *request)["status"] for request in itertools.product(PATHS, FIELDS)} == statuses
 

@@ -1,7 +1,7 @@
 // The samples that a frontend captures, in the order of their indexes.
 
 struct Captures {
-  /// The expression is nil if the value depends on rules.
+  /// The expression is nil if the value depends on rules, or if only its length limit hides a secret.
   typealias Slot = (line: Directive, expression: String?)
 
   private(set) var request: [Slot] = []
@@ -27,6 +27,14 @@ struct Captures {
       default: break
       }
     }
+    (request, response) = (request.map(Self.withoutSecret), response.map(Self.withoutSecret))
+  }
+
+  /// A placeholder would show the whole of a credential, of which HAProxy captured only the start.
+  private static func withoutSecret(_ slot: Slot) -> Slot {
+    let text = slot.expression?.lowercased() ?? ""
+    let isSecret = "auth cook token key secret pass session".fields.contains { text.contains($0) }
+    return isSecret ? (slot.line, nil) : slot
   }
 
   /// Captures as variables that are set before the first rule, when the request looks like `view`.

@@ -17,18 +17,30 @@ extension HAProxyTranslator {
     return !responds && frontend.head.children.contains(where: \.showsStatistics)
   }
 
+  private func mayGuardMetrics(_ line: Directive, in proxy: Section) -> Bool {
+    func exports(_ proxy: Section?) -> Bool { proxy?.lines.contains { $0[2] == "prometheus-exporter" } ?? false }
+    if line[0] == "stats" { return false }
+    if line[0] == "bind" {
+      return line[1].contains("/") || line.words.contains { $0.isOne(of: "verify crt-list interface namespace") }
+    }
+    if line.words.contains(where: { $0.isOne(of: "auth block deny reject tarpit silent-drop") }) { return true }
+    guard exports(proxy) || proxy.lines.contains(where: { $0[0].hasSuffix("_backend") && exports(backends[$0[1]]) })
+    else { return false }
+    // On the way to the exporter, any test of more than the path may keep clients out.
+    let fetches =
+      line[0] == "acl" ? [line[2]] : line.words.indices.filter { line[$0].hasSuffix("{") }.map { line[$0 + 1] }
+    return fetches.contains { !$0.hasPrefix("path") }
+  }
+
   func addAPI(_ proxies: [Section]) {
     let lines = proxies.flatMap(\.lines)
     guard lines.contains(where: \.showsStatistics) else { return }
     let servers = lines.all("server")
-    let taken = Set(servers.compactMap { SocketAddress($0[2])?.port.port })
+    let addresses = servers.map { $0[2] } + lines.all("server-template").map { $0[3] }
+    let taken = Set(addresses.compactMap { SocketAddress($0)?.port.port })
     let port = (Self.usualAPIPort...65_535).first { !taken.contains($0) && !draft.isBound($0) } ?? Self.usualAPIPort
     let isExported = lines.contains { $0[2] == "prometheus-exporter" }
-    let isGuarded = lines.contains { line in
-      line[0] == "bind"
-        ? line.words.contains("verify")
-        : line[0] != "stats" && line.words.contains { $0.isOne(of: "auth deny reject tarpit silent-drop") }
-    }
+    let isGuarded = proxies.contains { proxy in proxy.lines.contains { mayGuardMetrics($0, in: proxy) } }
     draft.others["api"] = .of([
       "listen": .text("127.0.0.1:\(port)"), "token": .text("file:" + Translation.tokenFile),
       "metrics": isExported && !isGuarded ? nil : "token",

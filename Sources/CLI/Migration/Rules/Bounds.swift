@@ -20,6 +20,8 @@ struct Bounds {
     possibly = surely
   }
 
+  init(exactly matches: [Match]) { self.init(matches, matches, nil) }
+
   init(unknown cause: String) { self.init(nil, nil, cause) }
 
   private init(_ surely: [Match]?, _ possibly: [Match]?, _ cause: String?) {

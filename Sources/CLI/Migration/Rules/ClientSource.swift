@@ -1,5 +1,7 @@
 // `http-request set-src` as a listener's `forwarded.client`, where that lets no further client choose its address.
 
+import Primitives
+
 struct ClientSource {
   static let advice =
     "This rule is left out. To take the client's address from a header, set the listener's `forwarded.client`, "
@@ -9,6 +11,8 @@ struct ClientSource {
   private let header: String
   /// Empty if the rule applies to every peer.
   private var proxies: [String] = []
+  /// Whether Afloat may take an address to the left of the one that a proxy appended and HAProxy took.
+  private var readsFurtherLeft = false
 
   init?(_ frontend: Section, _ bind: Bind, _ book: RuleBook) {
     let rules = book.rules(of: frontend)
@@ -33,6 +37,8 @@ struct ClientSource {
     let trustsAll = proxies.isEmpty || proxies.contains { $0.hasSuffix("/0") }
     let positions = !trustsAll ? "-1" : header == "x-forwarded-for" ? "1" : "1 -1"
     guard (arguments[at: 1] ?? "-1").isOne(of: positions) else { return nil }
+    let trustsNetworks = proxies.compactMap(\.addressPrefix).contains { $0.length < $0.address.bitCount }
+    readsFurtherLeft = trustsAll ? arguments[at: 1] != "1" : header == "x-forwarded-for" && trustsNetworks
     line.note(
       .changed,
       "This rule becomes `forwarded.client`. Connection limits still count proxies. "
@@ -40,6 +46,21 @@ struct ClientSource {
           ? "Afloat takes the header's first address from any peer, so narrow `forwarded.trust` to your proxies."
           : "Afloat skips trusted addresses in the header, and removes it and X-Forwarded-* from requests of other peers.")
     )
+  }
+
+  /// Reports a rule that a client could now get around by prepending an address.
+  func noteReliance(of action: Rule.Action, on matches: [Match]) {
+    guard readsFurtherLeft else { return }
+    switch action {
+    case .log: return
+    case .limit: break
+    default:
+      guard matches.flatMap({ $0.required + $0.excluded }).contains(where: { $0.subject == .source }) else { return }
+    }
+    line.note(
+      .open,
+      "Later rules rely on this address. HAProxy took the header's last address, but Afloat skips trusted ones, "
+        + "so a client within `forwarded.trust` can prepend another. Make sure that this key lists only your proxies.")
   }
 
   var keys: Mapping {

@@ -18,6 +18,8 @@ struct ConditionReader {
   var variables: [String: Variable] = [:]
   /// The outcome to assume for a password in `http-request auth`, or for a random number in `use_backend`.
   var guess: Bool?
+  /// Whether the bounds may have criteria on the response.
+  var testsResponse = false
   private(set) var users: Set<UserSet> = []
   private(set) var chances: [Double] = []
   /// The value that every counter of a stick table is taken to have.
@@ -70,7 +72,7 @@ struct ConditionReader {
       return Bounds(holds)
     }
     let found =
-      guessed(comparison) ?? ofConnection(comparison, line)
+      guessed(comparison) ?? ofResponse(comparison) ?? ofConnection(comparison, line)
       ?? (isHTTP && !view.isResponse ? ofRequest(comparison, line) : nil)
     return found ?? Bounds(unknown: line[0] == "acl" ? "\(line[2]) in line \(line.line)" : words.first ?? "{ }")
   }
@@ -78,15 +80,18 @@ struct ConditionReader {
   private mutating func test(_ variable: Variable, _ words: [String], _ line: Directive) -> Bounds {
     guard case .sample(let expression, let earlier) = variable else { return Bounds(false) }
     var inner = ConditionReader(rule: rule, bind: bind, isHTTP: isHTTP, book: book, view: earlier)
+    inner.testsResponse = testsResponse
     let bounds = inner.test([expression + Sample(words[0]).converters] + words.dropFirst(), line)
     let (sample, method) = (Sample(expression), words.value(after: "-m"))
     let unknown = Bounds(unknown: "\(words[0]) in line \(line.line)")
+    // HAProxy compares a capture after cutting it to its length.
+    if words[0].hasPrefix("capture.req.hdr"), method != "found" { return unknown }
     if sample.constant != nil || sample.isHost
-      || sample.name.isOne(of: "path url method src dst_port ssl_fc_sni ssl_c_s_dn")
+      || sample.name.isOne(of: "path url method src dst_port ssl_fc_sni ssl_c_s_dn status")
     {
       return bounds
     }
-    guard sample.name.isOne(of: "hdr fhdr cook cookie urlp url_param") else { return unknown }
+    guard sample.name.isOne(of: "hdr fhdr cook cookie urlp url_param res.hdr res.fhdr shdr") else { return unknown }
     // The variable holds one occurrence, whereas a route matches any.
     return method == "found" ? bounds : bounds.and(unknown)
   }
@@ -122,7 +127,8 @@ struct ConditionReader {
     guard name.isMade(of: "-_."), let bounds = exact(.parameter(name), comparison) else { return nil }
     let kind: Note.Kind =
       switch rule.action {
-      case .allow, .deny, .close, .challenge, .answer, .setVariable, .unsetVariable: .open
+      case .allow, .deny, .close, .challenge, .answer, .redirect, .setVariable, .unsetVariable: .open
+      case .backend(let name) where book.guards(name): .open
       default: .changed
       }
     rule.line.note(
@@ -173,6 +179,19 @@ struct ConditionReader {
         "`ssl_fc_sni` becomes a condition on the host: in mode http, "
           + "Afloat matches the Host header instead of the SNI name.")
       return bind.tls == nil ? Bounds(false) : host(comparison)
+    default: return nil
+    }
+  }
+
+  private func ofResponse(_ comparison: Comparison) -> Bounds? {
+    guard testsResponse, view.isResponse else { return nil }
+    let name = comparison.sample.argument.lowercased()
+    switch comparison.sample.name {
+    case "status" where comparison.method.isOne(of: "str int") && comparison.holds(for: 0) != nil:
+      return Bounds(statuses: ResponseMatch.allStatuses.filter { comparison.holds(for: $0) == true })
+    case "res.hdr", "res.fhdr", "shdr":
+      guard comparison.method == "found", name.isToken, !name.isOne(of: ActionReader.ofOneHop) else { return nil }
+      return view.responses(with: name)
     default: return nil
     }
   }

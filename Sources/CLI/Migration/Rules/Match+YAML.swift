@@ -35,6 +35,7 @@ extension Match {
       case .sni: names.append(criterion.patterns)
       case .certificate: match["client_certificate"] = texts.contains("") ? "yes" : .oneOrList(texts)
       case .parameter(let name): query[name] = .oneOrList(texts.contains("") ? ["*"] : texts)
+      case .status, .responseHeader: preconditionFailure("a route cannot match a response")
       case .method: match["method"] = .oneOrList(texts)
       case .source: match["source"] = .oneOrList(texts)
       case .path:

@@ -10,6 +10,9 @@ struct Criterion: Hashable {
     /// For these two, the empty prefix stands for any value.
     case certificate
     case parameter(String)
+    /// These two belong to `headers.on_response`, which is given only the presence of a header.
+    case status
+    case responseHeader(String)
   }
 
   enum Value: Hashable {

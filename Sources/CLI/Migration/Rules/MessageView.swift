@@ -5,6 +5,8 @@ struct MessageView {
   var altered: Set<Criterion.Subject> = []
   /// Names of headers, in lower case.
   var alteredInResponse: Set<String> = []
+  /// By edited header: the original responses that have it by now.
+  var presence: [String: Bounds] = [:]
   var rewrite: PrefixRewrite?
   /// A whole new path.
   var path: Template?
@@ -15,6 +17,8 @@ struct MessageView {
   var signIn: UserSet?
 
   var isRewritten: Bool { rewrite != nil || path != nil }
+
+  func responses(with header: String) -> Bounds { presence[header] ?? Bounds(.responseHeader(header), [.prefix("")]) }
 
   /// Routes see a request's header as the client sent it, and only if servers get it.
   func shows(header name: String) -> Bool {

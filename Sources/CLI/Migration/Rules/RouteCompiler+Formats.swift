@@ -8,6 +8,12 @@ extension RouteCompiler {
   func apply(_ edit: HeaderEdit, of rule: Rule, to treatment: inout Treatment) {
     let (line, name) = (rule.line, edit.name.lowercased())
     let isManaged = !edit.isOfResponse && HeaderEdit.isForwarded(name) && forwarding.isAfloats
+    if isManaged, edit.replaces, forwarding.client != nil {
+      line.note(
+        .open,
+        "The incoming \(edit.name) now reaches the servers, because `set-src` needs `forwarded.trust`. "
+          + "Remove `option forwarded`, and import again.")
+    }
     if isManaged || !edit.isOfResponse && name == "x-forwarded-for" && !forwarding.isByRoutes,
       Forwarding.isOwnValue(edit.format ?? "", of: name)
     {
@@ -21,8 +27,8 @@ extension RouteCompiler {
     }
     let reader = reader(rule, treatment)
     if isManaged { return Forwarding.noteUnwritten(edit, reader) }
-    guard let format = edit.format else { return treatment.apply(edit, value: nil) }
-    if let value = reader.template(format), value.isValue { return treatment.apply(edit, value: value) }
+    guard let format = edit.format else { return write(edit, value: nil, of: rule, to: &treatment) }
+    if let value = reader.template(format), value.isValue { return write(edit, value: value, of: rule, to: &treatment) }
     line.note(
       .incomplete,
       "Afloat's placeholders cannot express this value, so "

@@ -78,6 +78,7 @@ final class RouteCompiler {
       }
       for (matches, action) in forks(of: rule, in: run) {
         let narrowed = matches.compactMap(run.match.and)
+        if rule.phase != .fallback { forwarding.client?.noteReliance(of: action, on: matches) }
         if narrowed.contains(run.match) {
           if try apply(action, of: rule, to: &run) { continue nextRule }
           return
@@ -136,6 +137,7 @@ final class RouteCompiler {
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
     guard let doubt = bounds.doubt else { return (substitutionForks(bounds, reader) ?? certain) + limits }
+    if let forks = responseForks(reader) { return forks + limits }
     return doubtfulForks(of: rule, bounds, cause: "Afloat cannot evaluate \(doubt).") + limits
   }
 
@@ -167,7 +169,7 @@ final class RouteCompiler {
         .incomplete,
         "\(cause) Responses that depend on this condition no longer get the header. Let the servers send it.")
       return certain
-    case .backend(let name) where !guards(name):
+    case .backend(let name) where !book.guards(name):
       rule.line.note(
         .open,
         "\(cause) Requests that relied on this condition now go to a later use_backend or the default backend. "
@@ -186,23 +188,14 @@ final class RouteCompiler {
     }
   }
 
-  /// Whether a backend turns requests away.
-  private func guards(_ name: String) -> Bool {
-    guard let backend = book.translator.backends[name], book.translator.pools[name] != nil else { return true }
-    return book.rules(of: backend).contains {
-      switch $0.action {
-      case .deny, .close, .challenge: true
-      default: false
-      }
-    }
-  }
-
   /// Returns whether the run goes on.
   private func apply(_ action: Rule.Action, of rule: Rule, to run: inout Run) throws(RouteTable.Overflow) -> Bool {
     let ending: (action: Mapping, comment: String?)
     switch action {
     case .allow:
-      run.rules = run.rules.drop { $0.phase == rule.phase && $0.proxy.head === rule.proxy.head }
+      run.rules = run.rules.drop {
+        $0.phase == rule.phase && $0.proxy.head === rule.proxy.head && $0.runsLast == rule.runsLast
+      }
       return true
     case .backend(let name):
       run.rules = rules(ofBackend: name, chosenBy: rule)[...]
@@ -306,6 +299,7 @@ final class RouteCompiler {
       let edit = HeaderEdit(isOfResponse: false, name: "Accept-Encoding")
       options.append(Rule(line: line, proxy: backend, phase: .fallback, action: .edit(edit)))
     }
-    return ownRules(of: backend) + book.rules(of: frontend).filter { $0.phase == .response } + options + end(last)
+    let rules = ownRules(of: backend) + book.rules(of: frontend).filter { $0.phase == .response }
+    return rules.filter { !$0.runsLast } + rules.filter(\.runsLast) + options + end(last)
   }
 }

@@ -54,4 +54,7 @@ struct Rule {
   /// From `if` or `unless` on.
   var condition: [String] = []
   let action: Action
+
+  /// Such a rule follows the other response rules of both proxies, and their `allow` does not skip it.
+  var runsLast: Bool { line[0] == "http-after-response" }
 }

@@ -32,6 +32,17 @@ final class RuleBook {
       .compactMap { translator.backends[$0] }
   }
 
+  /// Whether a backend turns requests away.
+  func guards(_ name: String) -> Bool {
+    guard let backend = translator.backends[name], translator.pools[name] != nil else { return true }
+    return rules(of: backend).contains {
+      switch $0.action {
+      case .deny, .close, .challenge: true
+      default: false
+      }
+    }
+  }
+
   func noteUnreached(_ proxy: Section) {
     for rule in rules(of: proxy) where !rule.line.isTaken {
       rule.line.note(

@@ -13,16 +13,21 @@ struct Treatment {
   var interceptions: [Interception] = []
   /// Each backend gets its share of the requests that the earlier ones leave.
   var canaries: [(backend: String, share: Double, line: Directive)] = []
-  private var edits: [(edit: HeaderEdit, value: Template?)] = []
+  private var request = HeaderEdits()
+  private var response = HeaderEdits()
 
-  /// A nil value removes the header.
-  mutating func apply(_ edit: HeaderEdit, value: Template?) {
+  /// A nil value removes the header. False, without a change, if the edit does not fit `headers.on_response`.
+  @discardableResult mutating func apply(_ edit: HeaderEdit, value: Template?) -> Bool {
     let name = edit.name.lowercased()
-    if edit.isOfResponse { view.alteredInResponse.insert(name) } else { view.altered.insert(.header(name)) }
-    if edit.replaces {
-      edits.removeAll { $0.edit.isOfResponse == edit.isOfResponse && $0.edit.name.lowercased() == name }
+    guard edit.isOfResponse else {
+      view.altered.insert(.header(name))
+      return request.append(edit, value: value)
     }
-    edits.append((edit, value))
+    guard response.append(edit, value: value) else { return false }
+    view.alteredInResponse.insert(name)
+    let (before, edited) = (view.responses(with: name), Bounds(exactly: edit.responses))
+    view.presence[name] = value == nil ? before.and(edited.negated) : before.or(edited)
+    return true
   }
 
   /// The keys for a route that forwards to servers.
@@ -30,25 +35,9 @@ struct Treatment {
     let prefixes = locations.compactMap { YAML.of(["from": .text($0.from), "to": $0.to.yaml]) }
     return Mapping([
       "rewrite": .of(["prefix": view.rewrite?.yaml, "path": view.path?.yaml, "location": .oneOrList(values: prefixes)]),
-      "headers": .of(["request": headers(ofResponse: false), "response": headers(ofResponse: true)]),
+      "headers": .of(["request": request.always, "response": response.always, "on_response": response.conditional]),
       "rate_limit": rateLimit, RouteTable.groupsKey: groups.map(YAML.text),
     ])
-  }
-
-  private func headers(ofResponse: Bool) -> YAML? {
-    let edits = edits.filter { $0.edit.isOfResponse == ofResponse }
-    var (set, add) = (Mapping(), Mapping())
-    var remove: [String] = []
-    for name in edits.map({ $0.edit.name.lowercased() }).distinct {
-      let own = edits.filter { $0.edit.name.lowercased() == name }
-      let first = own[0].edit
-      guard let values = YAML.oneOrList(values: own.compactMap { $0.value?.yaml }) else {
-        remove.append(first.name)
-        continue
-      }
-      if first.replaces { set[first.name] = values } else { add[first.name] = values }
-    }
-    return .of(["set": set.value, "add": add.value, "remove": .oneOrList(remove)])
   }
 }
 
@@ -58,6 +47,8 @@ struct HeaderEdit {
   /// A log format. Nil removes the header.
   var format: String?
   var replaces = true
+  /// The edit applies to the responses that fit one of these.
+  var responses = [Match()]
 
   var removal: HeaderEdit { HeaderEdit(isOfResponse: isOfResponse, name: name) }
 
