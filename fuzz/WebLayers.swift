@@ -1,5 +1,6 @@
 // Fuzzes the readers of a valid head that the optional features add. The input is a request's head.
 
+import Compression
 import HTTP1
 import Primitives
 import Routing
