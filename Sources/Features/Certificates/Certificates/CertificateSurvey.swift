@@ -185,8 +185,13 @@ package struct CertificateSurvey: Sendable {
     for name in stock.waitingNames(of: listener, now: now) {
       for form in APICertificate.names(covering: name) { waiting[form, default: []].append(name) }
     }
+    let wildcards = Set(waiting.values.joined().filter { $0.hasPrefix("*.") })
+    let taken = Set(served.values.filter { $0.notAfter > now }.flatMap(\.names))
     for (path, good) in inherited.sorted(by: { $0.key < $1.key }) where good.facts.isValid(at: now) {
-      let names = Set(good.facts.names.flatMap { waiting[$0] ?? [] }).sorted()
+      let hosts = good.facts.names.filter {
+        !taken.contains($0) && !wildcards.isDisjoint(with: APICertificate.names(covering: $0))
+      }
+      let names = Set(good.facts.names.flatMap { waiting[$0] ?? [] }).union(hosts).sorted()
       if names.isEmpty { continue }
       let use = CertificateUse(purpose: .listener, owner: listener, place: .init(path: path, kind: .served))
       add(Item(use: use, path: path, good: good))

@@ -146,4 +146,22 @@ import Testing
     try FileManager.default.removeItem(atPath: folder + "/acme")
     #expect(served() == [[one], [two]] && look().rows.map(\.acmeName) == [one, two])
   }
+
+  @Test(arguments: ["*.example.org", "www.example.org"])
+  func `a file serves its host while the wildcard is ordered`(issued: String) throws {
+    try issue("a", days: 300)
+    try issue("deep", name: "a.b.example.org")
+    _ = look()
+    let names = Set(["*.example.org", issued]).sorted()
+    let tls = "{certificates: acme, acme: {contact: a@example.org, names: \(names), dns: {run: /bin/true}}}"
+    let text = "listeners: {web: {bind: ['*:443'], routes: [{respond: {}}], tls: \(tls)}}"
+    let listeners = try Configuration.parse(Array(text.utf8), file: "afloat.yaml").listeners
+    stock.change(to: CertificateUse.all(listeners, [], stateDirectory: folder))
+    #expect(served() == [["www.example.org"]])
+    try FileManager.default.createDirectory(atPath: folder + "/acme/certificates", withIntermediateDirectories: true)
+    try issue("b", name: issued)
+    try pem("b.crt", "b.key").write(
+      toFile: "\(folder)/acme/certificates/\(issued).pem", atomically: true, encoding: .utf8)
+    #expect(served() == [[issued]])
+  }
 }
