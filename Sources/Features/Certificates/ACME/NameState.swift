@@ -7,8 +7,11 @@ package struct NameTerms: Equatable, Sendable {
   package var directory: UInt64
   /// A hash of all settings that an order depends on. Failures under other settings do not count.
   package var digest: UInt64
+  /// The challenge is dns-01. Its probe takes the same steps as an order, so an order cannot succeed where the probe fails.
+  package var usesDNS: Bool
 
-  package init(directory: UInt64, digest: UInt64) {
+  package init(directory: UInt64, digest: UInt64, usesDNS: Bool = false) {
+    self.usesDNS = usesDNS
     self.directory = directory
     self.digest = digest
   }
@@ -24,6 +27,7 @@ package enum Work: Equatable, Sendable {
 
 struct NameState: Sendable {
   /// A name is ordered without a good probe after this long. Some routers do not let a LAN reach its own public address.
+  /// With dns-01, the next node gets the turn instead.
   static let probePatience = 2 * Seconds.minute
   /// A probe's result allows an order for this long.
   static let probeValidity = Seconds.minute
@@ -33,9 +37,12 @@ struct NameState: Sendable {
     var fault: String?
     /// The start of this run of failures.
     var failingSince: Seconds
+    var skipsPause = false
+
+    var hasLastingFault: Bool { fault != nil && at - failingSince >= NameState.probePatience }
 
     /// The pause grows with the age of the fault.
-    var repeatAt: Seconds { at + max(2, min(5 * .minute, (at - failingSince) / 2)) }
+    var repeatAt: Seconds { skipsPause ? at : at + max(2, min(5 * .minute, (at - failingSince) / 2)) }
   }
 
   var terms: NameTerms
@@ -105,8 +112,19 @@ struct NameState: Sendable {
     guard let probe else { return (.probe, at) }
     let mayOrder =
       probe.fault == nil
-      || (probe.at - probe.failingSince >= Self.probePatience && now >= attempt?.unprobedRetryAt ?? 0)
+      || (!terms.usesDNS && probe.hasLastingFault && now >= attempt?.unprobedRetryAt ?? 0)
     return mayOrder && now - probe.at < Self.probeValidity ? (.order, at) : (.probe, max(at, probe.repeatAt))
+  }
+
+  /// The attempt that passes the turn on after failed DNS probes. It never replaces a running order or shortens a wait.
+  func handover(from node: NodeName, now: Seconds) -> Attempt? {
+    guard terms.usesDNS, let probe, probe.hasLastingFault, let fault = probe.fault, orderAt <= now,
+      peers.values.contains(where: { $0.report.terms == terms.digest })
+    else { return nil }
+    var next = Attempt(after: attempt, terms: terms.digest, node: node, now: now)
+    (next.outcome, next.retryAt, next.failures) = (.failed(fault), now, attempt?.failures ?? 0)
+    next.turn = ((attempt?.turn ?? 0) + 1) % Attempt.largestCount
+    return next
   }
 
   mutating func adopt(_ new: IssuedCertificate) {

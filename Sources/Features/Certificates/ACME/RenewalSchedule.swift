@@ -91,7 +91,10 @@ package struct RenewalSchedule: Sendable {
   /// The caller has the files, so it handles `fetch` and `certificate` itself.
   package mutating func receive(_ message: ACMEMessage, from peer: NodeName, now: Seconds) -> [Effect] {
     switch message {
-    case .ask: return send(names.map { $1.report($0) }, to: peer)
+    case .ask:
+      // The peer has reloaded or started, perhaps after a repair, and gets the turn only through this node's next probe.
+      for (name, state) in names where state.terms.usesDNS { names[name]?.probe?.skipsPause = true }
+      return send(names.map { $1.report($0) }, to: peer)
     case .withdrawn(let name): names[name]?.peers[peer] = nil
     case .reports(let reports):
       guard voters.contains(peer), connected.contains(peer) else { break }
@@ -107,7 +110,10 @@ package struct RenewalSchedule: Sendable {
   /// Takes an attempt from the disk or from a peer.
   package mutating func merge(_ attempt: Attempt, of name: String, now: Seconds) {
     guard let state = names[name], attempt.terms == state.terms.digest, attempt.isCredible(now: now) else { return }
-    if attempt.supersedes(state.attempt) { names[name]?.attempt = attempt }
+    guard attempt.supersedes(state.attempt) else { return }
+    names[name]?.attempt = attempt
+    // The orderer is at work, so no further node has to step in.
+    names[name]?.dueSince = nil
   }
 
   /// Takes a certificate from the disk or from a peer. True if it replaces the one here; `stored` then follows.
@@ -140,6 +146,7 @@ package struct RenewalSchedule: Sendable {
       guard state.certificate == work.certificate else { break }
       let since = state.probe.flatMap { $0.fault == nil ? nil : $0.failingSince } ?? now
       names[name]?.probe = .init(at: now, fault: fault?.asCause, failingSince: since)
+      work.attempt = names[name]?.handover(from: node, now: now)
     case .window(let window, let retryAfter):
       guard state.certificate == work.certificate else { break }
       if let window, window.lowerBound.isPlausibleTime, window.upperBound.isPlausibleTime {
@@ -157,7 +164,9 @@ package struct RenewalSchedule: Sendable {
           "the new certificate is outside its validity period, or is older than the current one (check this node's clock)"
         work.attempt?.fail(OrderFailure(cause), wasProbed: true, now: now)
       }
-    case .failed(let failure): work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)
+    case .failed(let failure):
+      work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)
+      if state.terms.usesDNS { names[name]?.probe = nil }
     }
     if let attempt = work.attempt { merge(attempt, of: name, now: now) }
   }

@@ -24,6 +24,8 @@ struct Nodes {
   var lifetime = 45 * day
   var startsAfter: Seconds = 0
   var probeFault: String?
+  /// The probes of these nodes pass despite `probeFault`.
+  var repaired: Set<NodeName> = []
   var window: ClosedRange<Seconds>?
   var failure: (NodeName) -> OrderFailure? = { _ in nil }
   var ordersHang = false
@@ -32,6 +34,12 @@ struct Nodes {
   init(_ count: Int) {
     all = (1...count).map { NodeName("n\($0)")! }
     for node in all { boot(node) }
+  }
+
+  init(_ count: Int, byDNS names: [String]) {
+    self.init(count)
+    (self.names, terms.usesDNS) = (names, true)
+    for node in all { reload(node) }
   }
 
   /// The pauses between the orders, rounded down.
@@ -94,7 +102,8 @@ struct Nodes {
           let now = time(at: peer)
           carryOut(schedules[peer]?.receive(message, from: node, now: now) ?? [], of: peer)
         }
-      case .start(.probe, let name): schedules[node]!.finish(name, .probed(fault: probeFault), now: now)
+      case .start(.probe, let name):
+        schedules[node]!.finish(name, .probed(fault: repaired.contains(node) ? nil : probeFault), now: now)
       case .start(.askWindow, let name): schedules[node]!.finish(name, .window(window, retryAfter: nil), now: now)
       case .start(.order, let name):
         orders.append((node, now))

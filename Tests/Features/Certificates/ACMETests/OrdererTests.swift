@@ -150,4 +150,27 @@ import Testing
       #expect(nodes.held == [2, 2, 2] && nodes.schedules[nodes.all[0]]?.lacking(now: nodes.now) == lacking)
     }
   }
+
+  @Test("failed DNS probes pass the turn on", arguments: 0..<3) func failedDNSProbes(index: Int) {
+    var nodes = Nodes(3, byDNS: [site, "*." + site])
+    let able = nodes.all[index]
+    (nodes.probeFault, nodes.repaired) = ("wrong key", [able])
+    nodes.run(600)
+    #expect(nodes.orders.map(\.node) == [able, able])
+  }
+
+  @Test("failed DNS probes cause no order, and a reload of any node tries its repair", arguments: [1, 3])
+  func repairedDNS(count: Int) {
+    for index in 0..<count {
+      var nodes = Nodes(count, byDNS: [site])
+      nodes.probeFault = "wrong key"
+      nodes.run(5 * hour)
+      nodes.run(5)
+      #expect(nodes.orders.isEmpty)
+      nodes.repaired = [nodes.all[index]]
+      nodes.reload(nodes.all[index])
+      nodes.run(15)
+      #expect(nodes.orders.count == 1)
+    }
+  }
 }

@@ -23,7 +23,8 @@ struct ACMEPlan: Sendable {
         text += " \(dns.resolver?.description ?? "")"
       }
       if let binding = settings.binding { text += " eab \(binding.id)" }
-      return NameTerms(directory: StableHash.hash(settings.directory), digest: StableHash.hash(text))
+      return NameTerms(
+        directory: StableHash.hash(settings.directory), digest: StableHash.hash(text), usesDNS: dns != nil)
     }
 
     func isServed(at address: IPAddress) -> Bool {

@@ -27,7 +27,9 @@ struct RenewalNote: Equatable, Sendable {
         "no other member is connected, so the ACME order is delayed until \(Self.time(until)) (start another member)"
     } else if let fault = report.probeFault {
       text = fault
-      if case .failed(let cause) = report.attempt?.outcome { text += "; the last order failed: \(cause)" }
+      if case .failed(let cause) = report.attempt?.outcome, cause != fault {
+        text += "; the last attempt failed: \(cause)"
+      }
     } else if let attempt = report.attempt, case .failed(let cause) = attempt.outcome {
       text = "\(attempt.node): \(cause); next attempt at \(Self.time(attempt.retryAt))"
     } else if let attempt = report.attempt, attempt.outcome == .unknown {
