@@ -25,6 +25,8 @@ package struct NameReport: Codable, Equatable, Sendable {
   package var renewAt: Seconds?
   /// The cause for which the sender's last probe of the name failed.
   package var probeFault: String?
+  /// True while the sender runs a job that changes the name's TXT records, and otherwise absent.
+  var isPublishing: Bool?
 
   var isPlausible: Bool {
     [certificate?.notBefore, certificate?.notAfter, renewAt].allSatisfy { $0?.isPlausibleTime ?? true }

@@ -53,6 +53,8 @@ struct NameState: Sendable {
   var storedUntil: Seconds = 0
   var attempt: Attempt?
   var probe: Probe?
+  /// See `NameReport.isPublishing`.
+  var isPublishing = false
   var window: ClosedRange<Seconds>?
   var askWindowAt: Seconds = 0
   var peers: [NodeName: (report: NameReport, at: Seconds)] = [:]
@@ -74,7 +76,7 @@ struct NameState: Sendable {
   func report(_ name: String) -> NameReport {
     NameReport(
       name: name, terms: terms.digest, certificate: certificate, attempt: attempt, renewAt: renewAt,
-      probeFault: probe?.fault)
+      probeFault: probe?.fault, isPublishing: isPublishing ? true : nil)
   }
 
   /// The peer with the best certificate, if that is better than the one here.

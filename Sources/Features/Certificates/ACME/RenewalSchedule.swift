@@ -138,6 +138,7 @@ package struct RenewalSchedule: Sendable {
   }
 
   package mutating func finish(_ name: String, _ outcome: Outcome, now: Seconds) {
+    names[name]?.isPublishing = false
     guard var work = running.removeValue(forKey: name), let state = names[name], state.terms == work.terms else {
       return
     }
@@ -203,6 +204,7 @@ package struct RenewalSchedule: Sendable {
     for next in due where running.count < Self.mostRunning {
       // Some DNS hosts keep only one value for a name.
       if running.keys.contains(where: { $0.withoutWildcard == next.name.withoutWildcard }) { continue }
+      if sibling(of: next.name)?.peers.values.contains(where: { $0.report.isPublishing == true }) == true { continue }
       if let effect = start(next.work, next.name, now: now) { starts.append(effect) }
     }
     return effects + news(now: now) + starts
@@ -224,7 +226,16 @@ package struct RenewalSchedule: Sendable {
     let able = state.peers.filter { $1.report.terms == state.terms.digest }.keys + (voters.contains(node) ? [node] : [])
     let hash = StableHash.hash(name.withoutWildcard)
     let ranking = able.map { (StableHash.combine(hash, StableHash.hash($0.text)), $0) }.sorted { $0 > $1 }
-    return ranking.indices.map { ranking[($0 + (state.attempt?.turn ?? 0)) % ranking.count].1 }
+    var turn = state.attempt?.turn ?? 0
+    // Under other terms, a lasting fault of one name would keep taking the turn from the other.
+    if let sibling = sibling(of: name), sibling.terms == state.terms { turn += sibling.attempt?.turn ?? 0 }
+    return ranking.indices.map { ranking[($0 + turn) % ranking.count].1 }
+  }
+
+  /// The other one of `*.x` and `x`, if `name` uses the DNS challenge.
+  private func sibling(of name: String) -> NameState? {
+    guard names[name]?.terms.usesDNS == true else { return nil }
+    return names[name.hasPrefix("*.") ? name.withoutWildcard : "*." + name]
   }
 
   private func mayWork(on state: NameState, now: Seconds) -> Bool {
@@ -243,6 +254,7 @@ package struct RenewalSchedule: Sendable {
     guard let state = names[name] else { return nil }
     let attempt = work == .order ? Attempt(after: state.attempt, terms: state.terms.digest, node: node, now: now) : nil
     if let attempt { names[name]?.attempt = attempt }
+    names[name]?.isPublishing = state.terms.usesDNS && work != .askWindow
     running[name] = Running(
       terms: state.terms, certificate: state.certificate, attempt: attempt, wasProbed: state.probe?.fault == nil)
     return .start(work, name: name)

@@ -173,4 +173,26 @@ import Testing
       #expect(nodes.orders.count == 1)
     }
   }
+
+  @Test("a wildcard and its domain are not ordered at once after a failure") func siblingsAfterFailure() {
+    var nodes = Nodes(3, byDNS: [site, "*." + site])
+    nodes.ordersHang = true
+    nodes.run(5)
+    let (first, now) = (nodes.orders[0].node, nodes.now)
+    nodes.schedules[first]?.finish("*." + site, .failed(OrderFailure("busy", isCounted: false)), now: now)
+    nodes.run(120)
+    #expect(nodes.orders.count == 2 && nodes.orders.last?.node != first)
+  }
+
+  @Test("a returning orderer waits for a peer's order with the same record") func siblingsAfterReturn() {
+    for index in 0..<3 {
+      var nodes = Nodes(3, byDNS: [site, "*." + site])
+      nodes.ordersHang = true
+      nodes.schedules[nodes.all[index]] = nil
+      nodes.run(30)
+      nodes.boot(nodes.all[index])
+      nodes.run(30)
+      #expect(nodes.orders.count == 1)
+    }
+  }
 }
