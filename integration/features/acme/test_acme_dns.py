@@ -80,7 +80,7 @@ def world(request, stage, authority_on):
 
 def test_bind_proves_a_wildcard_and_its_domain_beside_a_bought_certificate(world):
     site, agent = world.lab.berlin, world.agent
-    world.publish("* CNAME static.example.net.", "_acme-challenge.eu CNAME proofs", 'proofs 0 TXT "foreign"')
+    world.publish("* CNAME static.example.net.", "*.eu CNAME proofs", "_acme-challenge.eu CNAME proofs", 'proofs 0 TXT "foreign"')
     world.configure({"server": world.primary.address, "key": "file:tsig.key"}, WILDCARD, PARENT, f"*.eu.{PARENT}")
     site.put("tsig.key", f"hmac-sha256:{KEY_NAME}:{'A' * 44}")
     site.start()

@@ -48,9 +48,12 @@ package struct ChallengeLocator {
   }
 
   /// `*.example.org CNAME host` also answers for the challenge's name, until that has a record of its own.
+  /// A wildcard does not answer below a name that exists (RFC 4592), so a child of the name tells the two cases apart.
   private func isFromWildcard(_ name: String, _ target: String, _ zone: ServedZone) throws(DNSFault) -> Bool {
-    let sibling = "_afloat-absent" + name.drop { $0 != "." }
-    return try query(sibling, .cname, in: zone)[0].answers.values(.cname, of: sibling) == [target]
+    let child = "_afloat-absent." + name
+    guard DNSName.isValid(child) else { return false }
+    // A secondary may still have the last challenge's record, which hides the wildcard there.
+    return try query(child, .cname, in: zone).contains { $0.answers.values(.cname, of: child) == [target] }
   }
 
   private static func cut(in reply: DNSReply, below zone: ServedZone, above name: String) -> DNSRecord? {

@@ -17,7 +17,9 @@ import Testing
         var known = [
           DNSRecord("example.org", .ns, "ns"), DNSRecord("example.net", .ns, "ns"), DNSRecord("ns", address),
         ]
-        if let target = aliases[question.name] ?? aliases["*"] {
+        let isCovered =
+          question.name.hasSuffix(".example.org") && !aliases.keys.contains { question.name.hasSuffix("." + $0) }
+        if let target = aliases[question.name] ?? (isCovered ? aliases["*"] : nil) {
           known.append(DNSRecord(question.name, .cname, target))
         }
         let answers = known.filter { $0.name == question.name && $0.type == question.type }
@@ -31,6 +33,8 @@ import Testing
   @Test(arguments: [true, false]) func `a CNAME is followed, unless it is a wildcard's`(asksServers: Bool) throws {
     #expect(try locate([start: "a.b.example.net"], asksServers: asksServers) == "a.b.example.net in example.net")
     #expect(try locate(["*": "a.example.net"], asksServers: asksServers) == "\(start) in example.org")
+    let both = ["*": "a.example.net", start: "a.example.net"]
+    #expect(try locate(both, asksServers: asksServers) == "a.example.net in example.net")
   }
 
   @Test func `a loop and an unknown domain are errors`() {
