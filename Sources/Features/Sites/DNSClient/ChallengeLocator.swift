@@ -64,11 +64,15 @@ package struct ChallengeLocator {
   }
 
   private func enclosingZone(of name: String) throws(DNSFault) -> ServedZone {
+    var fault: DNSFault?
     for domain in DNSName.ancestors(of: name).dropLast() {
-      let hosts = try resolve(domain, .ns).answers.values(.ns, of: domain)
-      if !hosts.isEmpty { return served(domain, by: hosts, glue: []) }
+      // A host's own name may fail, for example as a CNAME into a dead DNS zone. `locate` finds a skipped delegation again.
+      do throws(DNSFault) {
+        let hosts = try resolve(domain, .ns).answers.values(.ns, of: domain)
+        if !hosts.isEmpty { return served(domain, by: hosts, glue: []) }
+      } catch { fault = fault ?? error }
     }
-    throw DNSFault("the resolver knows no DNS zone for \(name) (check the spelling, or set acme.dns.resolver)")
+    throw fault ?? DNSFault("the resolver knows no DNS zone for \(name) (check the spelling, or set acme.dns.resolver)")
   }
 
   private func served(_ name: String, by hosts: [String], glue: [DNSRecord]) -> ServedZone {

@@ -14,6 +14,7 @@ import Testing
     let locator = ChallengeLocator(resolvers: resolvers, own: nil, asksServers: asksServers) { questions in
       questions.map { question in
         #expect((question.way == .resolver) == (!asksServers || question.type != .cname))
+        if question.name.hasPrefix("broken.") { return .success(DNSReply(.serverFailure)) }
         var known = [
           DNSRecord("example.org", .ns, "ns"), DNSRecord("example.net", .ns, "ns"), DNSRecord("ns", address),
         ]
@@ -35,6 +36,12 @@ import Testing
     #expect(try locate(["*": "a.example.net"], asksServers: asksServers) == "\(start) in example.org")
     let both = ["*": "a.example.net", start: "a.example.net"]
     #expect(try locate(both, asksServers: asksServers) == "a.example.net in example.net")
+  }
+
+  @Test func `a host that the resolver fails on does not hide its DNS zone`() throws {
+    #expect(try locate([start: "a.broken.example.net"]) == "a.broken.example.net in example.net")
+    let fault = #expect(throws: DNSFault.self) { try locate([start: "a.broken.com"]) }
+    #expect(fault?.description.hasPrefix("cannot look up broken.com") == true)
   }
 
   @Test func `a loop and an unknown domain are errors`() {
