@@ -131,7 +131,7 @@ final class ChallengePublisher: Sendable {
 
   // MARK: Changes
 
-  /// Returns the cause of a failure.
+  /// Returns the cause of a failure. The record may be in DNS even then, so it stays in the journal until it is removed.
   private func add(_ record: ChallengeRecord, at provider: DNSChallenge.Provider) -> String? {
     if provider == .sites {
       // Such a record expires by itself, and needs no journal.
@@ -147,15 +147,21 @@ final class ChallengePublisher: Sendable {
         state.removalFaults = state.removalFaults.filter { kept.contains($0.key) }
         return state.entries
       }
-      do { try journal.write(entries, makesDirectory: true) } catch {
-        forget(record)
-        return "\(error)"
+      do { try journal.write(entries, makesDirectory: true) } catch { return "\(error)" }
+      if let fault = writer.write(record, isAdded: true, at: provider) { return fault }
+      retryLeftovers(beside: record, at: provider)
+      return nil
+    }
+  }
+
+  /// A leftover from wrong settings can only be removed through the provider that now works for its name.
+  private func retryLeftovers(beside record: ChallengeRecord, at provider: DNSChallenge.Provider) {
+    state.withLock { state in
+      for (index, entry) in state.entries.enumerated()
+      where entry.record.name == record.name && entry.record != record && state.removalFaults[entry.record] != nil {
+        state.entries[index].provider = provider
+        if state.nextRemoval != .distantFuture { state.nextRemoval = Clock.monotonic }
       }
-      guard let fault = writer.write(record, isAdded: true, at: provider) else { return nil }
-      // The record may be there despite the error. One try must do, since wrong settings would never succeed.
-      _ = writer.write(record, isAdded: false, at: provider)
-      forget(record)
-      return fault
     }
   }
 
