@@ -6,6 +6,7 @@ internal import ACMEClient
 internal import AgentKit
 internal import Control
 internal import DNSClient
+internal import Dispatch
 internal import Kernel
 internal import Primitives
 internal import Synchronization
@@ -95,7 +96,12 @@ final class ChallengePublisher: Sendable {
       return records
     }
     guard !leftovers.isEmpty else { return }
-    let pause: @Sendable () -> Void = { self.state.withLock { $0.nextRemoval = Clock.monotonic + Self.removalPause } }
+    let pause: @Sendable () -> Void = {
+      self.state.withLock { $0.nextRemoval = Clock.monotonic + Self.removalPause }
+      // `ACMELoop` takes no steps once the configuration has no names.
+      let delay = Int(Self.removalPause.milliseconds) + 1_000
+      DispatchQueue.global().asyncAfter(deadline: .now() + .milliseconds(delay)) { self.removeLeftovers() }
+    }
     do {
       try Threads.start("acme-cleanup") {
         // After one failure the rest waits, or a hanging provider would hold up orders for hours.
