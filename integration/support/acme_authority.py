@@ -44,6 +44,8 @@ class Authority:
         # It may answer a new order in pebble's place.
         self.on_order: Callable[[dict[str, Any]], Answer | None] = lambda _: None
         self.finalize_refusals: list[Answer] = []
+        # They answer the first polls of orders.
+        self.poll_answers: list[Answer] = []
         # It runs before pebble is asked to validate a challenge.
         self.on_challenge: Callable[[], object] = lambda: None
         # It may change an issued chain.
@@ -116,6 +118,8 @@ class Authority:
             self.on_challenge()
         if path.startswith("/finalize-order/") and self.finalize_refusals:
             return self.finalize_refusals.pop()
+        if path.startswith("/my-order/") and self.poll_answers:
+            return self.poll_answers.pop(0)
         status, kept, text = self._ask(PEBBLE, path, body, fields)
         if self.window and path == "/dir":
             text = json.dumps({**json.loads(text), "renewalInfo": f"https://{self.host.address}/window"}).encode()

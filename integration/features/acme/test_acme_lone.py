@@ -107,13 +107,15 @@ def test_an_order_that_another_site_has_finished_is_placed_again_at_once(site):
     limited = json.dumps({"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many " * 50 + link}).encode()
 
     def prepare(authority):
-        authority.finalize_refusals = [problem(403, "orderNotReady")]
+        authority.finalize_refusals = [problem(403, "orderNotReady"), problem(429, "rateLimited")]
+        # A busy or slow authority costs no further order.
+        authority.poll_answers = [problem(429, "rateLimited", Retry_After="1"), (200, {"Retry-After": "86400"}, b'{"status":"processing"}')]
         refusal = (429, problem(429, "rateLimited")[1], limited)
         authority.on_order = lambda order: None if order["identifiers"][0]["value"] == NAME else refusal
 
     agent, authority = site(NAME, "limited.example.org", prepare=prepare)
     served(agent, authority)
-    assert authority.ordered().count(NAME) == 2
+    assert authority.ordered().count(NAME) == 2 and not authority.poll_answers
     says(agent, link)
 
 

@@ -17,6 +17,8 @@ final class OrderRun {
   /// A request is sent at most so often while the authority refuses its nonce.
   private static let mostNonces = 10
   private static let mostOrders = 4
+  /// A request within an order is sent at most so often while the authority is busy. Then the order fails.
+  private static let mostTries = 6
 
   private let order: ACMEJob.Order
   private let directory: Directory
@@ -57,7 +59,8 @@ final class OrderRun {
     let url = try present(answer.fields["location"], "the order's URL")
     for authorization in placed.authorizations ?? [] { try authorize(authorization) }
     guard try wait(for: "the order", at: url, toBe: "ready", "valid").status == "ready" else { return nil }
-    let finished = try post(present(placed.finalize, "a URL for the signing request"), #"{"csr":"\#(order.request)"}"#)
+    let finished = try postWithRetries(
+      present(placed.finalize, "a URL for the signing request"), #"{"csr":"\#(order.request)"}"#)
     if finished.problem?.kind == "orderNotReady" { return nil }
     try finished.require("order finalization")
     let done = try wait(for: "the order", at: url, toBe: "valid")
@@ -110,7 +113,7 @@ final class OrderRun {
       pending = try pendingChallenge(at: url)
     }
     if let pending {
-      let answer = try post(present(pending.url, "the challenge's URL"), "{}")
+      let answer = try postWithRetries(present(pending.url, "the challenge's URL"), "{}")
       if answer.status >= 300, try pendingChallenge(at: url) != nil { try answer.require("the challenge") }
     }
     _ = try wait(for: "the challenge", at: url, toBe: "valid")
@@ -138,7 +141,9 @@ final class OrderRun {
           refusal: dns == nil ? nil : "raise acme.dns.delay, or set a public acme.dns.resolver")
         throw OrderFailure("the ACME server reports \(subject) as \(status): \(cause ?? "no reason given")")
       }
-      guard sleep(backOff.next(), retryAfter: answer.retryAfter) else {
+      // Here Retry-After is only an estimate. Some authorities name a day, and finish within seconds.
+      let pause = backOff.next()
+      guard sleep(pause, retryAfter: answer.retryAfter) || sleep(pause, retryAfter: nil) else {
         throw OrderFailure(
           "timed out waiting for the ACME server: \(subject) is still \(status)", retryAfter: answer.retryAfter)
       }
@@ -153,14 +158,22 @@ final class OrderRun {
     return true
   }
 
-  /// POST-as-GET. It changes nothing, so it is repeated twice before a passing fault costs the whole order.
-  private func read(_ url: String) throws(OrderFailure) -> HTTPClient.Answer {
-    for _ in 0..<2 {
-      let answer = try? post(url, "")
-      if let answer, answer.status < 500 { return answer }
-      if !sleep(.seconds(1), retryAfter: answer?.retryAfter), let answer { return answer }
+  /// POST-as-GET.
+  private func read(_ url: String) throws(OrderFailure) -> HTTPClient.Answer { try postWithRetries(url, "") }
+
+  /// A passing error must not cost the whole order. A request with a payload is repeated only if the authority turned it away.
+  private func postWithRetries(_ url: String, _ payload: String) throws(OrderFailure) -> HTTPClient.Answer {
+    var backOff = BackOff(from: .seconds(1), to: .seconds(16))
+    for _ in 1..<Self.mostTries {
+      do throws(OrderFailure) {
+        let answer = try post(url, payload)
+        let mayPass = answer.status == 429 || answer.status == 503 || (payload.isEmpty && answer.status >= 500)
+        guard mayPass, sleep(backOff.next(), retryAfter: answer.retryAfter) else { return answer }
+      } catch {
+        guard payload.isEmpty, sleep(backOff.next(), retryAfter: error.retryAfter) else { throw error }
+      }
     }
-    return try post(url, "")
+    return try post(url, payload)
   }
 
   private func post(_ url: String, _ payload: String) throws(OrderFailure) -> HTTPClient.Answer {
