@@ -19,6 +19,7 @@ SELLER = pki.authority("Seller")
 # The secondary gets each record a second late.
 HOOK = """#!/bin/sh
 [ -e {folder}/fail-$1 ] && echo "the API is down" && exit 3
+[ "$no_proxy" != "*" ] && echo "the proxy settings are missing" && exit 4
 [ $1 = present ] && verb=add || verb=delete
 line="update $verb $2 0 TXT $3"
 send() {{ printf 'server %s\\nzone %s\\n%s\\nsend\\n' $1 $AFLOAT_DNS_ZONE "$line" | nsupdate -y {key}; }}

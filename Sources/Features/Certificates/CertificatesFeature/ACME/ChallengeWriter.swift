@@ -10,6 +10,9 @@ struct ChallengeWriter: Sendable {
   private static let longestSeconds: Int64 = 120
   /// Only the end of a program's output is kept.
   private static let keptOutputByteCount = 300
+  private static let proxyVariables = ["http_proxy", "https_proxy", "all_proxy", "no_proxy"].flatMap {
+    [$0, $0.uppercased()]
+  }
 
   let user: String
   let environment: [String]
@@ -27,10 +30,11 @@ struct ChallengeWriter: Sendable {
 
   private func run(_ path: String, _ action: String, _ record: ChallengeRecord) throws -> String? {
     if let fault = Files.faultOfProgram(path) { return "cannot run \(path): \(fault)" }
+    let proxies = Self.proxyVariables.compactMap { name in Terminal.environment(name).map { "\(name)=\($0)" } }
     let child = ChildRun(
       try Program(
         path, arguments: [action, record.name + ".", record.value],
-        environment: environment + ["AFLOAT_DNS_ZONE=\(record.zone)"]))
+        environment: environment + proxies + ["AFLOAT_DNS_ZONE=\(record.zone)"]))
     var output: [UInt8] = []
     let outcome = try child.wait(
       until: Clock.monotonic + .seconds(Self.longestSeconds),
@@ -40,7 +44,7 @@ struct ChallengeWriter: Sendable {
       return "`\(path) \(action)` timed out after \(Self.longestSeconds) s"
     }
     if ending == .exited(0) { return nil }
-    let line = output.split(separator: 10).last.map { ": " + String(decoding: $0, as: UTF8.self) }
+    let line = output.split(separator: 10).last.map { ": " + Sandbox.explained(String(decoding: $0, as: UTF8.self)) }
     return "`\(path) \(action)` ended with \(ending.words)\(line ?? "")"
   }
 }
