@@ -147,9 +147,15 @@ def test_a_program_waits_for_a_slow_secondary_and_cleans_up_after_a_crash(world)
 
 def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_explained(world):
     site, host = world.lab.berlin, world.lab.helsinki.inside
-    world.publish("_acme-challenge NS ns2", "_acme-challenge NS dead", f"ns2 A {host.address}", f"dead A {world.lab.root_host.address}")
+    plain, address = f"plain.{PARENT}", world.agent.host.address
+    world.publish("_acme-challenge NS ns2", "_acme-challenge NS dead", f"ns2 A {host.address}", f"dead A {world.lab.root_host.address}",
+                  f"plain A {address}")
+    # This server cannot publish a challenge for `plain`, so only HTTP can prove that name.
     world.second_server(host, RECORD)
-    dns = {"server": host.address, "key": "file:tsig.key", "timeout": "1s"}
+    # The node's own resolver has an internal view without name servers.
+    world.authority.resolver.names[plain] = [address]
+    world.authority.files[0].write("resolv.conf", f"nameserver {world.authority.host.address}\n")
+    dns = {"server": host.address, "key": "file:tsig.key", "timeout": "1s", "wildcards_only": True}
     world.configure(dns, WILDCARD)
     site.put("eab.key", "two words")
     site.write()
@@ -157,11 +163,18 @@ def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_exp
     assert "does not hold a key" in done.stdout + done.stderr
     site.put("eab.key", secrets.token_urlsafe(32))
     site.start()
+    world.says("set acme.dns.resolver")
+    dns["resolver"] = world.lab.resolver_host.address
+    world.configure(dns, WILDCARD)
+    site.reload()
     world.says("check acme.eab")
     site.put("eab.key", EAB_KEY)
-    world.configure(dns | {"timeout": "2s"}, WILDCARD)
+    # Other settings cancel the delay after the failure.
+    world.configure(dns | {"delay": "1s"}, WILDCARD, plain)
+    world.lab.settings["listeners"]["web"]["bind"].append("*:80")
     site.reload()
-    world.served()
+    wildcard = world.served()
+    wait_until(lambda: world.served(plain) != wildcard, 60, "a certificate by the HTTP challenge", every=0.2)
 
 
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 2}], indirect=True, ids=["two clusters"])
@@ -201,12 +214,13 @@ def test_every_node_of_every_site_has_the_record_before_the_authority_is_asked(w
     load(lab.helsinki)
     assert len({world.served(agent=agent) for agent in lab.helsinki.agents}) == 1
     assert {world.served(BOUGHT, agent).serial_number for agent in world.agents} == {world.bought.serial}
-    wait_until(lambda: not any(world.texts(site.address, target) for site in lab.sites), 40, "the records' expiry", every=0.5)
+    earlier = set(world.texts(lab.berlin.address, target))
 
     lab.helsinki.kill()
     world.configure({"sites": True, "timeout": "2s"}, WILDCARD, PARENT)
     load(lab.berlin)
     world.served(PARENT)
+    wait_until(lambda: earlier.isdisjoint(world.texts(lab.berlin.address, target)), 40, "the records' expiry", every=0.2)
 
 
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 1}], indirect=True, ids=["a cluster"])
