@@ -19,6 +19,7 @@ SELLER = pki.authority("Seller")
 # The secondary gets each record a second late.
 HOOK = """#!/bin/sh
 [ -e {folder}/fail-$1 ] && echo "the API is down" && exit 3
+[ "$no_proxy" != "*" ] && echo "the proxy settings are missing" && exit 4
 [ $1 = present ] && verb=add || verb=delete
 line="update $verb $2 0 TXT $3"
 send() {{ printf 'server %s\\nzone %s\\n%s\\nsend\\n' $1 $AFLOAT_DNS_ZONE "$line" | nsupdate -y {key}; }}
@@ -80,7 +81,7 @@ def world(request, stage, authority_on):
 
 def test_bind_proves_a_wildcard_and_its_domain_beside_a_bought_certificate(world):
     site, agent = world.lab.berlin, world.agent
-    world.publish("* CNAME static.example.net.", "_acme-challenge.eu CNAME proofs", 'proofs 0 TXT "foreign"')
+    world.publish("* CNAME static.example.net.", "*.eu CNAME proofs", "_acme-challenge.eu CNAME proofs", 'proofs 0 TXT "foreign"')
     world.configure({"server": world.primary.address, "key": "file:tsig.key"}, WILDCARD, PARENT, f"*.eu.{PARENT}")
     site.put("tsig.key", f"hmac-sha256:{KEY_NAME}:{'A' * 44}")
     site.start()
@@ -121,10 +122,13 @@ def test_a_program_waits_for_a_slow_secondary_and_cleans_up_after_a_crash(world)
 
     world.configure({"run": install(site.inside.address), "timeout": "1s"}, WILDCARD)
     (folder / "fail-present").touch()
+    (folder / "fail-cleanup").touch()
     site.start()
     world.says("ended with exit status 3: the API is down")
-    (folder / "fail-cleanup").touch()
+    world.says(f"cannot remove the TXT record {RECORD}")
+    assert RECORD in (folder / "state/acme/challenges.json").read_text()
     (folder / "fail-present").unlink()
+    site.reload()
     world.says(f"has not reached ns2.{PARENT} at {host.address}")
     world.says(f"cannot remove the TXT record {RECORD}")
     assert world.authority.orders == []
@@ -143,9 +147,15 @@ def test_a_program_waits_for_a_slow_secondary_and_cleans_up_after_a_crash(world)
 
 def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_explained(world):
     site, host = world.lab.berlin, world.lab.helsinki.inside
-    world.publish("_acme-challenge NS ns2", "_acme-challenge NS dead", f"ns2 A {host.address}", f"dead A {world.lab.root_host.address}")
+    plain, address = f"plain.{PARENT}", world.agent.host.address
+    world.publish("_acme-challenge NS ns2", "_acme-challenge NS dead", f"ns2 A {host.address}", f"dead A {world.lab.root_host.address}",
+                  f"plain A {address}")
+    # This server cannot publish a challenge for `plain`, so only HTTP can prove that name.
     world.second_server(host, RECORD)
-    dns = {"server": host.address, "key": "file:tsig.key", "timeout": "1s"}
+    # The node's own resolver has an internal view without name servers.
+    world.authority.resolver.names[plain] = [address]
+    world.authority.files[0].write("resolv.conf", f"nameserver {world.authority.host.address}\n")
+    dns = {"server": host.address, "key": "file:tsig.key", "timeout": "1s", "wildcards_only": True}
     world.configure(dns, WILDCARD)
     site.put("eab.key", "two words")
     site.write()
@@ -153,11 +163,18 @@ def test_a_delegated_challenge_survives_a_dead_server_and_a_wrong_binding_is_exp
     assert "does not hold a key" in done.stdout + done.stderr
     site.put("eab.key", secrets.token_urlsafe(32))
     site.start()
+    world.says("set acme.dns.resolver")
+    dns["resolver"] = world.lab.resolver_host.address
+    world.configure(dns, WILDCARD)
+    site.reload()
     world.says("check acme.eab")
     site.put("eab.key", EAB_KEY)
-    world.configure(dns | {"timeout": "2s"}, WILDCARD)
+    # Other settings cancel the delay after the failure.
+    world.configure(dns | {"delay": "1s"}, WILDCARD, plain)
+    world.lab.settings["listeners"]["web"]["bind"].append("*:80")
     site.reload()
-    world.served()
+    wildcard = world.served()
+    wait_until(lambda: world.served(plain) != wildcard, 60, "a certificate by the HTTP challenge", every=0.2)
 
 
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 2}], indirect=True, ids=["two clusters"])
@@ -197,12 +214,13 @@ def test_every_node_of_every_site_has_the_record_before_the_authority_is_asked(w
     load(lab.helsinki)
     assert len({world.served(agent=agent) for agent in lab.helsinki.agents}) == 1
     assert {world.served(BOUGHT, agent).serial_number for agent in world.agents} == {world.bought.serial}
-    wait_until(lambda: not any(world.texts(site.address, target) for site in lab.sites), 40, "the records' expiry", every=0.5)
+    earlier = set(world.texts(lab.berlin.address, target))
 
     lab.helsinki.kill()
     world.configure({"sites": True, "timeout": "2s"}, WILDCARD, PARENT)
     load(lab.berlin)
     world.served(PARENT)
+    wait_until(lambda: earlier.isdisjoint(world.texts(lab.berlin.address, target)), 40, "the records' expiry", every=0.2)
 
 
 @pytest.mark.parametrize("world", [{"berlin": 2, "helsinki": 1}], indirect=True, ids=["a cluster"])

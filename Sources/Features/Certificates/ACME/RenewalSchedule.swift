@@ -91,7 +91,10 @@ package struct RenewalSchedule: Sendable {
   /// The caller has the files, so it handles `fetch` and `certificate` itself.
   package mutating func receive(_ message: ACMEMessage, from peer: NodeName, now: Seconds) -> [Effect] {
     switch message {
-    case .ask: return send(names.map { $1.report($0) }, to: peer)
+    case .ask:
+      // The peer has reloaded or started, perhaps after a repair, and gets the turn only through this node's next probe.
+      for (name, state) in names where state.terms.usesDNS { names[name]?.probe?.skipsPause = true }
+      return send(names.map { $1.report($0) }, to: peer)
     case .withdrawn(let name): names[name]?.peers[peer] = nil
     case .reports(let reports):
       guard voters.contains(peer), connected.contains(peer) else { break }
@@ -107,7 +110,10 @@ package struct RenewalSchedule: Sendable {
   /// Takes an attempt from the disk or from a peer.
   package mutating func merge(_ attempt: Attempt, of name: String, now: Seconds) {
     guard let state = names[name], attempt.terms == state.terms.digest, attempt.isCredible(now: now) else { return }
-    if attempt.supersedes(state.attempt) { names[name]?.attempt = attempt }
+    guard attempt.supersedes(state.attempt) else { return }
+    names[name]?.attempt = attempt
+    // The orderer is at work, so no further node has to step in.
+    names[name]?.dueSince = nil
   }
 
   /// Takes a certificate from the disk or from a peer. True if it replaces the one here; `stored` then follows.
@@ -132,6 +138,7 @@ package struct RenewalSchedule: Sendable {
   }
 
   package mutating func finish(_ name: String, _ outcome: Outcome, now: Seconds) {
+    names[name]?.isPublishing = false
     guard var work = running.removeValue(forKey: name), let state = names[name], state.terms == work.terms else {
       return
     }
@@ -140,6 +147,7 @@ package struct RenewalSchedule: Sendable {
       guard state.certificate == work.certificate else { break }
       let since = state.probe.flatMap { $0.fault == nil ? nil : $0.failingSince } ?? now
       names[name]?.probe = .init(at: now, fault: fault?.asCause, failingSince: since)
+      work.attempt = names[name]?.handover(from: node, now: now)
     case .window(let window, let retryAfter):
       guard state.certificate == work.certificate else { break }
       if let window, window.lowerBound.isPlausibleTime, window.upperBound.isPlausibleTime {
@@ -157,7 +165,9 @@ package struct RenewalSchedule: Sendable {
           "the new certificate is outside its validity period, or is older than the current one (check this node's clock)"
         work.attempt?.fail(OrderFailure(cause), wasProbed: true, now: now)
       }
-    case .failed(let failure): work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)
+    case .failed(let failure):
+      work.attempt?.fail(failure, wasProbed: work.wasProbed, now: now)
+      if state.terms.usesDNS { names[name]?.probe = nil }
     }
     if let attempt = work.attempt { merge(attempt, of: name, now: now) }
   }
@@ -194,6 +204,7 @@ package struct RenewalSchedule: Sendable {
     for next in due where running.count < Self.mostRunning {
       // Some DNS hosts keep only one value for a name.
       if running.keys.contains(where: { $0.withoutWildcard == next.name.withoutWildcard }) { continue }
+      if sibling(of: next.name)?.peers.values.contains(where: { $0.report.isPublishing == true }) == true { continue }
       if let effect = start(next.work, next.name, now: now) { starts.append(effect) }
     }
     return effects + news(now: now) + starts
@@ -215,7 +226,16 @@ package struct RenewalSchedule: Sendable {
     let able = state.peers.filter { $1.report.terms == state.terms.digest }.keys + (voters.contains(node) ? [node] : [])
     let hash = StableHash.hash(name.withoutWildcard)
     let ranking = able.map { (StableHash.combine(hash, StableHash.hash($0.text)), $0) }.sorted { $0 > $1 }
-    return ranking.indices.map { ranking[($0 + (state.attempt?.turn ?? 0)) % ranking.count].1 }
+    var turn = state.attempt?.turn ?? 0
+    // Under other terms, a lasting fault of one name would keep taking the turn from the other.
+    if let sibling = sibling(of: name), sibling.terms == state.terms { turn += sibling.attempt?.turn ?? 0 }
+    return ranking.indices.map { ranking[($0 + turn) % ranking.count].1 }
+  }
+
+  /// The other one of `*.x` and `x`, if `name` uses the DNS challenge.
+  private func sibling(of name: String) -> NameState? {
+    guard names[name]?.terms.usesDNS == true else { return nil }
+    return names[name.hasPrefix("*.") ? name.withoutWildcard : "*." + name]
   }
 
   private func mayWork(on state: NameState, now: Seconds) -> Bool {
@@ -234,6 +254,7 @@ package struct RenewalSchedule: Sendable {
     guard let state = names[name] else { return nil }
     let attempt = work == .order ? Attempt(after: state.attempt, terms: state.terms.digest, node: node, now: now) : nil
     if let attempt { names[name]?.attempt = attempt }
+    names[name]?.isPublishing = state.terms.usesDNS && work != .askWindow
     running[name] = Running(
       terms: state.terms, certificate: state.certificate, attempt: attempt, wasProbed: state.probe?.fault == nil)
     return .start(work, name: name)

@@ -48,9 +48,12 @@ package struct ChallengeLocator {
   }
 
   /// `*.example.org CNAME host` also answers for the challenge's name, until that has a record of its own.
+  /// A wildcard does not answer below a name that exists (RFC 4592), so a child of the name tells the two cases apart.
   private func isFromWildcard(_ name: String, _ target: String, _ zone: ServedZone) throws(DNSFault) -> Bool {
-    let sibling = "_afloat-absent" + name.drop { $0 != "." }
-    return try query(sibling, .cname, in: zone)[0].answers.values(.cname, of: sibling) == [target]
+    let child = "_afloat-absent." + name
+    guard DNSName.isValid(child) else { return false }
+    // A secondary may still have the last challenge's record, which hides the wildcard there.
+    return try query(child, .cname, in: zone).contains { $0.answers.values(.cname, of: child) == [target] }
   }
 
   private static func cut(in reply: DNSReply, below zone: ServedZone, above name: String) -> DNSRecord? {
@@ -61,11 +64,15 @@ package struct ChallengeLocator {
   }
 
   private func enclosingZone(of name: String) throws(DNSFault) -> ServedZone {
+    var fault: DNSFault?
     for domain in DNSName.ancestors(of: name).dropLast() {
-      let hosts = try resolve(domain, .ns).answers.values(.ns, of: domain)
-      if !hosts.isEmpty { return served(domain, by: hosts, glue: []) }
+      // A host's own name may fail, for example as a CNAME into a dead DNS zone. `locate` finds a skipped delegation again.
+      do throws(DNSFault) {
+        let hosts = try resolve(domain, .ns).answers.values(.ns, of: domain)
+        if !hosts.isEmpty { return served(domain, by: hosts, glue: []) }
+      } catch { fault = fault ?? error }
     }
-    throw DNSFault("the resolver knows no DNS zone for \(name) (check the spelling, or set acme.dns.resolver)")
+    throw fault ?? DNSFault("the resolver knows no DNS zone for \(name) (check the spelling, or set acme.dns.resolver)")
   }
 
   private func served(_ name: String, by hosts: [String], glue: [DNSRecord]) -> ServedZone {

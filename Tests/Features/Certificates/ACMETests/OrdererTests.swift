@@ -150,4 +150,49 @@ import Testing
       #expect(nodes.held == [2, 2, 2] && nodes.schedules[nodes.all[0]]?.lacking(now: nodes.now) == lacking)
     }
   }
+
+  @Test("failed DNS probes pass the turn on", arguments: 0..<3) func failedDNSProbes(index: Int) {
+    var nodes = Nodes(3, byDNS: [site, "*." + site])
+    let able = nodes.all[index]
+    (nodes.probeFault, nodes.repaired) = ("wrong key", [able])
+    nodes.run(600)
+    #expect(nodes.orders.map(\.node) == [able, able])
+  }
+
+  @Test("failed DNS probes cause no order, and a reload of any node tries its repair", arguments: [1, 3])
+  func repairedDNS(count: Int) {
+    for index in 0..<count {
+      var nodes = Nodes(count, byDNS: [site])
+      nodes.probeFault = "wrong key"
+      nodes.run(5 * hour)
+      nodes.run(5)
+      #expect(nodes.orders.isEmpty)
+      nodes.repaired = [nodes.all[index]]
+      nodes.reload(nodes.all[index])
+      nodes.run(15)
+      #expect(nodes.orders.count == 1)
+    }
+  }
+
+  @Test("a wildcard and its domain are not ordered at once after a failure") func siblingsAfterFailure() {
+    var nodes = Nodes(3, byDNS: [site, "*." + site])
+    nodes.ordersHang = true
+    nodes.run(5)
+    let (first, now) = (nodes.orders[0].node, nodes.now)
+    nodes.schedules[first]?.finish("*." + site, .failed(OrderFailure("busy", isCounted: false)), now: now)
+    nodes.run(120)
+    #expect(nodes.orders.count == 2 && nodes.orders.last?.node != first)
+  }
+
+  @Test("a returning orderer waits for a peer's order with the same record") func siblingsAfterReturn() {
+    for index in 0..<3 {
+      var nodes = Nodes(3, byDNS: [site, "*." + site])
+      nodes.ordersHang = true
+      nodes.schedules[nodes.all[index]] = nil
+      nodes.run(30)
+      nodes.boot(nodes.all[index])
+      nodes.run(30)
+      #expect(nodes.orders.count == 1)
+    }
+  }
 }
