@@ -2,6 +2,8 @@
 
 import pytest
 from lab import wait_until
+from lab.agent import keygen
+from lab.pki import replace
 from lab.zone import refused, succeeded
 
 
@@ -137,3 +139,18 @@ def test_the_only_member_that_reaches_both_others_is_not_removed(members):
     wait_until(lambda: "link_broken" in cluster.codes("n2"), 30, "the broken link", every=0.5)
     assert "not ready to lose n2" in refused(cluster["n1"].afloat("members", "remove", "n2"))
     assert cluster.have(cluster.text) and cluster["n1"].query("status")["drains"] == []
+
+
+def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
+    cluster = members(count=2)
+    succeeded(cluster["n1"].afloat("invite"))
+    succeeded(cluster["n1"].afloat("members", "remove", "n2"))
+    assert cluster["n2"].process.wait(20) == 0
+    cluster["n1"].stop()
+    for name in ("cluster.key", "apply.key"):
+        replace(cluster.file("n2", name), keygen().encode(), 0o600)
+    cluster.file("n2").write_text(cluster.text.replace("    n1: 192.0.2.11\n", "").replace("[n1]", "[n2]"))
+    cluster["n2"].start()
+    cluster.wait_until_calm()
+    assert {"intents", "zone.json"} <= {path.name for path in cluster.file("n2", "state").glob("former-cluster-*/*")}
+    assert not cluster.file("n2", "state/left-cluster").exists()

@@ -107,6 +107,7 @@ struct InitCommand: ParsableCommand {
     do throws(SystemError) {
       guard let present = try Files.readIfThere(config, limit: Configuration.maximumByteCount) else {
         try Files.makeDirectories(LoadedConfiguration.resolve(".", besides: config), mode: 0o755)
+        try markFormerState(local)
         for key in ["cluster.key", "apply.key"].map({ LoadedConfiguration.resolve($0, besides: config) })
         where !Files.exists(key) {
           try Files.replaceKeepingOwner(key, with: Array(KeygenCommand.newKey().utf8), mode: 0o600)
@@ -126,6 +127,14 @@ struct InitCommand: ParsableCommand {
     }
     throw ChangeStatus.refused.failure(
       "\(config) already exists with different settings, and init never overwrites it (edit it, or move it away)")
+  }
+
+  /// A new key makes a new cluster. The mark has the starting agent set the state of a former one aside.
+  private func markFormerState(_ local: LocalNode) throws(SystemError) {
+    guard config == LocalNode.usualConfiguration, local.agent == nil, Files.exists(local.stateDirectory),
+      !Files.exists(LoadedConfiguration.resolve("cluster.key", besides: config))
+    else { return }
+    try Files.replace(local.stateDirectory + "/left-cluster", with: [])
   }
 
   private func examine() throws {

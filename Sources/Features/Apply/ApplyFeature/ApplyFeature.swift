@@ -9,15 +9,19 @@ package enum ApplyFeature: JoiningFeature {
   /// A failure here must not keep the agent down. The worker undoes an open journal before its next job.
   package static func repair(file: String, stateDirectory: String) {
     let directory = ConfigurationDirectory(file: file, stateDirectory: stateDirectory)
-    guard directory.hasJournal || directory.ofEdits.hasJournal,
+    let former = FormerState(directory: stateDirectory)
+    guard former.isMarked || directory.hasJournal || directory.ofEdits.hasJournal,
       let lock = try? Files.lock(stateDirectory + "/afloat.lock")
     else { return }
     for one in [directory, directory.ofEdits] { try? Installer(one).undo() }
+    try? former.setAsideIfMarked()
     _ = consume lock
   }
 
-  package static func prepare(_ start: inout PlannedStart) -> Builder {
-    { [path = start.path] context in
+  package static func prepare(_ start: inout PlannedStart) throws -> Builder {
+    // Unlike `repair`, this stops the start if the files cannot move.
+    try FormerState(directory: start.stateDirectory).setAsideIfMarked()
+    return { [path = start.path] context in
       let joint = JointReload(path: path, context)
       guard let cluster = context.cluster else { return [joint, ApplyRoutes(orders: nil, admission: nil)] }
       let place = ApplyPlace(path: path, cluster: cluster, context)

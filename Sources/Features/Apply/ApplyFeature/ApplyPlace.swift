@@ -12,11 +12,13 @@ struct ApplyPlace: ClusterReading, Sendable {
   let directory: ConfigurationDirectory
   let store: BundleStore
   let former: FormerMembers
+  let formerState: FormerState
 
   init(path: String, cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, board) = (cluster, context.board)
     directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
     former = FormerMembers(stateDirectory: context.stateDirectory)
+    formerState = FormerState(directory: context.stateDirectory)
     store = BundleStore(stateDirectory: context.stateDirectory)
   }
 

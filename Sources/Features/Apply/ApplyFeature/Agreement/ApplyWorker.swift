@@ -281,6 +281,7 @@ actor ApplyWorker: ClusterReading {
     let kept = try Retirement(place: place).discardFiles(version)
     flags.withLock { $0.hasRetired = true }
     try? place.store.clear()
+    try? place.formerState.mark()
     return kept
   }
 }

@@ -139,12 +139,17 @@ struct MemberJoin {
   /// The configuration file counts only once the installer has finished, so an interrupted join can be repeated.
   private func install(_ bytes: [UInt8], _ version: Version, _ key: Bundle.File?) throws -> String {
     let store = BundleStore(stateDirectory: order.stateDirectory)
+    let formerKey = store.installed?.files[ApplyKeys.publicName]?.bytes
     try store.clear()
     try store.put(bytes)
     guard var bundle = store.bundle(version.content), bundle.problem == nil else {
       throw JoinPostponed("the configuration files received from the cluster are corrupt (run afloat join again)")
     }
     let name = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster?.name ?? ""
+    // A member that has only lost its configuration keeps its votes.
+    if formerKey != bundle.files[ApplyKeys.publicName]?.bytes {
+      try FormerState(directory: order.stateDirectory).mark()
+    }
     try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))
     try store.recordFile.write(ApplyRecord(installed: version))
     if key == nil { try directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:]) }
