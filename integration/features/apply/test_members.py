@@ -42,6 +42,9 @@ def test_a_member_and_a_witness_join_and_leave(members):
     succeeded(cluster.join("n2", cluster.invite()))
     cluster["n2"].start()
     cluster.wait_until_calm()
+    revoked = [cluster.invite(on=name) for name in ("n1", "n2")]
+    succeeded(cluster["n1"].afloat("invite", "--revoke"))
+    assert all("was revoked" in refused(cluster.join("n4", one)) for one in revoked)
 
 
 def test_two_voters_need_both_or_an_operators_word(members):

@@ -40,6 +40,8 @@ package protocol ServerRegistry: Sendable {
   /// Changes whenever `drains` or `orders` may have.
   var revision: UInt64 { get }
   var hasServers: Bool { get }
+  /// Rises with each `afloat invite --revoke`, on all members.
+  var invitationRound: Int { get }
   func isServer(_ node: NodeName) -> Bool
 
   /// Puts the servers into the file's pools. A server that has lost its label stays while it is `inUse`.

@@ -23,7 +23,7 @@ struct InviteCommand: ParsableCommand {
     help: ArgumentHelp("How long the invitation is valid, from 1s to 366d (default: 1h).", valueName: "duration"))
   var duration: String?
 
-  @Flag(help: "Revoke all earlier invitations. Servers that have joined stay.")
+  @Flag(help: "Revoke all earlier invitations, for servers and members. Machines that have joined stay.")
   var revoke = false
 
   @Option(

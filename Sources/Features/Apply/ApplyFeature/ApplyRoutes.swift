@@ -11,7 +11,7 @@ struct ApplyRoutes: AgentPart {
     table.get(Endpoints.versions) { _ in orders?.place.store.versions(agent.configurations) ?? [] }
     table.post(Endpoints.apply) { request, _ in try await ofMember(orders).apply(request, agent) }
     table.post(Endpoints.rollbackAll) { request, _ in try await ofMember(orders).rollBack(request, agent) }
-    table.post(Endpoints.inviteMember) { request, _ in try await ofMember(admission).invite(request) }
+    table.post(Endpoints.inviteMember) { request, _ in try await ofMember(admission).invite(request, agent) }
     table.post(Endpoints.removeMember) { request, _ in try await ofMember(orders).remove(request, agent) }
     table.post(Endpoints.rotateKey) { request, _ in
       // The rotation goes on when the client leaves.

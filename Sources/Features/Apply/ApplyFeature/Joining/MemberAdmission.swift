@@ -17,6 +17,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let until: Instant
     let role: MemberConfiguration.Role
     let by: String?
+    let round: Int?
     /// Only this machine may use the invitation again.
     var usedBy: MemberConfiguration?
     /// The cluster has listed that machine, so its absence means a removal.
@@ -36,10 +37,12 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
 
   var cluster: Cluster { orders.cluster }
 
-  func invite(_ request: APIMemberInviteRequest) async throws -> APIInviteAnswer {
+  func invite(_ request: APIMemberInviteRequest, _ agent: any RunningAgent) async throws -> APIInviteAnswer {
     _ = try await orders.signingKeys()
     let role: MemberConfiguration.Role = request.witness == true ? .witness : .voter
-    let one = Open(invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by)
+    let one = Open(
+      invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by,
+      round: round(agent))
     open.withLock { $0 = ($0.filter { Clock.monotonic < $0.until } + [one]).suffix(Self.maximumCount) }
     let ends = APITime(unixNanoseconds: Clock.unixNanoseconds + Self.lifetime.nanoseconds)
     controls.record(
@@ -50,6 +53,15 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     return APIInviteAnswer(
       core: [isUsual ? "\(link.address)" : "\(Endpoint(address: link.address, port: link.port))"],
       invitation: one.invitation.token, ends: ends, warnings: [])
+  }
+
+  private func round(_ agent: any RunningAgent) -> Int? {
+    agent.parts.first(offering: (any ServerRegistry).self)?.invitationRound
+  }
+
+  private func refuseIfRevoked(_ one: Open, _ agent: any RunningAgent) throws {
+    guard one.round != round(agent) else { return }
+    throw Refusal(.conflict, "the invitation was revoked", advice: "create a new one with afloat invite --member")
   }
 
   // MARK: The channel's guests
@@ -102,6 +114,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     guard case .hello(let name, let networks) = try await next(line), let one = find(identity) else {
       throw Refusal(.conflict, "the invitation has expired", advice: "create a new one with afloat invite --member")
     }
+    try refuseIfRevoked(one, agent)
     let paths = try paths(to: line.connection.address, networks)
     let member = MemberConfiguration(name: name, addresses: paths.map(\.address), role: one.role)
     if let first = one.usedBy, first != member {
@@ -126,6 +139,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     try line.send(
       .offer(binds: configuration.listeners.flatMap(\.bind), files: unsent.sorted().fittingFrame, endpoints: endpoints))
     try await awaitReady(line, probing: endpoints)
+    try refuseIfRevoked(one, agent)
     try await endDrain(ofNewMember: name)
     update(one) { $0.usedBy = member }
     // The newcomer's elector must not start before the running members list it.

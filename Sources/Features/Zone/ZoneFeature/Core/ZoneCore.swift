@@ -70,6 +70,8 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
   // MARK: Pools
 
   var revision: UInt64 { zone.state.revision }
+  /// The first invitation starts round 1, and revokes nothing.
+  var invitationRound: Int { max(1, zone.register.round) }
   var hasServers: Bool { zone.register.count > 0 }
 
   func fill(_ pools: [PoolConfiguration], _ cluster: ElectorConfiguration?, inUse: [LabelledPool: Set<String>])
