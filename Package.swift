@@ -69,6 +69,7 @@ let targets: [[Target]] = [
       module("Kernel", ["CLinux", "CNetlink", "Primitives"]),
       module("Gate", ["CGate", "Kernel", "Primitives"], plugins: ["CompileGate"]),
       module("Cryptography", ["COpenSSL", "Primitives", "Wire"]),
+      module("Neighbours", ["Kernel", "Primitives", "Wire"]),
       module("TLS", ["COpenSSL", "Primitives", "Control"]),
       tests("PrimitivesTests", ["Primitives"]),
       tests("PatternsTests", ["Patterns"]),
@@ -297,7 +298,8 @@ let targets: [[Target]] = [
       module(
         "ApplyFeature",
         [
-          "APIModel", "AgentKit", "Apply", "Control", "Cryptography", "Intents", "Kernel", "Primitives", "Settings",
+          "APIModel", "AgentKit", "Apply", "Control", "Cryptography", "Intents", "Kernel", "Neighbours", "Primitives",
+          "Settings",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
@@ -314,6 +316,7 @@ let targets: [[Target]] = [
         "Commands",
         [
           "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+          "Neighbours",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),
       tests("MigrationTests", ["Migration", "Primitives", "Settings"]),

@@ -42,6 +42,7 @@ import Testing
       "Sites", "Apply",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
+    "Neighbours": ["Kernel", "Primitives", "Wire"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
     "PostgreSQL": ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"],
@@ -70,11 +71,12 @@ import Testing
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
-    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography"]),
+    "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours"]),
     "AdoptionFeature": agentKit.union(["Wire"]),
     "Doctor": ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+      "Neighbours",
     ],
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",

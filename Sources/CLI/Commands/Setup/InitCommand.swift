@@ -5,6 +5,7 @@ internal import ArgumentParser
 internal import Control
 internal import Doctor
 internal import Kernel
+internal import Neighbours
 internal import Primitives
 internal import Settings
 

@@ -119,6 +119,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
     let scope = try scope(from: before, to: after, bundle, node.record)
+    if !draft.terms.isForced { try await refuseUsedAddresses(from: before, to: after) }
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
