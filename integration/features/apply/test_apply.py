@@ -162,7 +162,9 @@ def test_a_version_that_fails_on_a_returning_member_is_not_tried_again(members):
         cluster["n3"].start()
         wait_until(lambda: "version_not_installed" in cluster.codes("n1"), 30, "the condition on another member")
     assert cluster.file("n3").read_text() == cluster.text
-    succeeded(cluster["n1"].afloat("apply", "--watch", "1s"))
+    assert "has missed version 1" in refused(cluster.apply(tuned(cluster.text), on="n3"))
+    assert "has missed version 1" in refused(cluster["n3"].afloat("config", "rollback", "--all"))
+    succeeded(cluster["n3"].afloat("apply", "--watch", "1s"))
     assert cluster.have(text)
     cluster.wait_until_calm()
 

@@ -247,7 +247,7 @@ extension ApplyNode {
         Condition(
           .degraded, .versionNotInstalled, .node(member.text),
           "\(member) does not run version \(problem.serial ?? 0) of the configuration: \($0)",
-          remedy: "fix the cause, and run afloat apply on another member")
+          remedy: "fix the cause, and run afloat apply")
       }
     }
     if case let others = conflicting.map(\.text), !others.isEmpty {

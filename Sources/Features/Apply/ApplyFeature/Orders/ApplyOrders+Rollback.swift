@@ -8,6 +8,8 @@ internal import Settings
 
 extension ApplyOrders {
   func rollBack(_ request: APIApplyRequest, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    let record = await driver.node.record
+    if record.isBehind, request.force != true { throw refusal(whileBehind: record) }
     let running = try await running(agent)
     let own = try place.directory.read(place.directory.mainName) ?? Bundle.File(running)
     let installed = place.store.installed

@@ -37,6 +37,8 @@ struct ApplyOrders: ClusterReading, Sendable {
   var cluster: Cluster { place.cluster }
 
   func apply(_ request: APIApplyRequest, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    // Read before the file, which a catch-up may replace at any moment.
+    let record = await driver.node.record
     let path = request.file ?? place.directory.file
     var main: Bundle.File
     do throws(FileFault) { main = Bundle.File(try ConfigurationFiles.read(path)) } catch {
@@ -45,7 +47,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     if let own = try place.directory.read(place.directory.mainName) {
       (main.mode, main.group) = (own.mode & (main.mode | 0o600), own.group)
     }
-    return try await submit(try Draft(main: main, path: path, request), agent)
+    let draft = try Draft(main: main, path: path, request)
+    return try await submit(record.isBehind && !draft.terms.isForced ? try catchingUp(draft, record) : draft, agent)
   }
 
   func running(_ agent: any RunningAgent) async throws -> FileContents {
