@@ -274,3 +274,9 @@ def test_changes_that_need_a_restart_are_checked_and_explained(members):
     assert "n2: this machine does not have the address 192.0.2.21" in refused(done)
     assert "stop them all before you start one" in cluster.apply(cluster.text.replace("name: lab", "name: other"), "--check").stderr
     assert "cannot be a pipe" in refused(cluster["n1"].afloat("apply", "/dev/stdin"))
+    text = cluster.text + "balancer: {threads: 1}\n"
+    assert "only after a restart" in succeeded(cluster.apply(text, "--watch", "0"))
+    assert "until it is restarted" in refused(cluster.apply(text.replace("*:80", "*:81"), "--watch", "0"))
+    assert "restart the agent of n1 first" in refused(cluster["n1"].afloat("key", "rotate"))
+    succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
+    assert cluster.have(cluster.text)

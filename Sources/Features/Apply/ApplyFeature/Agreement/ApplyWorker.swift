@@ -152,6 +152,13 @@ actor ApplyWorker: ClusterReading {
       return ApplyFindings(
         changes: (answer.changes + restored).fittingFrame, warnings: (answer.warnings + kept).fittingFrame)
     }
+    if restartReason != nil, !terms.isForced, let saved = place.store.installed,
+      saved.main.bytes != bundle.main.bytes || saved.files != bundle.files
+    {
+      throw Refusal(
+        .conflict, "its agent loads no further change until it is restarted: \(refusal.cause)",
+        advice: "restart it first; `afloat apply --watch 0 --force` saves a change without loading it")
+    }
     guard terms.allowsRestart else {
       throw Refusal(
         .conflict, refusal.cause,

@@ -26,6 +26,9 @@ extension ApplyOrders {
     let (running, path) = (try await running(agent), place.directory.file)
     guard await !driver.node.isInTrial else { throw Refusal(.unavailable, "another apply is under way") }
     guard let main = try place.directory.read(place.directory.mainName), main.bytes == running.bytes else {
+      if let reason = driver.worker.restartReason {
+        throw Refusal(.conflict, "restart the agent of \(plan.node) first: \(reason)")
+      }
       throw Refusal(
         .conflict, "\(path) on \(plan.node) has changes that are not in effect",
         advice: "run afloat apply on that member first")

@@ -134,6 +134,13 @@ struct ApplyOrders: ClusterReading, Sendable {
     let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running)
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
+    if report.answer.outcome == .applied, driver.worker.restartReason != nil {
+      report.answer.message = "version \(version.serial) is saved, but takes effect only after a restart"
+    }
+    if before.cluster?.name != members.name, agent.parts.first(offering: (any ServerRegistry).self)?.hasServers == true
+    {
+      warnings.append("a new cluster.name locks out all joined servers, so each of them must join again")
+    }
     report.addFiles(from: installed, to: bundle)
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
