@@ -112,6 +112,7 @@ def test_refusals_change_nothing(members):
              (tuned(cluster.text.replace("    n3:", "    n4: 192.0.2.14\n    n3:")), 3, "cannot be undone"),
              (cluster.text.replace("    n3: 192.0.2.13\n", ""), 3, "afloat members remove n3"),
              (cluster.text.replace("192.0.2.100/24", f"{cluster.lan.client.address}/24"), 3, "is already in use by"),
+             (cluster.text.replace("pool: app}", "routes: [{static: {root: /nonexistent}}]}"), 3, "cannot serve files from"),
              (cluster.text.replace("*:80", "*:81"), 3, "n3: ")]
     with cluster["n3"].host.socket() as taken:
         taken.bind(("0.0.0.0", 81))

@@ -146,6 +146,7 @@ actor ApplyWorker: ClusterReading {
     _ = try place.directory.read(place.directory.mainName)
     try installer.prepareCheck(bundle)
     let outcome = try await load(bundle.main.contents, reload, agent)
+    if !terms.isForced { try checkServedDirectories(in: bundle) }
     try installer.undo()
     guard case .needsRestart(let refusal) = outcome else {
       let answer = try outcome.answer()
@@ -178,6 +179,19 @@ actor ApplyWorker: ClusterReading {
     throw Refusal(
       .conflict, "this machine does not have the address \(missing)",
       advice: "correct cluster.members, or override with --force")
+  }
+
+  /// A trial without clients would pass. The coordinator has judged the modes of the directories that the bundle carries.
+  private func checkServedDirectories(in bundle: Bundle) throws {
+    let next = try Configuration.parse(bundle.main.bytes, file: place.directory.file)
+    guard next.mayHoldVIPs(plan.node) else { return }
+    let known = Set(place.board.configuration.servedDirectories)
+    let problems = next.folderWarnings { path in
+      let isSent = place.directory.name(of: path).flatMap { bundle.directoryModes[$0] } != nil
+      return isSent || known.contains(path) ? nil : Files.faultOfServedFolder(path)
+    }
+    guard let problem = problems.first else { return }
+    throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
   }
 
   private func keepingRenewed(_ bundle: Bundle) -> Bundle {
