@@ -17,7 +17,7 @@ internal import Primitives
 enum GuestFrame: Codable, Sendable {
   /// By interface.
   case hello(name: NodeName, networks: [String: [AddressPrefix]])
-  /// `files` are keys and certificates that no bundle carries. `endpoints` will get the machine's heartbeats.
+  /// `files` are needed, but no bundle carries them. `endpoints` will get the machine's heartbeats.
   case offer(binds: [Endpoint], files: [String], endpoints: [Endpoint]?)
   case listening
   case probed(hasConnected: Bool)

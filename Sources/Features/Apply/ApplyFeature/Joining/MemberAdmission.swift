@@ -132,7 +132,9 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let draft = try await orders.draft(adding: member, interfaces: paths.map(\.interface), by: one.by, agent)
     let (configuration, directory) = (try orders.parse(draft.main.bytes), orders.place.directory)
     let named = configuration.namedFiles(in: draft.main.bytes, file: directory.file)
-    let unsent = named.secrets.union(named.certificates).filter {
+    let ofHolders =
+      one.role == .voter ? configuration.servedDirectories + configuration.vips.compactMap(\.onChange) : []
+    let unsent = named.secrets.union(named.certificates).union(configuration.errorPagePaths + ofHolders).filter {
       Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
     }
     let endpoints = member.addresses.map { Endpoint(address: $0, port: plan.cluster.group.port) }
