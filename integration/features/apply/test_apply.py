@@ -281,3 +281,15 @@ def test_changes_that_need_a_restart_are_checked_and_explained(members):
     assert "restart the agent of n1 first" in refused(cluster["n1"].afloat("key", "rotate"))
     succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
     assert cluster.have(cluster.text)
+
+
+def test_every_member_reports_a_missing_root_and_an_address_that_none_has(members):
+    cluster = members(count=2)
+    cluster["n2"].host.run("ip", "address", "add", "192.0.2.77/24", "dev", "eth0")
+    listener = '  more: {bind: ["192.0.2.77:81", "192.0.2.78:81"], routes: [{static: {root: /nonexistent}}]}\npools:'
+    succeeded(cluster.apply(cluster.text.replace("pools:", listener), "--watch", "0", "--force"))
+    wait_until(lambda: "binds to 192.0.2.78" in cluster["n1"].afloat("status").stdout, 20, "the unknown address")
+    status = cluster["n1"].afloat("status").stdout
+    assert "DEGRADED" in status and "on n2, route" in status and "binds to 192.0.2.77" not in status, status
+    succeeded(cluster.apply(cluster.text, "--watch", "0"))
+    cluster.wait_until_calm()

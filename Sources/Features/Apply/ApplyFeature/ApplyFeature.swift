@@ -30,7 +30,9 @@ package enum ApplyFeature: JoiningFeature {
       let admission = MemberAdmission(orders)
       let notices = RemovalNotices(place, driver)
       try await notices.refuseStartIfRemoved()
-      return [joint, driver, admission, notices, ApplyRoutes(orders: orders, admission: admission)]
+      return [
+        joint, driver, admission, notices, HostWatch(place, driver), ApplyRoutes(orders: orders, admission: admission),
+      ]
     }
   }
 

@@ -169,7 +169,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     let effects = next.handle(event, now: Clock.monotonic)
     if case .store(let record)? = effects.first, !worker.hasRetired {
       do { try place.store.recordFile.write(record, makesDirectory: true) } catch {
-        diskProblem = "this member cannot save its state for afloat apply: \(error)"
+        diskProblem = "\(plan.node) cannot save its state for afloat apply: \(error)"
         return false
       }
       diskProblem = nil
@@ -184,6 +184,16 @@ actor ApplyDriver: AgentPart, ClusterReading {
       }
     }
     return true
+  }
+
+  /// Returns the problem while the disk still refuses the record. No apply succeeds until then.
+  func retryDisk() -> String? {
+    if diskProblem != nil, !worker.hasRetired,
+      (try? place.store.recordFile.write(node.record, makesDirectory: true)) != nil
+    {
+      diskProblem = nil
+    }
+    return diskProblem
   }
 
   func run(_ agent: any RunningAgent) async {

@@ -1,0 +1,43 @@
+// The ways in which one machine does not fit the configuration that all members share.
+
+internal import APIModel
+internal import Control
+internal import Kernel
+internal import Primitives
+internal import Settings
+
+struct HostReport: Codable, Sendable {
+  /// A report leaves further entries of each list out.
+  private static let maximumCount = 8
+
+  /// Of the configuration that was examined.
+  let digest: UInt64
+  var conditions: [Condition] = []
+  /// Listeners' addresses that belong to no VIP, to no entry of `cluster.members`, and not to this machine.
+  let foreignAddresses: [IPAddress]
+  /// A hash of the users in force.
+  let passwords: UInt64
+
+  /// Waits for the disk.
+  init(of node: NodeName, _ configuration: Configuration) {
+    digest = configuration.digest
+    let files = configuration.listeners.flatMap(\.routes).compactMap { $0.auth?.passwords }
+    passwords = files.reduce(0) { $0 &* 31 &+ StableHash.hash($1.entries) }
+    var foreign = Set(
+      configuration.listeners.flatMap(\.bind).map(\.address).filter { !$0.isUnspecified && !$0.isLoopback })
+    foreign.subtract(configuration.vips.flatMap(\.addresses).map(\.address))
+    foreign.subtract((configuration.cluster?.members ?? []).flatMap(\.addresses))
+    if !foreign.isEmpty { foreign.subtract(NetlinkConnection.ownAddresses()) }
+    foreignAddresses = Array(foreign.sorted().prefix(Self.maximumCount))
+    guard configuration.mayHoldVIPs(node) else { return }
+    for problem in configuration.folderWarnings(Files.faultOfServedFolder).prefix(Self.maximumCount) {
+      conditions.append(Condition(.degraded, .hostProblem, .node(node.text), "on \(node), \(problem)"))
+    }
+    for path in Set(configuration.vips.compactMap(\.onChange)).sorted() where conditions.count < Self.maximumCount {
+      guard let fault = Files.faultOfProgram(path) else { continue }
+      conditions.append(
+        Condition(
+          .warning, .configurationWarning, .node(node.text), "\(node) cannot run the on_change hook \(path): \(fault)"))
+    }
+  }
+}
