@@ -32,6 +32,15 @@ struct ApplyPlace: ClusterReading, Sendable {
     }
   }
 
+  /// The bundle's tokens, password files and other secrets, by name. The cluster's keys have rules of their own.
+  func secrets(in bundle: Bundle) -> [String: [UInt8]] {
+    guard let configuration = try? Configuration.parse(bundle.main.bytes, file: directory.file) else { return [:] }
+    let named = configuration.namedFiles(in: bundle.main.bytes, file: directory.file)
+    let names = Set(named.secrets.compactMap(directory.name)).subtracting(
+      keyNames(of: configuration).compactMap(\.self))
+    return bundle.files.filter { names.contains($0.key) }.mapValues(\.bytes)
+  }
+
   /// The cluster's keys once the bundle is installed.
   func keys(of configuration: Configuration, in bundle: Bundle) -> [[UInt8]] {
     (configuration.cluster?.keyFiles ?? []).compactMap { key in

@@ -53,9 +53,12 @@ extension ApplyOrders {
         return try await submitRollback(candidate, agent)
       }
       // Going further back would undo a change that the operator does not mean.
-      if let bundle, let installed, try tokens(of: bundle) != tokens(of: installed) {
+      if let bundle, let installed,
+        try tokens(of: bundle) != tokens(of: installed) || place.secrets(in: bundle) != place.secrets(in: installed)
+      {
         throw Refusal(
-          .conflict, "the last change replaced only API tokens, which a rollback never restores",
+          .conflict,
+          "the last change replaced only API tokens, passwords or other secrets, which a rollback never restores",
           advice: "edit them and run afloat apply, or choose a NUMBER from `afloat config list`")
       }
     }
