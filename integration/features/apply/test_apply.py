@@ -111,6 +111,8 @@ def test_refusals_change_nothing(members):
              (cluster.text + "balancer: {threads: 1}\n", 3, "--watch 0"),
              (tuned(cluster.text.replace("    n3:", "    n4: 192.0.2.14\n    n3:")), 3, "cannot be undone"),
              (cluster.text.replace("    n3: 192.0.2.13\n", ""), 3, "afloat members remove n3"),
+             (cluster.text.replace("192.0.2.100/24", f"{cluster.lan.client.address}/24"), 3, "is already in use by"),
+             (cluster.text.replace("pool: app}", "routes: [{static: {root: /nonexistent}}]}"), 3, "cannot serve files from"),
              (cluster.text.replace("*:80", "*:81"), 3, "n3: ")]
     with cluster["n3"].host.socket() as taken:
         taken.bind(("0.0.0.0", 81))
@@ -161,7 +163,9 @@ def test_a_version_that_fails_on_a_returning_member_is_not_tried_again(members):
         cluster["n3"].start()
         wait_until(lambda: "version_not_installed" in cluster.codes("n1"), 30, "the condition on another member")
     assert cluster.file("n3").read_text() == cluster.text
-    succeeded(cluster["n1"].afloat("apply", "--watch", "1s"))
+    assert "has missed version 1" in refused(cluster.apply(tuned(cluster.text), on="n3"))
+    assert "has missed version 1" in refused(cluster["n3"].afloat("config", "rollback", "--all"))
+    succeeded(cluster["n3"].afloat("apply", "--watch", "1s"))
     assert cluster.have(text)
     cluster.wait_until_calm()
 
@@ -246,6 +250,8 @@ def test_the_same_file_again_restores_what_a_member_has_lost(members):
     assert "n2: file 503.html differs from the cluster's copy, and will be restored" in succeeded(cluster.apply(text))
     assert cluster.file("n2", "503.html").read_text() == "sorry"
     assert "no changes: the members" in succeeded(cluster.apply(text))
+    cluster.file("n2", "503.html").write_text("edited")
+    assert "n2: file 503.html differs" in cluster["n1"].afloat("key", "rotate").stderr
 
 
 def test_a_file_that_turns_all_clients_away_is_undone(members):
@@ -271,3 +277,21 @@ def test_changes_that_need_a_restart_are_checked_and_explained(members):
     assert "n2: this machine does not have the address 192.0.2.21" in refused(done)
     assert "stop them all before you start one" in cluster.apply(cluster.text.replace("name: lab", "name: other"), "--check").stderr
     assert "cannot be a pipe" in refused(cluster["n1"].afloat("apply", "/dev/stdin"))
+    text = cluster.text + "balancer: {threads: 1}\n"
+    assert "only after a restart" in succeeded(cluster.apply(text, "--watch", "0"))
+    assert "until it is restarted" in refused(cluster.apply(text.replace("*:80", "*:81"), "--watch", "0"))
+    assert "restart the agent of n1 first" in refused(cluster["n1"].afloat("key", "rotate"))
+    succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
+    assert cluster.have(cluster.text)
+
+
+def test_every_member_reports_a_missing_root_and_an_address_that_none_has(members):
+    cluster = members(count=2)
+    cluster["n2"].host.run("ip", "address", "add", "192.0.2.77/24", "dev", "eth0")
+    listener = '  more: {bind: ["192.0.2.77:81", "192.0.2.78:81"], routes: [{static: {root: /nonexistent}}]}\npools:'
+    succeeded(cluster.apply(cluster.text.replace("pools:", listener), "--watch", "0", "--force"))
+    wait_until(lambda: "binds to 192.0.2.78" in cluster["n1"].afloat("status").stdout, 20, "the unknown address")
+    status = cluster["n1"].afloat("status").stdout
+    assert "DEGRADED" in status and "on n2, route" in status and "binds to 192.0.2.77" not in status, status
+    succeeded(cluster.apply(cluster.text, "--watch", "0"))
+    cluster.wait_until_calm()

@@ -12,11 +12,13 @@ struct ApplyPlace: ClusterReading, Sendable {
   let directory: ConfigurationDirectory
   let store: BundleStore
   let former: FormerMembers
+  let formerState: FormerState
 
   init(path: String, cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, board) = (cluster, context.board)
     directory = ConfigurationDirectory(file: path, stateDirectory: context.stateDirectory)
     former = FormerMembers(stateDirectory: context.stateDirectory)
+    formerState = FormerState(directory: context.stateDirectory)
     store = BundleStore(stateDirectory: context.stateDirectory)
   }
 
@@ -28,6 +30,15 @@ struct ApplyPlace: ClusterReading, Sendable {
     (configuration.cluster?.keyFiles ?? []).map {
       directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file))
     }
+  }
+
+  /// The bundle's tokens, password files and other secrets, by name. The cluster's keys have rules of their own.
+  func secrets(in bundle: Bundle) -> [String: [UInt8]] {
+    guard let configuration = try? Configuration.parse(bundle.main.bytes, file: directory.file) else { return [:] }
+    let named = configuration.namedFiles(in: bundle.main.bytes, file: directory.file)
+    let names = Set(named.secrets.compactMap(directory.name)).subtracting(
+      keyNames(of: configuration).compactMap(\.self))
+    return bundle.files.filter { names.contains($0.key) }.mapValues(\.bytes)
   }
 
   /// The cluster's keys once the bundle is installed.

@@ -19,6 +19,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     case bundlePiece(content: String, index: Int)
     /// The response has the findings for the installed version.
     case localFiles
+    case reachableMembers
   }
 
   /// Further versions replace the oldest, which is then verified again.
@@ -150,6 +151,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
         try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).findings) ?? ApplyFindings())
       })
     }
+    if case (.reachableMembers, let reply)? = event.command(Command.self) {
+      return reply.send(after: { [place] in try ChannelAnswer(encoding: place.reachable.sorted()) })
+    }
     guard case .apply(let message)? = event.message(Message.self) else { return }
     for version in message.versions where !verified.contains(version) {
       guard keys.verifies(version) else {
@@ -169,7 +173,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     let effects = next.handle(event, now: Clock.monotonic)
     if case .store(let record)? = effects.first, !worker.hasRetired {
       do { try place.store.recordFile.write(record, makesDirectory: true) } catch {
-        diskProblem = "this member cannot save its state for afloat apply: \(error)"
+        diskProblem = "\(plan.node) cannot save its state for afloat apply: \(error)"
         return false
       }
       diskProblem = nil
@@ -184,6 +188,16 @@ actor ApplyDriver: AgentPart, ClusterReading {
       }
     }
     return true
+  }
+
+  /// Returns the problem while the disk still refuses the record. No apply succeeds until then.
+  func retryDisk() -> String? {
+    if diskProblem != nil, !worker.hasRetired,
+      (try? place.store.recordFile.write(node.record, makesDirectory: true)) != nil
+    {
+      diskProblem = nil
+    }
+    return diskProblem
   }
 
   func run(_ agent: any RunningAgent) async {
@@ -247,7 +261,7 @@ extension ApplyNode {
         Condition(
           .degraded, .versionNotInstalled, .node(member.text),
           "\(member) does not run version \(problem.serial ?? 0) of the configuration: \($0)",
-          remedy: "fix the cause, and run afloat apply on another member")
+          remedy: "fix the cause, and run afloat apply")
       }
     }
     if case let others = conflicting.map(\.text), !others.isEmpty {

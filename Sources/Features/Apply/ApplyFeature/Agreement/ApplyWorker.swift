@@ -132,7 +132,10 @@ actor ApplyWorker: ClusterReading {
           + "and such a change cannot be undone if the trial fails",
         advice: "compare the new file with this member's current one, or use --watch 0 to apply it without a trial")
     }
-    if !terms.isForced { try checkAddresses(in: bundle) }
+    if !terms.isForced {
+      try checkAddresses(in: bundle)
+      try checkSecrets(in: bundle)
+    }
     let local = LocalFiles(place)
     let (renewed, differences) = (local.renewed(beside: bundle), local.findings(for: bundle))
     let (restored, kept) = (differences.changes, differences.warnings)
@@ -146,11 +149,19 @@ actor ApplyWorker: ClusterReading {
     _ = try place.directory.read(place.directory.mainName)
     try installer.prepareCheck(bundle)
     let outcome = try await load(bundle.main.contents, reload, agent)
+    if !terms.isForced { try checkServedDirectories(in: bundle) }
     try installer.undo()
     guard case .needsRestart(let refusal) = outcome else {
       let answer = try outcome.answer()
       return ApplyFindings(
         changes: (answer.changes + restored).fittingFrame, warnings: (answer.warnings + kept).fittingFrame)
+    }
+    if restartReason != nil, !terms.isForced, let saved = place.store.installed,
+      saved.main.bytes != bundle.main.bytes || saved.files != bundle.files
+    {
+      throw Refusal(
+        .conflict, "its agent loads no further change until it is restarted: \(refusal.cause)",
+        advice: "restart it first; `afloat apply --watch 0 --force` saves a change without loading it")
     }
     guard terms.allowsRestart else {
       throw Refusal(
@@ -173,6 +184,33 @@ actor ApplyWorker: ClusterReading {
       advice: "correct cluster.members, or override with --force")
   }
 
+  /// A trial without clients would pass. The coordinator has judged the modes of the directories that the bundle carries.
+  private func checkServedDirectories(in bundle: Bundle) throws {
+    let next = try Configuration.parse(bundle.main.bytes, file: place.directory.file)
+    guard next.mayHoldVIPs(plan.node) else { return }
+    let known = Set(place.board.configuration.servedDirectories)
+    let problems = next.folderWarnings { path in
+      let isSent = place.directory.name(of: path).flatMap { bundle.directoryModes[$0] } != nil
+      return isSent || known.contains(path) ? nil : Files.faultOfServedFolder(path)
+    }
+    guard let problem = problems.first else { return }
+    throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
+  }
+
+  /// Overwriting an edited secret could bring back a removed user or a leaked token.
+  private func checkSecrets(in bundle: Bundle) throws {
+    let installed = place.store.installed?.files ?? [:]
+    let edited = place.secrets(in: bundle).filter { name, bytes in
+      guard let applied = installed[name], let own = try? place.directory.read(name) else { return false }
+      return own.bytes != applied.bytes && own.bytes != bytes
+    }
+    guard let name = edited.keys.min() else { return }
+    throw Refusal(
+      .conflict, "its secret file \(name) has changes that were never applied",
+      advice: "run afloat apply on \(plan.node) to keep them, or afloat apply --force on another member to replace them"
+    )
+  }
+
   private func keepingRenewed(_ bundle: Bundle) -> Bundle {
     var local = bundle
     local.files.merge(LocalFiles(place).renewed(beside: bundle)) { $1 }
@@ -191,7 +229,7 @@ actor ApplyWorker: ClusterReading {
       }
     }
     var next = await TrialWatch(
-      place, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
+      place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
     try installer.prepareTrial(bundle, over: place.store.installed)
@@ -281,6 +319,7 @@ actor ApplyWorker: ClusterReading {
     let kept = try Retirement(place: place).discardFiles(version)
     flags.withLock { $0.hasRetired = true }
     try? place.store.clear()
+    try? place.formerState.mark()
     return kept
   }
 }

@@ -37,6 +37,8 @@ struct ApplyOrders: ClusterReading, Sendable {
   var cluster: Cluster { place.cluster }
 
   func apply(_ request: APIApplyRequest, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    // Read before the file, which a catch-up may replace at any moment.
+    let record = await driver.node.record
     let path = request.file ?? place.directory.file
     var main: Bundle.File
     do throws(FileFault) { main = Bundle.File(try ConfigurationFiles.read(path)) } catch {
@@ -45,7 +47,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     if let own = try place.directory.read(place.directory.mainName) {
       (main.mode, main.group) = (own.mode & (main.mode | 0o600), own.group)
     }
-    return try await submit(try Draft(main: main, path: path, request), agent)
+    let draft = try Draft(main: main, path: path, request)
+    return try await submit(record.isBehind && !draft.terms.isForced ? try catchingUp(draft, record) : draft, agent)
   }
 
   func running(_ agent: any RunningAgent) async throws -> FileContents {
@@ -119,6 +122,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
     let scope = try scope(from: before, to: after, bundle, node.record)
+    if !draft.terms.isForced { try await refuseUsedAddresses(from: before, to: after) }
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
@@ -130,7 +134,16 @@ struct ApplyOrders: ClusterReading, Sendable {
     let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running)
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
+    if report.answer.outcome == .applied, driver.worker.restartReason != nil {
+      report.answer.message = "version \(version.serial) is saved, but takes effect only after a restart"
+    }
+    if before.cluster?.name != members.name, agent.parts.first(offering: (any ServerRegistry).self)?.hasServers == true
+    {
+      warnings.append("a new cluster.name locks out all joined servers, so each of them must join again")
+    }
     report.addFiles(from: installed, to: bundle)
+    report.addKeptSecrets(
+      place.secrets(in: bundle).filter { installed?.files[$0.key]?.bytes ?? $0.value != $0.value }.keys.sorted())
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
     if draft.terms.isCheck {
