@@ -1,5 +1,6 @@
 """`afloat apply` with routes that need a sign-in: no removed user comes back, and a 401 is no outage."""
 
+from lab import wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
 
@@ -15,3 +16,12 @@ def test_a_removed_user_stays_removed(members):
         write_users(cluster, *names)
         succeeded(cluster.apply(text, "--watch", "0"))
     assert "passwords or other secrets" in refused(cluster["n2"].afloat("config", "rollback", "--all"))
+    write_users(cluster, "ann")
+    done = cluster.apply(text.replace(":8080", ":8081"))
+    assert done.returncode == 4 and "keeps your changes to users" in done.stderr, done.stderr
+    # The trial may have ended before the holder loaded the file.
+    succeeded(cluster["n1"].afloat("reload"))
+    wait_until(lambda: "different password files" in cluster["n2"].afloat("status").stdout, 20, "the warning")
+    assert "n1: its secret file users has changes" in refused(cluster["n2"].afloat("apply"))
+    succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
+    assert "bob" not in cluster.file("n2", "users").read_text()

@@ -132,7 +132,10 @@ actor ApplyWorker: ClusterReading {
           + "and such a change cannot be undone if the trial fails",
         advice: "compare the new file with this member's current one, or use --watch 0 to apply it without a trial")
     }
-    if !terms.isForced { try checkAddresses(in: bundle) }
+    if !terms.isForced {
+      try checkAddresses(in: bundle)
+      try checkSecrets(in: bundle)
+    }
     let local = LocalFiles(place)
     let (renewed, differences) = (local.renewed(beside: bundle), local.findings(for: bundle))
     let (restored, kept) = (differences.changes, differences.warnings)
@@ -192,6 +195,20 @@ actor ApplyWorker: ClusterReading {
     }
     guard let problem = problems.first else { return }
     throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
+  }
+
+  /// Overwriting an edited secret could bring back a removed user or a leaked token.
+  private func checkSecrets(in bundle: Bundle) throws {
+    let installed = place.store.installed?.files ?? [:]
+    let edited = place.secrets(in: bundle).filter { name, bytes in
+      guard let applied = installed[name], let own = try? place.directory.read(name) else { return false }
+      return own.bytes != applied.bytes && own.bytes != bytes
+    }
+    guard let name = edited.keys.min() else { return }
+    throw Refusal(
+      .conflict, "its secret file \(name) has changes that were never applied",
+      advice: "run afloat apply on \(plan.node) to keep them, or afloat apply --force on another member to replace them"
+    )
   }
 
   private func keepingRenewed(_ bundle: Bundle) -> Bundle {

@@ -142,6 +142,8 @@ struct ApplyOrders: ClusterReading, Sendable {
       warnings.append("a new cluster.name locks out all joined servers, so each of them must join again")
     }
     report.addFiles(from: installed, to: bundle)
+    report.addKeptSecrets(
+      place.secrets(in: bundle).filter { installed?.files[$0.key]?.bytes ?? $0.value != $0.value }.keys.sorted())
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
     if draft.terms.isCheck {

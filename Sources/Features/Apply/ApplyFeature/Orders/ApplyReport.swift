@@ -63,6 +63,13 @@ struct ApplyReport {
     answer.warnings.append("these certificate files were not reverted on this member: \(stay.shortList)")
   }
 
+  mutating func addKeptSecrets(_ names: [String]) {
+    guard answer.outcome == .undone, !names.isEmpty else { return }
+    answer.warnings.append(
+      "this member keeps your changes to \(names.shortList), but the others use the previous secrets (run afloat apply here again)"
+    )
+  }
+
   mutating func addUndoneEdits(_ paths: [String]) {
     guard case let kept = paths.filter(Files.exists), !kept.isEmpty else { return }
     answer.warnings.append(
