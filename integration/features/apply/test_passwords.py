@@ -25,3 +25,19 @@ def test_a_removed_user_stays_removed(members):
     assert "n1: its secret file users has changes" in refused(cluster["n2"].afloat("apply"))
     succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
     assert "bob" not in cluster.file("n2", "users").read_text()
+
+
+def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
+    cluster = members(count=1)
+    write_users(cluster, "ann")
+    text = cluster.text.replace("pool: app}", "routes: [{match: {path_prefix: /doc}, static: {root: /usr/share}}, {pool: app}]}")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    clients = [cluster.lan.client.start("curl", "-s", "--rate", "50/s", f"http://192.0.2.100/{path}?[1-3000]", log="curl.log")
+               for path in ("", "doc")]
+    dead = text.replace("{pool: app}", "{auth: {forward: {pool: gate, path: /}}, pool: app}")
+    done = cluster.apply(dead.replace("pools:", "pools:\n  gate: {servers: {g: 192.0.2.11:9}}"), "--watch", "10s")
+    assert done.returncode == 4 and ("failed to serve" in done.stderr or "pool gate" in done.stderr), done.stderr
+    auth = "auth: {basic: file:users}, "
+    succeeded(cluster.apply(text.replace("static:", auth + "static:").replace("pool: app}", auth + "pool: app}"), "--watch", "2s"))
+    for client in clients:
+        client.terminate()

@@ -229,7 +229,7 @@ actor ApplyWorker: ClusterReading {
       }
     }
     var next = await TrialWatch(
-      place, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
+      place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
     next.isCatchingUp = isCommitted
     try installer.prepareTrial(bundle, over: place.store.installed)

@@ -39,13 +39,18 @@ struct TrialWatch: Sendable {
   private var firstSeen: [Key: Instant] = [:]
 
   /// Takes a second on a node with clients. `changed` names the files that the trial replaces.
-  init(_ place: ApplyPlace, trying next: Configuration?, changed: [String], _ agent: any RunningAgent) async {
+  init(
+    _ place: ApplyPlace, from running: FileContents, trying next: Configuration?, changed: [String],
+    _ agent: any RunningAgent
+  ) async {
+    // The loaded configuration holds the contents of password files and error pages, so it never equals a parsed one.
+    let before = (try? Configuration.parse(running.bytes, file: place.directory.file)) ?? place.board.configuration
     let first = try? await place.controls.figures()
     if ErrorRate.Count(first).total > 0 { try? await Task.sleep(for: .seconds(1)) }
     let second = try? await place.controls.figures()
-    let mayRefuse = !changed.isEmpty || next?.listeners != place.board.configuration.listeners
+    let mayRefuse = !changed.isEmpty || next?.listeners != before.listeners
     errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
-    let routes = Self.changedStaticRoutes(place, next, files: changed)
+    let routes = Self.changedStaticRoutes(place, before, next, files: changed)
     staticRoutes = routes
     staticErrors = ErrorRate(
       from: .init(first, staticRoutes: routes), to: .init(second, staticRoutes: routes), countsRefusals: mayRefuse)
@@ -59,13 +64,19 @@ struct TrialWatch: Sendable {
   }
 
   /// Scanners may be a static route's only clients, and their 404s must not undo an unrelated change.
-  private static func changedStaticRoutes(_ place: ApplyPlace, _ next: Configuration?, files: [String]) -> Set<String> {
-    let before = place.board.configuration
+  private static func changedStaticRoutes(
+    _ place: ApplyPlace, _ before: Configuration, _ next: Configuration?, files: [String]
+  ) -> Set<String> {
     let (old, new) = (before.listeners.flatMap(\.routes), next?.listeners.flatMap(\.routes) ?? [])
     let changed = (next?.staticRoutes ?? []).filter { name, root in
       let prefix = place.directory.name(of: root).map { $0 + "/" }
-      return old.first { $0.name == name } != new.first { $0.name == name }
-        || files.contains { prefix.map($0.hasPrefix) ?? false }
+      let (earlier, route) = (old.first { $0.name == name }, new.first { $0.name == name })
+      // A route's statistics do not tell a 404 from the 401 that a new sign-in or password is meant to cause.
+      if let auth = route?.auth {
+        let passwords = auth.passwords.flatMap { place.directory.name(of: $0.path) }
+        if auth != earlier?.auth || files.contains(where: { $0 == passwords }) { return false }
+      }
+      return earlier != route || files.contains { prefix.map($0.hasPrefix) ?? false }
     }
     return Set(before.staticRoutes.map(\.name)).intersection(changed.map(\.name))
   }
