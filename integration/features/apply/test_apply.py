@@ -250,6 +250,8 @@ def test_the_same_file_again_restores_what_a_member_has_lost(members):
     assert "n2: file 503.html differs from the cluster's copy, and will be restored" in succeeded(cluster.apply(text))
     assert cluster.file("n2", "503.html").read_text() == "sorry"
     assert "no changes: the members" in succeeded(cluster.apply(text))
+    cluster.file("n2", "503.html").write_text("edited")
+    assert "n2: file 503.html differs" in cluster["n1"].afloat("key", "rotate").stderr
 
 
 def test_a_file_that_turns_all_clients_away_is_undone(members):

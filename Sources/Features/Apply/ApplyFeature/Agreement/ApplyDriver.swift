@@ -19,6 +19,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
     case bundlePiece(content: String, index: Int)
     /// The response has the findings for the installed version.
     case localFiles
+    case reachableMembers
   }
 
   /// Further versions replace the oldest, which is then verified again.
@@ -149,6 +150,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
       return reply.send(after: { [place] in
         try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).findings) ?? ApplyFindings())
       })
+    }
+    if case (.reachableMembers, let reply)? = event.command(Command.self) {
+      return reply.send(after: { [place] in try ChannelAnswer(encoding: place.reachable.sorted()) })
     }
     guard case .apply(let message)? = event.message(Message.self) else { return }
     for version in message.versions where !verified.contains(version) {

@@ -13,6 +13,16 @@ internal import Settings
 extension ApplyOrders {
   /// Servers get their new keys within seconds.
   private static let keyWait = TimeSpan.seconds(20)
+  private static let settlingTime = TimeSpan.seconds(8)
+
+  private func settles(_ isDone: () async -> Bool) async throws -> Bool {
+    let deadline = Clock.monotonic + Self.settlingTime
+    while await !isDone() {
+      guard Clock.monotonic < deadline else { return false }
+      try await Task.sleep(for: .milliseconds(100))
+    }
+    return true
+  }
 
   /// The running file, as long as it is everybody's and nobody is editing it.
   func commonDraft(by: String?, _ agent: any RunningAgent) async throws -> Draft {
@@ -101,6 +111,13 @@ extension ApplyOrders {
 
   func remove(_ request: APIMemberRemoval, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     var answer = try await submitRemoval(request, agent)
+    // The operator may stop another member next, which the former list of voters might not survive.
+    if answer.outcome == .applied, place.board.configuration.cluster?.voterNames.count != 1,
+      try await !settles({ await !agent.sources().formerVoters.contains { $0.text == request.name } })
+    {
+      answer.warnings.append(
+        "the vote of \(request.name) still counts (see afloat status before you stop another member)")
+    }
     // The last voter is no majority of the two that once agreed on a list.
     if [.applied, .unchanged].contains(answer.outcome), place.board.configuration.cluster?.voterNames.count == 1,
       await agent.sources().formerVoters.contains(where: { $0.text == request.name })
@@ -178,10 +195,32 @@ extension ApplyOrders {
   func rotateKey(_ request: APIKeyRotation, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
     // A member that was removed during an unfinished rotation knows that rotation's key.
     let repeats = plan.cluster.keys.count > 1
+    let (restored, serial) = await (filesToRestore(), driver.node.record.committed?.serial)
     var answer = try await rotateOnce(request, agent)
     if repeats, answer.outcome == .applied { answer = try await rotateOnce(request, agent) }
+    if answer.serial != serial ?? 0 { answer.warnings += restored }
+    if answer.outcome == .applied { _ = try await settles(areAllConnected) }
     answer.override = nil
     return answer
+  }
+
+  private func filesToRestore() async -> [String] {
+    var lines: [String] = []
+    for peer in place.reachable.sorted() {
+      let response = await peers.request(ApplyDriver.Command.localFiles, of: peer, timeout: .seconds(3))
+      lines += (response?.decoded(as: ApplyFindings.self)?.changes ?? []).map { "\(peer): \($0)" }
+    }
+    return lines
+  }
+
+  /// The agents connect anew when a key goes. An older release does not respond, so the caller waits its full time.
+  private func areAllConnected() async -> Bool {
+    let others = plan.cluster.members.map(\.name).filter { $0 != plan.node }
+    for peer in others {
+      let response = await peers.request(ApplyDriver.Command.reachableMembers, of: peer, timeout: .seconds(1))
+      guard response?.decoded(as: [NodeName].self)?.count == others.count else { return false }
+    }
+    return place.reachable.count == others.count
   }
 
   /// The first version adds the new key, and the second drops the old one once nobody needs it.
