@@ -42,6 +42,18 @@ extension RouteSwitch {
   /// The switch that gives a pool its share and leaves the other clients where they are. Nil if they would have no pool.
   /// `earlier` is the route's switch in force.
   package func giving(_ share: PoolShare, configured: [PoolShare], earlier: RouteSwitch?) -> RouteSwitch? {
+    guard var change = dividing(share, configured: configured, earlier: earlier) else {
+      return share.percent == 100 ? self : nil
+    }
+    // A pool without clients may be removed, and an older member must not use it.
+    if let whole = change.share, whole.percent == 100 {
+      change.share = change.keepsSplit == true ? nil : PoolShare(pool: change.pool, percent: 0)
+      (change.pool, change.keepsSplit) = (whole.pool, nil)
+    }
+    return change
+  }
+
+  private func dividing(_ share: PoolShare, configured: [PoolShare], earlier: RouteSwitch?) -> RouteSwitch? {
     var change = RouteSwitch(route: route, pool: pool, identity: identity, share: share)
     if let earlier, earlier.keepsSplit != true {
       change.pool = earlier.pool
@@ -51,9 +63,7 @@ extension RouteSwitch {
         return change
       }
     }
-    guard let rest = configured.filter({ $0.pool != share.pool }).max(by: { $0.weight < $1.weight }) else {
-      return share.percent == 100 ? self : nil
-    }
+    guard let rest = configured.filter({ $0.pool != share.pool }).max(by: { $0.weight < $1.weight }) else { return nil }
     (change.pool, change.keepsSplit) = (rest.pool, configured.count > 1 ? true : nil)
     return change
   }

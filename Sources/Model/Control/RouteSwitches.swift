@@ -13,7 +13,9 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package var keepsSplit: Bool?
 
   /// The pool that the operator named.
-  package var target: String { share.map { "\($0.pool) for \($0.percent)% of the clients" } ?? pool }
+  package var target: String {
+    share.flatMap { $0.weight == 0 ? nil : "\($0.pool) for \($0.percent)% of the clients" } ?? pool
+  }
 
   package init(route: String, pool: String, identity: UInt64? = nil, share: PoolShare? = nil, keepsSplit: Bool? = nil) {
     (self.share, self.keepsSplit) = (share, keepsSplit)
@@ -27,7 +29,7 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package func obstacle(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) -> SwitchObstacle? {
     guard let listener = listeners.first(where: { $0.poolsByRoute[route] != nil }) else { return .noRoute }
     if let identity, listener.identity(of: route) != identity { return .otherRoute }
-    let lines = [pool, share?.pool ?? pool].map(pools.standIns)
+    let lines = ([pool] + [share].compactMap(\.self).pools).map(pools.standIns)
     if lines.contains(where: \.isEmpty) { return .noPool }
     return lines.joined().flatMap { $0.misfits(in: listener.mode) }.first.map { .misfit($0) }
   }

@@ -46,6 +46,12 @@ extension Reader {
           ? "put the ciphers of TLS 1.3 into `ciphersuites`" : "for instance ECDHE+AESGCM; see `openssl ciphers -v`")
       return nil
     }
+    if list.uppercased().split(separator: "@").contains(where: Self.raisesLevel) {
+      add(
+        field.position, "\(field.path): a security level above 2 rejects ordinary certificates",
+        "remove @SECLEVEL, and list the ciphers that you allow")
+      return nil
+    }
     // OpenSSL skips a misspelled name in silence.
     let idle = words.filter { !"!-+@".contains($0.first ?? "!") && !selects($0) }
     if let first = idle.first {
@@ -57,6 +63,10 @@ extension Reader {
         "\(field.path) has no ECDSA cipher, so TLS 1.2 clients cannot use certificates by ACME (add ECDHE+AESGCM)")
     }
     return list
+  }
+
+  private static func raisesLevel(_ command: Substring) -> Bool {
+    (3...5).contains { command.hasPrefix("SECLEVEL=\($0)") }
   }
 
   private func suiteList(_ field: Field) -> String? {

@@ -51,7 +51,7 @@ package struct Template: Equatable, Sendable {
         // Released files may have it right behind the host, which it must not extend.
         if place == .url, section == .origin, rest[..<close] == "query" { (literal, section) = (literal + "/", .path) }
         if !literal.isEmpty { parts.append(.text(literal)) }
-        parts.append(try Self.value(String(rest[..<close]), place, &section))
+        parts.append(try Self.value(String(rest[..<close]), place, &section, follows: literal.last))
         (rest, literal) = (rest[close...].dropFirst(), "")
       }
     }
@@ -71,14 +71,19 @@ package struct Template: Equatable, Sendable {
   /// 0 if it uses no group of a pattern.
   package var highestGroup: Int { values.compactMap { $0.placeholder == .group ? Int($0.name) : nil }.max() ?? 0 }
 
-  private static func value(_ word: String, _ place: Place, _ section: inout Section) throws(Failure) -> Part {
+  private static func value(_ word: String, _ place: Place, _ section: inout Section, follows: Character?)
+    throws(Failure) -> Part
+  {
     guard let (placeholder, name) = lookUp(word) else { throw .unknown(word) }
     guard place.has(placeholder) else { throw .unavailable(word) }
     guard place == .url else { return .value(placeholder, name: name, placeholder == .group ? .path : .field) }
     if placeholder.isOfOrigin { return .value(placeholder, name: name, .sent) }
+    let isValue = section == .query && follows == "="
     if placeholder == .path && section == .origin { section = .path }
     if placeholder == .uri { section = .query }
-    if [.uri, .path, .query].contains(placeholder) { return .value(placeholder, name: name, .sent) }
+    if [.uri, .path, .query].contains(placeholder) {
+      return .value(placeholder, name: name, isValue ? .sentValue : .sent)
+    }
     guard section != .origin else { throw .beforePath(word) }
     if placeholder == .parameter { return .value(placeholder, name: name, .encodedComponent) }
     return .value(placeholder, name: name, placeholder == .group && section == .path ? .path : .component)

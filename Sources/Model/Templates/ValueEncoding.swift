@@ -9,6 +9,8 @@ package enum ValueEncoding: Sendable {
   case path
   /// For a part of a client's request target. It encodes only the bytes that browsers would misread.
   case sent
+  /// The same, where it is the value of a parameter.
+  case sentValue
   /// For one segment of a path, or one value in a query.
   case component
   /// The same, for a value that the client has encoded already.
@@ -22,6 +24,8 @@ package enum ValueEncoding: Sendable {
     case .path: Self.isAmong(byte, 0x2fff_ffd2_0000_0000, 0x47ff_fffe_87ff_ffff)
     // Visible ASCII without " < > \ ^ ` { | }.
     case .sent: Self.isAmong(byte, 0xafff_fffa_0000_0000, 0x47ff_fffe_afff_ffff)
+    // The same without # % & + ;
+    case .sentValue: Self.isAmong(byte, 0xa7ff_f792_0000_0000, 0x47ff_fffe_afff_ffff)
     // Letters, digits and - . _ ~
     case .component: Self.isAmong(byte, 0x03ff_6000_0000_0000, 0x47ff_fffe_87ff_fffe)
     // Those, % and +.

@@ -5,17 +5,18 @@ package import Primitives
 internal import Synchronization
 
 package final class PasswordChecker: Sendable {
-  /// A keyed digest of credentials and of their file's content, so the cache holds no password and a changed file matches no entry.
-  package struct Key: Hashable, Sendable {
-    fileprivate let high: UInt64
-    fileprivate let low: UInt64
+  package struct Key: Equatable, Sendable {
+    /// A keyed digest of the credentials and the file's path, so the cache holds no password.
+    fileprivate let digest: SIMD2<UInt64>
+    /// Of the file's content. A verdict holds only for the content that it was reached with.
+    fileprivate let version: UInt64
   }
   /// It gets the user's name, or nil for wrong credentials.
   package typealias Reply = @Sendable ([UInt8]?) -> Void
   package typealias Queue = PasswordQueue<Key, (table: PasswordTable, credentials: [UInt8]), Reply>
 
   /// A request that waits longer is refused.
-  package static let timeout = TimeSpan.seconds(10)
+  package static let timeout = TimeSpan.seconds(30)
   /// Longer credentials are wrong.
   package static let maximumCredentialByteCount = 1024
   /// Beyond it, each new entry replaces another.
@@ -23,7 +24,7 @@ package final class PasswordChecker: Sendable {
 
   private let secret: [UInt64] = (0..<4).map { _ in .random(in: 0 ... .max) }
   private let queue = Mutex(Queue())
-  private let users = Mutex<[Key: [UInt8]]>([:])
+  private let users = Mutex<[SIMD2<UInt64>: (user: [UInt8], hash: String)]>([:])
   private let wakeUp: WakeUp
 
   /// The thread inherits the caller's processors, so no pinned worker may call this.
@@ -43,13 +44,16 @@ package final class PasswordChecker: Sendable {
     }
   }
 
-  package func key(of credentials: UnsafeBufferPointer<UInt8>, file: UInt64) -> Key {
-    Key(
-      high: SipHash.tag(credentials, key: (secret[0] ^ file, secret[1])),
-      low: SipHash.tag(credentials, key: (secret[2] ^ file, secret[3])))
+  package func key(of credentials: UnsafeBufferPointer<UInt8>, in table: PasswordTable, version: UInt64) -> Key {
+    func half(_ place: Int) -> UInt64 { SipHash.tag(credentials, key: (secret[place] ^ table.name, secret[place + 1])) }
+    return Key(digest: SIMD2(half(0), half(2)), version: version)
   }
 
-  package func cachedUser(_ key: Key) -> [UInt8]? { users.withLock { $0[key] } }
+  /// An entry counts while the user's line is unchanged.
+  package func cachedUser(_ key: Key, in table: PasswordTable) -> [UInt8]? {
+    guard let entry = users.withLock({ $0[key.digest] }), table.hashes[entry.user] == entry.hash else { return nil }
+    return entry.user
+  }
 
   package func submit(
     _ key: Key, _ credentials: [UInt8], to table: PasswordTable, source: UInt64, reply: @escaping Reply
@@ -67,7 +71,7 @@ package final class PasswordChecker: Sendable {
         if user != nil, users.count >= Self.maximumCachedCount, let other = users.keys.randomElement() {
           users[other] = nil
         }
-        users[key] = user
+        if let user, let hash = work.table.hashes[user] { users[key.digest] = (user, hash) }
       }
       for reply in queue.withLock({ $0.finish(key) }) { reply(user) }
     }

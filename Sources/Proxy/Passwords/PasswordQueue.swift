@@ -16,8 +16,8 @@ package struct PasswordQueue<Key: Equatable, Work, Waiter> {
   }
 
   // A request beyond one of these limits is refused at once.
-  package static var maximumJobCount: Int { 256 }
-  package static var maximumJobsPerSource: Int { 16 }
+  package static var maximumJobCount: Int { 1024 }
+  package static var maximumJobsPerSource: Int { 128 }
   package static var maximumWaiterCount: Int { 1024 }
 
   private var jobs: [Job] = []

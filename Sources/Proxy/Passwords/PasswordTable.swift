@@ -1,14 +1,18 @@
 // The users of one htpasswd file.
 
 internal import CPasswords
+internal import Primitives
 
 package final class PasswordTable: Sendable {
-  private let hashes: [[UInt8]: String]
+  /// Stays with the file when its content changes.
+  let name: UInt64
+  let hashes: [[UInt8]: String]
   /// An unknown user is checked against this hash, so the time does not tell which users exist.
   private let decoy: String?
 
   /// `entries` are lines of `USER:HASH`.
-  package init(_ entries: String) {
+  package init(_ entries: String, path: String) {
+    name = StableHash.hash(path)
     let pairs = entries.utf8.split(separator: 10).map { line in
       let user = line.prefix { $0 != UInt8(ascii: ":") }
       return (Array(user), String(decoding: line.dropFirst(user.count + 1), as: UTF8.self))

@@ -38,6 +38,15 @@ package enum PathReading: UInt8, CaseIterable, Sendable {
     return joinSegments(area, count)
   }
 
+  /// The shorter path whose page many servers give for this one: a PHP script without the rest, or a path without its last "/".
+  package static func stem(of path: Text) -> Text? {
+    let script = Text(".php/")
+    if let start = path.indices.first(where: { path[$0] == 46 && path[$0...].starts(with: script) }) {
+      return Text(rebasing: path[..<(start + script.count - 1)])
+    }
+    return path.count > 1 && path.last == 47 ? Text(rebasing: path.dropLast()) : nil
+  }
+
   private func joinSegments(_ area: UnsafeMutablePointer<UInt8>, _ count: Int) -> Text? {
     var (rest, written) = (Text(start: area, count: count)[...], 0)
     while rest.popFirst() != nil {

@@ -46,6 +46,13 @@ package enum RouteCondition: @unchecked Sendable {
   /// The client's verified certificate has one of these common names; without names: there is such a certificate.
   case certificate(UnsafeBufferPointer<Text>)
   case serverNamePattern(UnsafeBufferPointer<Pattern>)
+
+  var isOfPath: Bool {
+    switch self {
+    case .path, .pathPrefix, .pathPattern: true
+    default: false
+    }
+  }
 }
 
 /// What is matched: a head in its buffer, read once for all routes.
@@ -105,6 +112,19 @@ package struct RouteMatch: @unchecked Sendable {
     }
     return verdict
   }
+
+  /// Whether some path would make the request match.
+  package func mayMatch(_ request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
+    conditions.indices.allSatisfy { place in
+      conditions[place].isOfPath || Self.all(.init(rebasing: conditions[place...place]), request, matcher) != .differs
+    }
+  }
+
+  package func excepts(_ request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
+    !exceptions.isEmpty && Self.all(exceptions, request, matcher) == .matches
+  }
+
+  package var looksAtPath: Bool { conditions.contains(where: \.isOfPath) || exceptions.contains(where: \.isOfPath) }
 
   /// For TCP, where only the source and the name in a ClientHello are known. Conditions on the host apply to that name.
   package func holds(source: IPAddress, name: [UInt8] = [], _ matcher: PatternMatcher? = nil) -> Bool {

@@ -16,7 +16,7 @@ extension RouteRequest {
     output.append("\r\nX-Forwarded-Host: ")
     writeAuthority(to: &output)
     output.append("\r\nX-Forwarded-Uri: ")
-    output.append(path.text.isEmpty ? Text("/") : path.text, encoding: .path)
+    writePath(to: &output)
     path.writeQuery(of: bytes, to: &output)
     output.append("\r\nX-Forwarded-For: ")
     output.append(source)
@@ -27,6 +27,21 @@ extension RouteRequest {
       output.append(field.line)
     }
     output.append("\r\n")
+  }
+
+  /// The server redirects to this path after the sign-in, so "%2F" stays unless it hides an empty or a dot segment.
+  private func writePath(to output: inout TextOutput) {
+    let sent = path.sent.text(of: bytes)
+    guard !sent.isEmpty, PercentDecoded(sent).elementsEqual(path.text) else {
+      return output.append(path.text.isEmpty ? Text("/") : path.text, encoding: .path)
+    }
+    var position = 0
+    for place in path.text.indices {
+      let wasEncoded = sent[position] == UInt8(ascii: "%")
+      output.append(
+        Text(rebasing: path.text[place...place]), encoding: wasEncoded && path.text[place] == 47 ? .component : .path)
+      position += wasEncoded ? 3 : 1
+    }
   }
 
   private func writeAuthority(to output: inout TextOutput) {

@@ -32,7 +32,7 @@ struct PoolShareTests {
     (true, "next=50", "[app 40%, canary 10%, next 50%]"), (true, "canary next=5", "[canary 95%, next 5%]"),
     (true, "canary canary=30", "[app 70%, canary 30%]"), (false, "canary=60 next=5", "[app 95%, next 5%]"),
     (false, "canary=25 app=95", "[app 95%, canary 5%]"),
-    (false, "green canary=100 canary=50", "[green 50%, canary 50%]"),
+    (false, "green canary=100 canary=50", "[canary 50%, green 50%]"),
   ])
   func `a share leaves the other clients where they are`(isSplit: Bool, commands: String, result: String) {
     let listener = listener(isSplit: isSplit)

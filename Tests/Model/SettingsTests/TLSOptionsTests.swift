@@ -24,6 +24,7 @@ private let mistakes: [(String, String)] = [
   (acme("dns: {run: /x, wildcards_only: yes}", names: "example.org"), "no plain HTTP port"),
   (files("ciphers: NONSENSE"), "no usable cipher"), (files("ciphers: aNULL"), "no usable cipher"),
   (files("ciphers: TLS_AES_128_GCM_SHA256"), "into `ciphersuites`"), (files("ciphers: [a]"), "colons"),
+  (files("ciphers: 'HIGH:@SECLEVEL=3'"), "security level"),
   (files("ciphersuites: HIGH"), "not a cipher of TLS 1.3"), (files("client_names: a.org"), "needs client_ca"),
   (files("client_ca: /ca, client_names: 192.0.2.1"), "a host name"),
   (files("client_ca: /ca, client_names: []"), "0 entries"),

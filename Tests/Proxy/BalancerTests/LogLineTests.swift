@@ -190,7 +190,7 @@ struct LogLineTests {
         // Quotes come in pairs, and only ours.
         #expect(line.utf8.filter { $0 == 34 }.count == 8)
         #expect(line.hasSuffix(" retries=0 end=\"\(ending.words)\"\n"))
-      case .hap:
+      case .hap, .template:
         #expect(line.utf8.filter { $0 == 34 }.count == 2)
         #expect(line.contains(" \(ending.letters)-- "))
       }

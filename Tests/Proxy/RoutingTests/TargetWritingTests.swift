@@ -49,6 +49,7 @@ import Testing
     #expect(try redirect("{scheme}://{host}:{port}{path}", "/a?b") == "http://example.org:8080/a")
     #expect(try redirect("/x?{query}", "/a?b=c") == "/x?b=c")
     #expect(try redirect("https://{host}{uri}", "http://example.org:8080?q") == "https://example.org/?q")
+    #expect(try redirect("/in?next={uri}", "/a%20b?c=d&e+") == "/in?next=/a%2520b?c=d%26e%2B")
     #expect(try redirect("p{port}", "/", host: "example.org") == "p80")
   }
 

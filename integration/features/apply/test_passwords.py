@@ -19,6 +19,8 @@ def test_a_removed_user_stays_removed(members):
     write_users(cluster, "ann")
     done = cluster.apply(text.replace(":8080", ":8081"))
     assert done.returncode == 4 and "keeps your changes to users" in done.stderr, done.stderr
+    # The trial may have ended before the holder loaded the file.
+    succeeded(cluster["n1"].afloat("reload"))
     wait_until(lambda: "different password files" in cluster["n2"].afloat("status").stdout, 20, "the warning")
     assert "n1: its secret file users has changes" in refused(cluster["n2"].afloat("apply"))
     succeeded(cluster["n1"].afloat("apply", "--watch", "0"))

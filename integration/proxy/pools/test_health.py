@@ -50,7 +50,7 @@ def test_a_script_checks_servers(lone, tmp_path_factory):
     """Its words are in `afloat pools` and in the events; one that cannot be run is refused before it takes servers away."""
     directory = tmp_path_factory.mktemp("scripts")
     for folder in (directory, directory.parent, directory.parent.parent):
-        os.chmod(folder, 0o755)  # the balancer is no root
+        folder.chmod(folder.stat().st_mode | 0o055)  # the balancer is no root; the last one may be /tmp, which keeps its bits
     path = directory / "works"
     path.write_text(f"#!/bin/sh\ntest -e {directory}/$AFLOAT_SERVER || exit 0\necho $AFLOAT_POOL has no replication\nexit 2\n")
     path.chmod(0o755)

@@ -70,6 +70,7 @@ def test_a_host_without_a_certificate_fails_alone(site, pool):
     assert get(site.connect(80), f"/{pool}")[0].status == 200
     assert {get(site.connect(80), f"/{pool}", host="www.example.net")[0].status for _ in range(12)} == {502}
     assert site.agent.server_states(pool) == {"s1": "up"} and "eject" not in Path(site.agent.log).read_text()
+    wait_until(lambda: "failed verification" in str(site.agent.query("status")), 20, "the warning")
 
 
 def test_many_names_leave_a_bounded_number_of_idle_connections(site):

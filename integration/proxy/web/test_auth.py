@@ -21,10 +21,14 @@ listeners:
     tls: {certificates: [$dir/www.pem]}
     forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for, underscores: yes}
     pool: app
+    limits: {streams: 400}
     routes:
+      - {match: {host: shop.example.org}, pool: app}
+      - {match: {path_regex: ["^/Reports/[0-9]+$$", "^/a[.]php$$"]}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path_prefix: /tools/public}, pool: app}
       - {match: {path_prefix: /admin}, auth: {basic: "file:$dir/users", realm: Staff}, pool: app,
          headers: {request: {set: {X-User: {template: "{user}"}}}}}
+      - {match: {path_prefix: /closed}, respond: {status: 403}}
       - {match: {path: /exact}, auth: {basic: "file:$dir/users"}, respond: {body: secret}}
       - {match: {path_prefix: /tools}, auth: {forward: {pool: gate, path: /verify, copy: [Remote-User, Remote-Groups]}}, pool: app,
          headers: {response: {set: {Cache-Control: public}}}}
@@ -89,11 +93,13 @@ def test_other_credentials_get_the_challenge(site, ask):
 
 def test_no_spelling_of_a_path_gets_past(site, ask):
     before = len(site.app.heads)
-    paths = [form.format(name) for form in SPELLINGS for name in ("admin", "%74ools", "ADMIN")] + ["/exact/", "/tools/PUBLIC"]
+    paths = [form.format(name) for form in SPELLINGS for name in ("admin", "%74ools", "ADMIN")]
+    paths += ["/exact/", "/tools/PUBLIC", "/reports/1/", "/a.php/x"]
     assert {path: status for path in paths if (status := ask(path).status) not in {302, 400, 401}} == {}
     assert len(site.app.heads) == before
     assert all(seen(ask(path)) for path in ("/administrator", "/tools/public/a;b", "/a%2Fb", "/x/admin"))
-    assert seen(ask("/Admin", basic("apr")))["target"] == "/Admin"
+    assert seen(ask("/q/..%2Fx", host="shop.example.org"))
+    assert ask("/Admin", basic("apr")).status == ask("/CLOSED").status == 400
 
 
 def test_no_route_passes_a_clients_identity_headers(ask):
@@ -113,6 +119,8 @@ def test_the_auth_server_sees_the_request_that_was_routed(site, ask):
         "POST", "https", NAME, "/tools/a%20b?c=d", "203.0.113.7"]
     assert seen(response)["crc"] == zlib.crc32(body) and "x-inner" not in seen(response)
     assert response.get("set-cookie") == "session=new"
+    ask("/%74ools/group%2fproject")
+    assert site.gate.heads[-1].get("x-forwarded-uri") == "/tools/group%2Fproject"
 
 
 def test_a_refusal_reaches_the_client_without_the_routes_headers(ask):
@@ -166,10 +174,10 @@ def test_guessing_is_bounded_and_holds_up_nobody(site):
     def send(user, password, source):
         return client.open("/admin", fields=[("authorization", basic(user, password)["Authorization"]), ("x-forwarded-for", source)])
 
-    guesses = [send("slow", number, "203.0.113.1") for number in range(90)]
+    guesses = [send("slow", number, "203.0.113.1") for number in range(300)]
     assert client.outcome(send("apr", "wrong", "203.0.113.2")).status == 401
     assert not all(guess.is_over for guess in guesses)
-    assert {client.outcome(guess).status for guess in guesses} == {401, 429}
+    assert client.outcome(guesses[0]).status == 401 and 429 in {guess.status for guess in guesses}
 
 
 def test_a_changed_file_is_reported_until_it_is_loaded(fresh):

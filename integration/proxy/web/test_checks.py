@@ -3,6 +3,7 @@
 import glob
 import shutil
 import subprocess
+from pathlib import Path
 
 from lab import wait_until
 from support.proxy.peers import plain
@@ -15,6 +16,8 @@ CHECKS = {
     "redis-locked": (6380, "redis: yes", "NOAUTH"),
     "mysql": (3306, "mysql: yes", "answered in"),
     "mysql-user": (3306, "mysql: {user: checker}", "answered in"),
+    # The server switches the method. A check that left at this point would get its host blocked.
+    "mysql-switch": (3306, "mysql: {user: two}", "Access denied"),
     "postgresql": (5432, "postgresql: yes", "answered in"),
     "postgresql-user": (5432, "postgresql: {user: checker}", "answered in"),
     "postgresql-stranger": (5432, "postgresql: {user: stranger}", "no pg_hba.conf entry"),
@@ -25,6 +28,17 @@ CHECKS = {
 NOBODY = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups")
 
 
+def start_mariadb(host, data):
+    command = [*NOBODY, "/usr/sbin/mariadbd", "--no-defaults", f"--datadir={data}", f"--tmpdir={data}", "--socket=socket",
+               "--skip-name-resolve", "--skip-innodb", "--default-storage-engine=MyISAM"]
+    tables = next(Path("/usr/share").glob("m*/m*_system_tables.sql")).read_text()
+    subprocess.run([*command, "--bootstrap"], input=f"create database mysql;\nuse mysql;\n{tables}", text=True, check=True,
+                   capture_output=True, cwd="/")
+    (data / "users.sql").write_text("create user checker;\n"
+                                    "create user two identified via unix_socket or mysql_native_password using password('x');\n")
+    host.start(*command, f"--init-file={data}/users.sql", log="mysql.log")
+
+
 def start_databases(host, folder):
     for directory in (folder, folder.parent):
         directory.chmod(0o755)
@@ -33,8 +47,7 @@ def start_databases(host, folder):
         shutil.chown(folder / name, "nobody")
     for options in (["--port", "6379"], ["--port", "6380", "--requirepass", "x"]):
         host.start("redis-server", *options, "--protected-mode", "no", "--save", "", log="redis.log")
-    host.start(*NOBODY, "/usr/sbin/mariadbd", "--no-defaults", f"--datadir={folder}/mysql", "--socket=socket", "--skip-grant-tables",
-               "--skip-name-resolve", "--skip-innodb", "--default-storage-engine=MyISAM", log="mysql.log")
+    start_mariadb(host, folder / "mysql")
     programs, data = max(glob.glob("/usr/lib/postgresql/*/bin/initdb")).removesuffix("/initdb"), folder / "postgresql"
     subprocess.run([*NOBODY, f"{programs}/initdb", "--no-sync", "--no-locale", data], check=True, capture_output=True, cwd="/")
     (data / "pg_hba.conf").write_text("host all checker 192.0.2.0/24 scram-sha-256\n")

@@ -122,7 +122,9 @@ extension Worker {
   private mutating func connectFailed(
     _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ failure: ServerFailure, isOurFault: Bool = false
   ) {
-    if retried(place, client, server, after: .connectFailed(isRefused: failure == .refused)) { return }
+    // No check finds a server that lacks one host's certificate, so the budget must not end these retries.
+    let isRefused = failure == .refused || failure == .handshake && followsHost(server)
+    if retried(place, client, server, after: .connectFailed(isRefused: isRefused)) { return }
     if isOurFault {
       client.pointee.exchange.notes.ending = .exhausted
       answer(

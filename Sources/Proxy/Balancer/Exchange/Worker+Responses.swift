@@ -159,7 +159,9 @@ extension Worker {
     }
     // The status of a call stands in its trailers.
     if client.pointee.exchange.route >= 0, !client.pointee.exchange.isCall, let route = route(of: client) {
-      upstream.pointee.chunkedBody.dropsTrailers = !route.pointee.response.cut.isEmpty
+      upstream.pointee.chunkedBody.dropsTrailers =
+        !route.pointee.response.cut.isEmpty
+        || route.pointee.layers?.pointee.responseRules.contains { !$0.cut.isEmpty } == true
     }
     let size = Int(head.byteCount)
     passAnswerBody(index, upstream, place, client, receiveStart + size, count &- size, headByteCount: written)

@@ -4,6 +4,7 @@ package import Control
 package import Health
 
 package struct DatabaseGreeting {
+  private static let mostPackets = 16
   private let database: HealthCheckConfiguration.Database
   private let user: String?
 
@@ -20,10 +21,21 @@ package struct DatabaseGreeting {
       return [0, 0, 0, UInt8(clamping: body.count + 4)] + body
     case .mysql:
       // MySQL blocks a host that often leaves without a login, so even a check without a user attempts one.
-      var login: [UInt8] = [0, 0x82, 0, 0, 0, 0, 0, 1, 33]
-      login += [UInt8](repeating: 0, count: 23) + Array("\(user ?? "afloat")\0\0".utf8)
-      let quit: [UInt8] = [1, 0, 0, 0, 1]
-      return [UInt8(clamping: login.count), 0, 0, 1] + login + quit
+      var login: [UInt8] = [0, 0x82, 0x08, 0, 0, 0, 0, 1, 33]
+      login += [UInt8](repeating: 0, count: 23) + Array("\(user ?? "afloat")\0\0mysql_native_password\0".utf8)
+      return [UInt8(clamping: login.count), 0, 0, 1] + login
+    }
+  }
+
+  /// The messages that follow `message`, as far as the reply has come. An abandoned login would count against this host.
+  package func laterMessages(after reply: [UInt8]) -> [[UInt8]] {
+    guard database == .mysql else { return [] }
+    return Self.packets(in: reply[...]).dropFirst().compactMap { packet in
+      switch packet.body.first {
+      case 0: [1, 0, 0, 0, 1]  // COM_QUIT
+      case 0xff: nil
+      default: [0, 0, 0, packet.number &+ 1]  // Another method gets the empty password too.
+      }
     }
   }
 
@@ -65,18 +77,25 @@ package struct DatabaseGreeting {
   }
 
   private func mysql(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
-    var rest = reply
-    func packet() -> ArraySlice<UInt8>? {
-      let count = rest.prefix(3).reversed().reduce(0) { $0 << 8 | Int($1) }
-      guard rest.count >= 4 + count else { return nil }
-      defer { rest = rest.dropFirst(4 + count) }
-      return rest.dropFirst(4).prefix(count)
-    }
     if reply.count >= 4, reply[2] != 0 || reply[3] != 0 { return stranger }
-    guard let greeting = packet() else { return nil }
+    let bodies = Self.packets(in: reply).map(\.body)
+    guard let greeting = bodies.first else { return nil }
     if greeting.first == 0xff { return refusal(greeting.dropFirst(3)) }
     guard greeting.first == 10 else { return stranger }
-    guard let result = packet() else { return nil }
+    guard let result = bodies.first(where: { $0.first == 0 || $0.first == 0xff }) else { return nil }
     return user != nil && result.first == 0xff ? refusal(result.dropFirst(3)) : passed
+  }
+
+  /// The complete packets of MySQL's protocol.
+  private static func packets(in reply: ArraySlice<UInt8>) -> [(number: UInt8, body: ArraySlice<UInt8>)] {
+    var rest = reply
+    var packets: [(number: UInt8, body: ArraySlice<UInt8>)] = []
+    while packets.count < mostPackets {
+      let count = rest.prefix(3).reversed().reduce(0) { $0 << 8 | Int($1) }
+      guard rest.count >= 4 + count else { break }
+      packets.append((rest[rest.startIndex + 3], rest.dropFirst(4).prefix(count)))
+      rest = rest.dropFirst(4 + count)
+    }
+    return packets
   }
 }

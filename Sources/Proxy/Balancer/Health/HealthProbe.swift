@@ -350,6 +350,12 @@ struct HealthProbe {
 
   /// Begins each step whose predecessor has its answer. An outcome if sending fails.
   private mutating func takeSteps() -> CheckOutcome? {
+    if case .database(let database, let user) = kind {
+      for words in DatabaseGreeting(database, user: user).laterMessages(after: received).dropFirst(stepIndex) {
+        stepIndex += 1
+        request += session?.seal(words) ?? words
+      }
+    }
     while stepIndex < steps.count, let end = Self.end(of: expected, in: received[...]) {
       let words = steps[stepIndex].send
       stepIndex += 1

@@ -6,59 +6,60 @@ internal import Primitives
 internal import Routing
 
 extension Worker {
-  private enum Protection {
-    case open
-    case needs(UnsafePointer<AuthRecord>)
-    case ambiguous
-  }
-
   /// True: the request has been answered, or waits for admission.
   mutating func stoppedByAuth(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
-    switch protection(of: request, client) {
-    case .open: return false
-    case .ambiguous:
+    if evadesProtection(request, client) {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
       return true
-    case .needs(let auth):
-      let (layers, identity) = (layers(of: client), auth.pointee.identity)
-      if layers.pointee.auth == .admitted(identity) { return false }
-      buffers.give(&layers.pointee.user)
-      buffers.give(&layers.pointee.requestLines)
-      buffers.give(&layers.pointee.responseLines)
-      guard case .forward(let pool, let target, _) = auth.pointee.method else {
-        return stoppedByPassword(index, client, request.head, count, auth.pointee)
-      }
-      askAuthServer(index, client, request, count, identity, pool, target)
-      return true
     }
+    guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return false }
+    let layers = layers(of: client)
+    if layers.pointee.auth == .admitted(auth.identity) { return false }
+    buffers.give(&layers.pointee.user)
+    buffers.give(&layers.pointee.requestLines)
+    buffers.give(&layers.pointee.responseLines)
+    guard case .forward(let pool, let target, _) = auth.method else {
+      return stoppedByPassword(index, client, request.head, count, auth)
+    }
+    askAuthServer(index, client, request, count, auth.identity, pool, target)
+    return true
   }
 
-  /// The route's own `auth`, or that of a route which the server may take this path for.
-  private func protection(of request: RouteRequest, _ client: Client) -> Protection {
-    guard let matches = listenerLayers(client)?.pointee.lenientMatches, !matches.isEmpty else { return .open }
-    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    var found = route(of: client)?.pointee.layers?.pointee.auth
+  /// Whether the server may take this path for one that another route protects or denies.
+  private func evadesProtection(_ request: RouteRequest, _ client: Client) -> Bool {
+    // The balancer's own responses read the path as the routes do.
+    guard let matches = listenerLayers(client)?.pointee.lenientMatches, !matches.isEmpty,
+      client.pointee.exchange.pool.exists
+    else { return false }
+    let (routes, own) = (snapshot.listeners[Int(client.pointee.listener)].routes, Int(client.pointee.exchange.route))
     let sent = request.path.sent.isEmpty ? Text("/") : request.path.sent.text(of: receiveStart)
-    // The balancer's own answers read the path as the routes do.
-    let readingCount =
-      !client.pointee.exchange.pool.exists ? 0 : PathReading.isUnusual(sent) ? PathReading.allCases.count : 1
-    var other = request
-    for reading in PathReading.allCases.prefix(readingCount) {
-      guard let path = reading.read(sent, into: targetArea) else { return .ambiguous }
-      other.path.text = path
-      for place in routes.indices {
-        let auth = routes[place].layers?.pointee.auth
-        // Other open routes would not get this request, so they exempt nothing.
-        guard auth != nil || place == client.pointee.exchange.route else { continue }
-        let verdict = matches[place].verdict(on: other, patternMatcher)
-        if verdict == .differs { continue }
-        if verdict == .tooHard { return .ambiguous }
-        if let auth, let found, auth.pointee.identity != found.pointee.identity { return .ambiguous }
-        found = found ?? auth
-        break
+    for reading in PathReading.allCases.prefix(PathReading.isUnusual(sent) ? .max : 1) {
+      guard let path = reading.read(sent, into: targetArea) else { return mayBeProtected(request, client, matches) }
+      var (whole, stem) = (request, request)
+      (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? .empty)
+      // Other open routes would not get this request, so they exempt nothing.
+      for place in routes.indices where place == own || routes[place].protects {
+        if matches[place].verdict(on: whole, patternMatcher) != .differs {
+          if place == own { break }
+          return true
+        }
+        // Without its slash, `/public/` would escape an exception for `^/public/`.
+        guard place != own, !stem.path.text.isEmpty, !matches[place].excepts(whole, patternMatcher) else { continue }
+        if matches[place].verdict(on: stem, patternMatcher) != .differs { return true }
       }
     }
-    return found.map(Protection.needs) ?? .open
+    return false
+  }
+
+  /// Whether any path could lead this request to a route that protects it.
+  private func mayBeProtected(_ request: RouteRequest, _ client: Client, _ matches: UnsafeBufferPointer<RouteMatch>)
+    -> Bool
+  {
+    for (place, route) in snapshot.listeners[Int(client.pointee.listener)].routes.enumerated() {
+      if route.protects, matches[place].mayMatch(request, patternMatcher) { return true }
+      if place == client.pointee.exchange.route, !route.match.looksAtPath { break }
+    }
+    return false
   }
 
   /// Keeps the `count` bytes of the receive area. Nothing more is read from the client until `resumeAfterAuth`.
@@ -107,5 +108,14 @@ extension Worker {
     case .asking, .hashing, .turnedAway, .timedOut:
       if status != 0 { counters.listeners[listener].layers.authFailed.increase() }
     }
+  }
+}
+
+extension RouteRecord {
+  /// It has `auth`, or responds with 4xx.
+  fileprivate var protects: Bool {
+    if layers?.pointee.auth != nil { return true }
+    guard case .respond(let head, _) = action else { return false }
+    return head.starts(with: Text("HTTP/1.1 4"))
   }
 }

@@ -10,10 +10,10 @@ extension Worker {
   mutating func stoppedByPassword(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ auth: AuthRecord
   ) -> Bool {
-    guard case .basic(let table, let unmanaged, let challenge) = auth.method else {
+    guard case .basic(let users, let unmanaged, let challenge) = auth.method else {
       preconditionFailure("the route has passwords")
     }
-    let (layers, checker) = (layers(of: client), unmanaged.takeUnretainedValue())
+    let (layers, checker, table) = (layers(of: client), unmanaged.takeUnretainedValue(), users.takeUnretainedValue())
     func refused(_ status: Int, _ reason: StaticString) -> Bool {
       (layers.pointee.auth, client.pointee.exchange.notes.ending) =
         status == 401 ? (.wrongPassword, .unauthorized) : (.timedOut, .authBusy)
@@ -26,14 +26,14 @@ extension Worker {
       buffers.append(challenge, to: &layers.pointee.responseLines)
       return refused(401, "a valid user name and password are required")
     }
-    let key = checker.key(of: credentials, file: auth.identity)
-    if let user = checker.cachedUser(key) {
+    let key = checker.key(of: credentials, in: table, version: auth.identity)
+    if let user = checker.cachedUser(key, in: table) {
       buffers.append(user, user.count, to: &layers.pointee.user)
       layers.pointee.auth = .admitted(auth.identity)
       return false
     }
     let (token, source) = (EventToken(index, client), Rendezvous.key(of: client.pointee.source))
-    let admission = checker.submit(key, Array(credentials), to: table.takeUnretainedValue(), source: source) {
+    let admission = checker.submit(key, Array(credentials), to: table, source: source) {
       [mailbox] user in
       mailbox.post(.passwordChecked(token, key, user: user))
     }

@@ -54,7 +54,8 @@ extension Worker {
       upstream.pointee.stream.hold(receiveStart, count, &buffers)
       return true
     }
-    keepHeaders(of: head, client, copy: copiedHeaders(client, identity))
+    let copy = copiedHeaders(client, identity)
+    keepHeaders(of: head, client, copy: copy)
     let took = UInt64(Self.microseconds(now.nanoseconds &- client.pointee.exchange.notes.began))
     counters.serverTraffic[upstream.pointee.server.offset].count(
       status: UInt16(head.status), bytesIn: Int64(client.pointee.exchange.request.count), bytesOut: Int64(count),
@@ -64,7 +65,7 @@ extension Worker {
       !upstream.pointee.isPinned && !upstream.pointee.isOutdated && stopDeadline == nil && isPooled(upstream)
     let reuse = isClean && isShared && isDrained(upstream)
     releaseServer(index, upstream, reuse: reuse)
-    resumeAfterAuth(place, client, as: .admitted(identity))
+    resumeAfterAuth(place, client, as: copy == nil ? .none : .admitted(identity))
     return true
   }
 
@@ -83,14 +84,11 @@ extension Worker {
   }
 
   func copiedHeaders(_ client: Client, _ identity: UInt64) -> UnsafeBufferPointer<Text>? {
-    for route in snapshot.listeners[Int(client.pointee.listener)].routes {
-      if let auth = route.layers?.pointee.auth?.pointee, auth.identity == identity,
-        case .forward(_, _, let copy) = auth.method
-      {
-        return copy
-      }
-    }
-    return nil
+    // A reload may have replaced the route, and then the request asks again.
+    guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee, auth.identity == identity,
+      case .forward(_, _, let copy) = auth.method
+    else { return nil }
+    return copy
   }
 
   private mutating func keepHeaders(of head: ResponseHead, _ client: Client, copy: UnsafeBufferPointer<Text>?) {

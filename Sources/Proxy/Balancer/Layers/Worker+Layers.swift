@@ -72,7 +72,11 @@ extension Worker {
   func pool(of route: RouteRecord, for source: IPAddress) -> PoolSlot {
     guard let (unmanaged, pools) = route.layers?.pointee.split else { return route.pool }
     let plan = unmanaged.takeUnretainedValue()
-    let usable = plan.choose(for: source) { tables[pools[$0]].hasHealthyServer }
+    func hasFallback(_ place: Int) -> Bool {
+      snapshot.pools[pools[place]].terms.standIn.exists || !snapshot.pools[pools[place]].terms.sorry.isNone
+    }
+    let usable =
+      plan.choose(for: source) { tables[pools[$0]].hasHealthyServer } ?? plan.choose(for: source, isUsable: hasFallback)
     return pools[usable ?? plan.choose(for: source) ?? 0]
   }
 

@@ -45,6 +45,10 @@ final class LogTemplate {
       case .retries: buffer.append(decimal: UInt64(record.retries))
       case .end: buffer.append(record.ending.words)
       case .endCode: buffer.append(record.ending.letters)
+      case .port, .localPort:
+        // JSON allows no leading zeros.
+        let digits = (SavedValues(texts.values)[part] ?? .empty).drop { $0 == UInt8(ascii: "0") }.prefix(8)
+        buffer.append(digits.isEmpty ? Text(noNumber) : Text(rebasing: digits))
       case .listener: escape(texts.listener, &buffer)
       case .route: escape(texts.route, &buffer)
       case .pool: escape(texts.pool, &buffer)

@@ -396,7 +396,8 @@ struct Housekeeper: ~Copyable {
 
   private mutating func allWarnings(_ now: Instant) -> [String] {
     let lost = logLosses.warning(dropped: plane.accessLog.figures.dropped, now: now)
-    return warnings + names.warnings + [plane.accessLog.failure, lost].compactMap { $0 } + registry.warnings(now: now)
+    let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now)].compactMap { $0 }
+    return warnings + names.warnings + recent + registry.warnings(now: now)
   }
 
   mutating func report(_ report: BalancerReport) {

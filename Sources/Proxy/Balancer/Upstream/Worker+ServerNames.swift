@@ -76,6 +76,11 @@ extension Worker {
   /// The client has chosen the name, so a failed handshake must not get the server ejected.
   func excuseHandshake(_ upstream: Upstream) {
     upstream.pointee.isExcused = true
+    if let session = upstream.pointee.stream.tls {
+      shared.nameFailures.note(now: now) {
+        "a TLS handshake with a server failed for the host \(session.name): \(session.failure)"
+      }
+    }
     for owner in upstream.pointee.session?.owners ?? [] {
       upstreams[EventToken(rawValue: owner).upstream].pointee.isExcused = true
     }

@@ -154,6 +154,7 @@ struct SharedState: @unchecked Sendable {
   let vault: TLSVault
   /// By worker; each is used by its worker alone.
   let compressors: [Compressor]
+  let nameFailures = NameFailures()
   let sources = SourceTable()
   let rates = RateTable(seed: (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max)))
 
