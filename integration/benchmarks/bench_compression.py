@@ -33,7 +33,8 @@ def measure(stage: ProxyStage, pid: int, port: int, coding: str, seconds: int) -
     stage.wait_for(url)
     sizes = stage.host.run("curl", "-sf", "-H", header, "-o", "/dev/null", "-w", "%{size_download} ", f"{url}files/[0-{COUNT - 1}]").stdout
     before = cpu_nanoseconds(pid)
-    said = stage.host.run(*stage.others, "wrk", "-t1", "-c32", f"-d{seconds}s", "-H", header, "-s", stage.write("paths.lua", SCRIPT), url).stdout
+    script = stage.write("paths.lua", SCRIPT)
+    said = stage.host.run(*stage.others, "wrk", "-t1", "-c32", f"-d{seconds}s", "-H", header, "-s", script, url).stdout
     requests = re.search(r"(\d+) requests in", said)
     assert requests and "Non-2xx" not in said, said
     return {"cpu_ns": cpu_nanoseconds(pid) - before, "requests": int(requests[1]), "size": statistics.mean(map(int, sizes.split()))}

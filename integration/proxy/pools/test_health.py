@@ -1,6 +1,5 @@
 """Servers that fall ill are taken out, and taken back when they are well: refused, hanging, answering 500."""
 
-import os
 import time
 
 import pytest

@@ -48,7 +48,8 @@ def oauth2_proxy():
     if not (prefix / "bin/oauth2-proxy").exists():
         if not shutil.which("micromamba"):
             pytest.skip("oauth2-proxy comes from conda-forge: install micromamba")
-        subprocess.run(["micromamba", "create", "-yq", "--override-channels", "-c", "conda-forge", "-p", prefix, "oauth2-proxy"], check=True)
+        subprocess.run(["micromamba", "create", "-yq", "--override-channels", "-c", "conda-forge", "-p", prefix, "oauth2-proxy"],
+                       check=True)
     return str(prefix / "bin/oauth2-proxy")
 
 

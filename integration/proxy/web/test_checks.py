@@ -21,6 +21,8 @@ CHECKS = {
     "postgresql": (5432, "postgresql: yes", "answered in"),
     "postgresql-user": (5432, "postgresql: {user: checker}", "answered in"),
     "postgresql-stranger": (5432, "postgresql: {user: stranger}", "no pg_hba.conf entry"),
+    "postgresql-trusted": (5432, "postgresql: {user: nobody}", "answered in"),
+    "postgresql-no-role": (5432, "postgresql: {user: ghost}", "does not exist"),
     "wrong-kind": (3306, "postgresql: yes", "does not speak"),
     "verified": (8443, "http: /, tls: yes", "TLS"),
     "unverified": (8443, "http: /, tls: {verify: no}, headers: {Authorization: Bearer x, User-Agent: mine}", "200 in"),
@@ -50,7 +52,7 @@ def start_databases(host, folder):
     start_mariadb(host, folder / "mysql")
     programs, data = max(glob.glob("/usr/lib/postgresql/*/bin/initdb")).removesuffix("/initdb"), folder / "postgresql"
     subprocess.run([*NOBODY, f"{programs}/initdb", "--no-sync", "--no-locale", data], check=True, capture_output=True, cwd="/")
-    (data / "pg_hba.conf").write_text("host all checker 192.0.2.0/24 scram-sha-256\n")
+    (data / "pg_hba.conf").write_text("host all checker 192.0.2.0/24 scram-sha-256\nhost all ghost,nobody 192.0.2.0/24 trust\n")
     host.start(*NOBODY, f"{programs}/postgres", "-D", str(data), "-h", host.address, "-k", "", log="postgresql.log")
 
 

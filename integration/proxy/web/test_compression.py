@@ -107,7 +107,7 @@ def test_some_responses_stay_as_they_are(site, ask):
     assert figures(site)["compression"]["skipped"]["cpu"] > 0
 
 
-@pytest.mark.parametrize(("kind", "coding"), [("event-stream", ""), *(("plain", coding) for coding in DECODERS)])
+@pytest.mark.parametrize("kind, coding", [("event-stream", ""), *(("plain", coding) for coding in DECODERS)])
 def test_a_stream_is_not_delayed_and_a_cut_one_does_not_look_whole(site, kind, coding):
     client, decode = dial(site), DECODERS[coding]() if coding else bytes
     stream = client.open("/played", fields=[("accept-encoding", coding or "gzip")])

@@ -26,7 +26,7 @@ LISTENERS = {f"routes: [{route}]": words for route, words in ROUTES.items()} | {
 }
 
 
-@pytest.mark.parametrize(("keys", "words"), LISTENERS.items())
+@pytest.mark.parametrize("keys, words", LISTENERS.items())
 def test_a_mistake_is_refused_with_its_remedy(afloat, tmp_path, keys, words):
     pool = "{servers: {s1: 192.0.2.21:80}}"
     (tmp_path / "afloat.yaml").write_text(f'listeners: {{web: {{bind: ["*:80"], {keys}}}}}\npools: {{app: {pool}, other: {pool}}}\n')

@@ -67,6 +67,13 @@ package struct DatabaseGreeting {
 
   private func postgresql(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
     guard reply.count >= 9 else { return nil }
+    // The method `trust` says AuthenticationOk first, and only then finds that the role cannot log in.
+    if user != nil, reply.starts(with: [82, 0, 0, 0, 8, 0, 0, 0, 0]) {
+      let rest = Array(reply.dropFirst(9))
+      guard let kind = rest.first else { return nil }
+      guard kind == UInt8(ascii: "E") else { return passed }
+      return postgresql(rest[...], passed).map { HealthProbe.contains(rest[...], Array("\0C28".utf8)) ? $0 : passed }
+    }
     if reply.starts(with: "R\0\0".utf8) { return passed }
     guard reply.starts(with: "E\0\0".utf8) else { return stranger }
     guard reply.count > Int(reply[3]) << 8 | Int(reply[4]) else { return nil }
