@@ -1,6 +1,7 @@
 """`afloat apply`: a good file reaches every member under load, and a bad one is undone without an operator."""
 
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lab import pki, wait_until
@@ -295,3 +296,11 @@ def test_every_member_reports_a_missing_root_and_an_address_that_none_has(member
     assert "DEGRADED" in status and "on n2, route" in status and "binds to 192.0.2.77" not in status, status
     succeeded(cluster.apply(cluster.text, "--watch", "0"))
     cluster.wait_until_calm()
+
+
+def test_the_repair_of_a_dead_pool_passes_its_trial(members):
+    cluster = members(count=2)
+    succeeded(cluster.apply(cluster.text.replace(":8080", ":8081"), "--watch", "0"))
+    wait_until(lambda: all("pool_outage" in cluster.codes(name) for name in ("n1", "n2")), 20, "the outage")
+    time.sleep(6)  # The others believe a holder's report of a dead pool only after this time.
+    succeeded(cluster.apply(cluster.text, "--watch", "8s"))

@@ -101,13 +101,26 @@ struct TrialWatch: Sendable {
     return Set(newVIPs.map(Condition.Subject.vip) + waiting.map(Condition.Subject.pool))
   }
 
+  /// Once this member has loaded the fix of a dead pool, it sees the old outage on the others: they reach no server, and may
+  /// be ineligible for that reason.
+  private func followsFromRepair(_ condition: Condition, among all: [Condition]) -> Bool {
+    let dead = known.filter { $0.code == .poolOutage || $0.code == .poolOnFallback }
+    switch condition.code {
+    case .poolUnreachable, .poolOnFallback: return dead.contains { $0.subject == condition.subject }
+    case .vipNoStandby: return !dead.isSubset(of: all.map(Key.init))
+    default: return false
+    }
+  }
+
   private func isChanged(_ path: String) -> Bool { place.directory.name(of: path).map(changed.contains) ?? false }
 
   mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
     let sources = await agent.sources()
     let (all, now) = (agent.status(of: sources).conditions, Clock.monotonic)
     let excused = excusedSubjects(sources, isStaged: all.contains { $0.code == .configurationDiffers })
-    let new = all.filter { !known.contains(Key($0)) && !excused.contains($0.subject) }
+    let new = all.filter {
+      !known.contains(Key($0)) && !excused.contains($0.subject) && !followsFromRepair($0, among: all)
+    }
     var bad = new.filter {
       $0.severity == .critical || Self.ofClients.contains($0.code) || !isCatchingUp && Self.ofMembers.contains($0.code)
     }
