@@ -157,3 +157,10 @@ def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
     cluster.wait_until_calm()
     assert {"intents", "zone.json"} <= {path.name for path in cluster.file("n2", "state").glob("former-cluster-*/*")}
     assert not cluster.file("n2", "state/left-cluster").exists()
+    succeeded(cluster["n2"].afloat("apply", "--watch", "0"))
+    cluster["n2"].stop()
+    cluster.file("n2", "state/left-cluster").write_text("init\n")
+    cluster["n2"].start()
+    cluster.wait_until_calm()
+    assert {"apply", "configurations"} <= {path.name for path in cluster.file("n2", "state").glob("former-cluster-*/*")}
+    assert "version 1 " in succeeded(cluster["n2"].afloat("apply", "--watch", "0"))

@@ -135,7 +135,7 @@ struct InitCommand: ParsableCommand {
     guard config == LocalNode.usualConfiguration, local.agent == nil, Files.exists(local.stateDirectory),
       !Files.exists(LoadedConfiguration.resolve("cluster.key", besides: config))
     else { return }
-    try Files.replace(local.stateDirectory + "/left-cluster", with: [])
+    try Files.replace(local.stateDirectory + "/left-cluster", with: Array("init\n".utf8))
   }
 
   private func examine() throws {

@@ -13,7 +13,8 @@ package enum ApplyFeature: JoiningFeature {
     guard former.isMarked || directory.hasJournal || directory.ofEdits.hasJournal,
       let lock = try? Files.lock(stateDirectory + "/afloat.lock")
     else { return }
-    for one in [directory, directory.ofEdits] { try? Installer(one).undo() }
+    // A former cluster's journals would bring its files back.
+    for one in [directory, directory.ofEdits] where !former.isMarkedByInit { try? Installer(one).undo() }
     try? former.setAsideIfMarked()
     _ = consume lock
   }

@@ -9,20 +9,25 @@ struct FormerState {
   private static let others = [
     "services", "watermarks", "rolling.json", "drained-in-boot", "alerts.json", "sites.json", "acme",
   ]
+  /// A join replaces these itself, so they move only after `afloat init`.
+  private static let ofVersions = ["apply", "configurations"]
 
   let directory: String
 
-  /// `afloat init` writes this file too.
+  /// `afloat init` writes this file too, with the content "init".
   private var markPath: String { directory + "/left-cluster" }
   var isMarked: Bool { Files.exists(markPath) }
+  var isMarkedByInit: Bool { (try? Files.read(markPath, limit: 16))?.starts(with: "init".utf8) == true }
 
   func mark() throws { try Files.replace(markPath, with: []) }
 
   /// The caller holds the lock of the state directory.
   func setAsideIfMarked() throws {
     guard isMarked else { return }
-    let names = (Self.others + Self.ofMembers).filter { Files.exists("\(directory)/\($0)") }
-    if names.contains(where: Self.ofMembers.contains) {
+    func exists(_ name: String) -> Bool { Files.exists("\(directory)/\(name)") }
+    var names = isMarkedByInit ? Self.ofVersions.filter(exists) : []
+    if Self.ofMembers.contains(where: exists) { names += (Self.others + Self.ofMembers).filter(exists) }
+    if !names.isEmpty {
       let kept = "\(directory)/former-cluster-\(Clock.unixNanoseconds / 1_000_000)"
       try Files.makeDirectories(kept, mode: 0o700)
       for name in names { try Files.rename("\(directory)/\(name)", to: "\(kept)/\(name)") }
