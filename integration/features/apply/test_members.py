@@ -164,3 +164,12 @@ def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
     cluster.wait_until_calm()
     assert {"apply", "configurations"} <= {path.name for path in cluster.file("n2", "state").glob("former-cluster-*/*")}
     assert "version 1 " in succeeded(cluster["n2"].afloat("apply", "--watch", "0"))
+
+
+def test_a_member_without_a_version_keeps_its_state_when_it_joins_again(members):
+    cluster = members(count=2)
+    cluster["n2"].stop()
+    wait_until(lambda: "member_dead" in cluster.codes("n1"), 10, "the death of n2")
+    cluster.file("n2").unlink()
+    succeeded(cluster.join("n2", cluster.invite()))
+    assert not cluster.file("n2", "state/left-cluster").exists()

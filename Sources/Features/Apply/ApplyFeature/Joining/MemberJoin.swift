@@ -139,23 +139,43 @@ struct MemberJoin {
   /// The configuration file counts only once the installer has finished, so an interrupted join can be repeated.
   private func install(_ bytes: [UInt8], _ version: Version, _ key: Bundle.File?) throws -> String {
     let store = BundleStore(stateDirectory: order.stateDirectory)
-    let formerKey = store.installed?.files[ApplyKeys.publicName]?.bytes
-    try store.clear()
     try store.put(bytes)
     guard var bundle = store.bundle(version.content), bundle.problem == nil else {
       throw JoinPostponed("the configuration files received from the cluster are corrupt (run afloat join again)")
     }
-    let name = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster?.name ?? ""
-    // A member that has only lost its configuration keeps its votes.
-    if formerKey != bundle.files[ApplyKeys.publicName]?.bytes {
-      try FormerState(directory: order.stateDirectory).mark()
-    }
+    let cluster = try Configuration.parse(bundle.main.bytes, file: order.configurationFile).cluster
+    let former = FormerState(directory: order.stateDirectory)
+    // Clearing the store destroys the evidence. A mark left by `init` would move this join's version aside.
+    if former.isMarked || wasInOtherCluster(than: cluster, bundle, store) { try former.mark() }
+    try store.clear()
+    try store.put(bytes)
     try store.note(.init(version: version, configuration: StableHash.hash(bundle.main.bytes)))
     try store.recordFile.write(ApplyRecord(installed: version))
     if key == nil { try directory.write(nil, to: Bundle.privateKeyName, directoryModes: [:]) }
     bundle.files[Bundle.privateKeyName] = key
     try Installer(directory).install(bundle, over: nil)
     try Installer(directory).finish(bundle, version, over: nil)
-    return name
+    return cluster?.name ?? ""
+  }
+
+  /// False without proof, because a member that has only lost its configuration must keep its votes.
+  private func wasInOtherCluster(than next: Configuration.Cluster?, _ bundle: Bundle, _ store: BundleStore) -> Bool {
+    let key = bundle.files[ApplyKeys.publicName]?.bytes
+    if let former = store.installed?.files[ApplyKeys.publicName] { return former.bytes != key }
+    guard let next, let last = lastAcceptedCluster else { return false }
+    let peers = next.members.filter { $0.name != order.name }.map(\.address)
+    guard !last.members.contains(where: { peers.contains($0.address) }) else { return false }
+    if let former = try? directory.read(ApplyKeys.publicName) { return former.bytes != key }
+    return last.name != next.name
+  }
+
+  private var lastAcceptedCluster: Configuration.Cluster? {
+    func number(_ name: String) -> Int { Int(name.prefix { $0 != "-" }) ?? 0 }
+    let history = order.stateDirectory + "/configurations"
+    let names = ((try? Files.names(in: history)) ?? []).filter { $0.hasSuffix(".yaml") }
+    guard let name = names.max(by: { number($0) < number($1) }),
+      let file = try? ConfigurationFiles.read("\(history)/\(name)")
+    else { return nil }
+    return (try? Configuration.parse(file.bytes, file: order.configurationFile))?.cluster
   }
 }
