@@ -21,10 +21,24 @@ def test_a_removed_user_stays_removed(members):
     assert done.returncode == 4 and "keeps your changes to users" in done.stderr, done.stderr
     # The trial may have ended before the holder loaded the file.
     succeeded(cluster["n1"].afloat("reload"))
-    wait_until(lambda: "different password files" in cluster["n2"].afloat("status").stdout, 20, "the warning")
+    wait_until(lambda: "different password files" in cluster["n2"].afloat("status").stdout, 20, "the condition")
+    assert "passwords_outdated" in cluster.codes("n2")
+    done = cluster.apply(text + "# edited\n", "--watch", "0", on="n2")
+    assert done.returncode == 0 and "users keeps changes" in done.stderr, done.stderr
+    replace(cluster.file("n2", "users"), b"bob:{PLAIN}other\n", 0o600)
     assert "n1: its secret file users has changes" in refused(cluster["n2"].afloat("apply"))
-    succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
+    replace(cluster.file("n2", "users"), cluster.file("n1", "users").read_bytes(), 0o600)
+    succeeded(cluster["n2"].afloat("apply", "--watch", "0"))
     assert "bob" not in cluster.file("n2", "users").read_text()
+    cluster["n1"].stop()
+    write_users(cluster, "joe")
+    wait_until(lambda: "member_dead" in cluster.codes("n2"), 10, "the death of n1")
+    succeeded(cluster.apply(text, "--watch", "0", "--allow-missing", on="n2"))
+    cluster["n1"].start()
+    wait_until(lambda: cluster.have(text) and "passwords_outdated" in cluster.codes("n2"), 60, "the catch-up", every=0.5)
+    assert "joe" in cluster.file("n1", "users").read_text()
+    succeeded(cluster["n2"].afloat("apply", "--watch", "0", "--force"))
+    assert "joe" not in cluster.file("n1", "users").read_text()
 
 
 def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):

@@ -148,7 +148,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
     }
     if case (.localFiles, let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
-        try ChannelAnswer(encoding: place.store.installed.map(LocalFiles(place).findings) ?? ApplyFindings())
+        try ChannelAnswer(
+          encoding: place.store.installed.map { LocalFiles(place).findings(for: $0) } ?? ApplyFindings())
       })
     }
     if case (.reachableMembers, let reply)? = event.command(Command.self) {

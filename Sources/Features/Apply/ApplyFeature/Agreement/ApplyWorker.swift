@@ -26,6 +26,8 @@ actor ApplyWorker: ClusterReading {
   private let flags = Mutex(Flags())
   private let startedAt = Clock.monotonic
   private var watch: TrialWatch?
+  /// The ID of the version that may replace edited secrets. Only a check learns of `--force`.
+  private var forcedVersion: String?
 
   init(_ place: ApplyPlace) { self.place = place }
 
@@ -62,13 +64,13 @@ actor ApplyWorker: ClusterReading {
         defer { place.store.tidy(keeping: record) }
         return .checked(try await check(try await fetch(version), version, terms, isBehind: record.isBehind, agent))
       case .startTrial(let version, let isCommitted):
-        return try await startTrial(keepingRenewed(try await fetch(version)), version, isCommitted: isCommitted, agent)
+        return try await startTrial(try await localBundle(of: version), version, isCommitted: isCommitted, agent)
       case .judge:
         var judged = watch
         defer { watch = judged }
         return await judged?.judge(agent) ?? .done
       case .revert: return try await revert(agent)
-      case .install(let version): return try await install(keepingRenewed(try await fetch(version)), version, agent)
+      case .install(let version): return try await install(try await localBundle(of: version), version, agent)
       }
     } catch {
       // A running trial keeps its files until its revert.
@@ -137,10 +139,12 @@ actor ApplyWorker: ClusterReading {
       try checkSecrets(in: bundle)
     }
     let local = LocalFiles(place)
-    let (renewed, differences) = (local.renewed(beside: bundle), local.findings(for: bundle))
+    if !terms.isCheck { forcedVersion = terms.isForced ? version.id : nil }
+    let files = bundle.files.merging(local.kept(beside: bundle, isForced: terms.isForced)) { $1 }
+    let differences = local.findings(for: bundle, isForced: terms.isForced)
     let (restored, kept) = (differences.changes, differences.warnings)
     var reload = ReloadTerms(.check, isForced: terms.isForced)
-    for (name, file) in bundle.files.merging(renewed, uniquingKeysWith: { $1 }) {
+    for (name, file) in files {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
       {
         reload.files[path] = file.contents
@@ -197,24 +201,23 @@ actor ApplyWorker: ClusterReading {
     throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
   }
 
-  /// Overwriting an edited secret could bring back a removed user or a leaked token.
   private func checkSecrets(in bundle: Bundle) throws {
-    let installed = place.store.installed?.files ?? [:]
-    let edited = place.secrets(in: bundle).filter { name, bytes in
-      guard let applied = installed[name], let own = try? place.directory.read(name) else { return false }
-      return own.bytes != applied.bytes && own.bytes != bytes
-    }
-    guard let name = edited.keys.min() else { return }
+    guard let name = LocalFiles(place).conflictingSecret(in: bundle) else { return }
     throw Refusal(
-      .conflict, "its secret file \(name) has changes that were never applied",
-      advice: "run afloat apply on \(plan.node) to keep them, or afloat apply --force on another member to replace them"
-    )
+      .conflict,
+      "its secret file \(name) has changes that were never applied, and the new version changes that file too",
+      advice: "merge both changes, copy the result to \(plan.node) and to the applying member, and apply again; "
+        + "or override with --force")
   }
 
-  private func keepingRenewed(_ bundle: Bundle) -> Bundle {
-    var local = bundle
-    local.files.merge(LocalFiles(place).renewed(beside: bundle)) { $1 }
-    return local
+  /// The version's files as this member installs them. A member that catches up has had no check.
+  private func localBundle(of version: Version) async throws -> Bundle {
+    var bundle = try await fetch(version)
+    let isForced = forcedVersion == version.id
+    if !isForced, watch == nil, version.members.contains(plan.node) { try checkSecrets(in: bundle) }
+    let kept = LocalFiles(place).kept(beside: bundle, isForced: isForced)
+    bundle.files.merge(kept) { $1 }
+    return bundle
   }
 
   private func startTrial(_ bundle: Bundle, _ version: Version, isCommitted: Bool, _ agent: any RunningAgent)

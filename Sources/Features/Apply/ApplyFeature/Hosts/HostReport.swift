@@ -17,6 +17,8 @@ struct HostReport: Codable, Sendable {
   let foreignAddresses: [IPAddress]
   /// A hash of the users in force.
   let passwords: UInt64
+  /// The ID of the installed version, or "" without one. Nil during a trial, and just after the users have changed.
+  var settledVersion: String?
 
   /// Waits for the disk.
   init(of node: NodeName, _ configuration: Configuration) {

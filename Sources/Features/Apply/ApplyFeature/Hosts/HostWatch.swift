@@ -2,6 +2,7 @@
 
 internal import APIModel
 internal import AgentKit
+internal import Apply
 internal import Control
 internal import Dispatch
 internal import Primitives
@@ -19,6 +20,7 @@ final class HostWatch: AgentPart, ClusterReading {
   private let place: ApplyPlace
   private let driver: ApplyDriver
   private let hosts = Mutex<[NodeName: HostReport]>([:])
+  private let withOtherPasswords = Mutex<Set<NodeName>>([])
   private let isExamining = Atomic(false)
 
   init(_ place: ApplyPlace, _ driver: ApplyDriver) { (self.place, self.driver) = (place, driver) }
@@ -29,22 +31,38 @@ final class HostWatch: AgentPart, ClusterReading {
     await cancelWhenGracefulShutdown { [self] in
       while (try? await Task.sleep(for: Self.interval)) != nil {
         let diskProblem = await driver.retryDisk()
+        let isInTrial = await driver.node.isInTrial
         // A root may be on a network file system that hangs, so no task waits for the result.
         guard !isExamining.exchange(true, ordering: .sequentiallyConsistent) else { continue }
-        DispatchQueue.global().async { self.examine(diskProblem: diskProblem) }
+        DispatchQueue.global().async { self.examine(diskProblem: diskProblem, isInTrial: isInTrial) }
       }
     }
   }
 
-  private func examine(diskProblem: String?) {
+  private func examine(diskProblem: String?, isInTrial: Bool) {
     let node = plan.node
+    let version = place.store.entries.last?.version.id ?? ""
     var report = HostReport(of: node, place.board.configuration)
+    if !isInTrial, hosts.withLock({ $0[node]?.passwords }) == report.passwords { report.settledVersion = version }
+    comparePasswords(with: report)
     if let diskProblem { report.conditions.append(Condition(.degraded, .hostProblem, .node(node.text), diskProblem)) }
     peers.send(Message.hostReport(report), to: nil)
     // This member's status has its own warnings already.
     report.conditions.removeAll { $0.severity == .warning }
     hosts.withLock { [report] in $0[node] = report }
     isExamining.store(false, ordering: .sequentiallyConsistent)
+  }
+
+  /// Members load a change at different times, so the last result stands until both have settled on the same version.
+  private func comparePasswords(with own: HostReport) {
+    let (configuration, node, before) = (place.board.configuration, plan.node, withOtherPasswords.withLock { $0 })
+    let differing = hosts.withLock { $0 }.filter { member, other in
+      guard member != node, [member, node].allSatisfy(configuration.mayHoldVIPs), other.passwords != own.passwords
+      else { return false }
+      return before.contains(member)
+        || own.settledVersion != nil && other.settledVersion == own.settledVersion && other.digest == own.digest
+    }
+    withOtherPasswords.withLock { $0 = Set(differing.keys) }
   }
 
   func receive(_ event: PeerEvent) {
@@ -54,15 +72,17 @@ final class HostWatch: AgentPart, ClusterReading {
 
   func contribute(to sources: inout APISources) {
     let current = hosts.withLock { $0 }.filter { $0.value.digest == sources.configuration.digest }
-    guard let own = current[sources.node] else { return }
-    for (member, report) in current.sorted(by: { $0.key < $1.key }) {
-      sources.conditions += report.conditions
-      guard report.passwords != own.passwords else { continue }
-      sources.warn(
-        .configurationWarning, .node(member.text),
-        "\(member) and \(sources.node) use different password files (run afloat apply on the member with the right ones)"
-      )
+    for member in withOtherPasswords.withLock({ $0 }).sorted() {
+      sources.conditions.append(
+        Condition(
+          .degraded, .passwordsOutdated, .node(member.text),
+          "\(member) and \(sources.node) use different password files",
+          remedy:
+            "run afloat apply on the member with the right ones; first copy any outside \(place.directory.root) yourself"
+        ))
     }
+    guard let own = current[sources.node] else { return }
+    for (_, report) in current.sorted(by: { $0.key < $1.key }) { sources.conditions += report.conditions }
     // A member without a report may have the address.
     for address in own.foreignAddresses
     where plan.cluster.members.allSatisfy({ current[$0.name]?.foreignAddresses.contains(address) == true }) {

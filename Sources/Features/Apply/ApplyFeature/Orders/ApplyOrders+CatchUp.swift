@@ -22,7 +22,7 @@ extension ApplyOrders {
     let (installed, text) = (place.store.installed, draft.main.bytes)
     let isEarlier = text == installed?.main.bytes || newest.replaces.contains(StableHash.hash(text))
     guard text == newest.main.bytes || isEarlier && draft.path == place.directory.file,
-      installed.map(LocalFiles(place).findings)?.changes.isEmpty != false
+      installed.map({ LocalFiles(place).findings(for: $0) })?.changes.isEmpty != false
     else { throw refusal(whileBehind: record) }
     var draft = draft
     (draft.main, draft.files, draft.isRollback) = (newest.main, newest.files, true)

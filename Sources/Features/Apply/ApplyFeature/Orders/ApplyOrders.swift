@@ -109,7 +109,8 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
       installed?.main.bytes == running.bytes,
-      installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : []
+      installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : [],
+      kept.isEmpty || !draft.terms.isForced
     {
       let serial = node.record.committed?.serial ?? 0
       var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
@@ -154,7 +155,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     return report.answer
   }
 
-  /// The certificates that other members keep. Nil if a member has lost or edited a file that a new version would restore.
+  /// The files that other members keep. Nil if a member has lost or edited a file that a new version would restore.
   private func warningsUnlessDrifted() async -> [String]? {
     var warnings: [String] = []
     for peer in place.reachable.sorted() {
