@@ -55,3 +55,16 @@ def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
     succeeded(cluster.apply(text.replace("static:", auth + "static:").replace("pool: app}", auth + "pool: app}"), "--watch", "2s"))
     for client in clients:
         client.terminate()
+
+
+def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(members):
+    cluster = members(count=1)
+    users = cluster.file("n1").parent.with_name("users")
+    text = cluster.text.replace("pool: app}", f"routes: [{{auth: {{basic: file:{users}}}, pool: app}}]}}")
+    for name in (b"ann", b"bob"):
+        replace(users, name + b":{PLAIN}secret\n", 0o600)
+        succeeded(cluster.apply(text))
+        assert "passwords_outdated" not in cluster.codes("n1")
+    replace(users, b"\n", 0o600)
+    assert "has no users left" in refused(cluster.apply(text))
+    succeeded(cluster.apply(text, "--force"))

@@ -25,6 +25,9 @@ struct ApplyPlace: ClusterReading, Sendable {
   /// A dead member stays connected for some seconds, and its reports stop sooner.
   var reachable: Set<NodeName> { peers.connected.intersection(freshReports.keys) }
 
+  /// A password file may lie outside the directory, where no bundle shows its changes.
+  var hasOutdatedPasswords: Bool { !board.configuration.outdatedPasswords(read: ConfigurationFiles.read).isEmpty }
+
   /// In the order of `cluster.key`; nil for a key outside the directory.
   func keyNames(of configuration: Configuration) -> [String?] {
     (configuration.cluster?.keyFiles ?? []).map {

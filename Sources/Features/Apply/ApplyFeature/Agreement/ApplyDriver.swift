@@ -148,8 +148,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
     }
     if case (.localFiles, let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
-        try ChannelAnswer(
-          encoding: place.store.installed.map { LocalFiles(place).findings(for: $0) } ?? ApplyFindings())
+        var findings = place.store.installed.map { LocalFiles(place).findings(for: $0) } ?? ApplyFindings()
+        if place.hasOutdatedPasswords { findings.changes.append("a changed password file will be loaded") }
+        return try ChannelAnswer(encoding: findings)
       })
     }
     if case (.reachableMembers, let reply)? = event.command(Command.self) {

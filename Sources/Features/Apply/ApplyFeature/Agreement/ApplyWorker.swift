@@ -143,6 +143,8 @@ actor ApplyWorker: ClusterReading {
     let files = bundle.files.merging(local.kept(beside: bundle, isForced: terms.isForced)) { $1 }
     let differences = local.findings(for: bundle, isForced: terms.isForced)
     let (restored, kept) = (differences.changes, differences.warnings)
+    // Joins, removals and rotations cannot be forced.
+    if !terms.isForced, isUndoable(bundle, after: try await accepted(agent)) { try checkPasswords(in: bundle, files) }
     var reload = ReloadTerms(.check, isForced: terms.isForced)
     for (name, file) in files {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
@@ -199,6 +201,24 @@ actor ApplyWorker: ClusterReading {
     }
     guard let problem = problems.first else { return }
     throw Refusal(.conflict, problem, advice: "correct the path or the directory, or override with --force")
+  }
+
+  /// A truncated file locks all users out, and a trial does not count requests for a sign-in.
+  private func checkPasswords(in bundle: Bundle, _ files: [String: Bundle.File]) throws {
+    func passwords(_ one: Configuration?) -> [PasswordFile] {
+      (one?.listeners ?? []).flatMap(\.routes).compactMap { $0.auth?.passwords }
+    }
+    let next = passwords(try? Configuration.parse(bundle.main.bytes, file: place.directory.file)).map(\.path)
+    let withUsers = passwords(place.board.configuration).filter { !$0.entries.isEmpty }.map(\.path)
+    for path in Set(withUsers).intersection(next).sorted() {
+      let sent = place.directory.name(of: path).flatMap { files[$0]?.bytes }
+      guard let bytes = sent ?? (try? ConfigurationFiles.read(path))?.bytes else { continue }
+      let starts = bytes.split(separator: UInt8(ascii: "\n")).compactMap { line in line.first { $0 > 32 } }
+      guard starts.allSatisfy({ $0 == UInt8(ascii: "#") }) else { continue }
+      throw Refusal(
+        .conflict, "the password file \(path) has no users left, so its routes would admit nobody",
+        advice: "restore the file, or override with --force")
+    }
   }
 
   private func checkSecrets(in bundle: Bundle) throws {

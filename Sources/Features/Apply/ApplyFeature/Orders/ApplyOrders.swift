@@ -155,8 +155,9 @@ struct ApplyOrders: ClusterReading, Sendable {
     return report.answer
   }
 
-  /// The files that other members keep. Nil if a member has lost or edited a file that a new version would restore.
+  /// The files that other members keep. Nil if a member has lost or edited a file that a new version would restore or load.
   private func warningsUnlessDrifted() async -> [String]? {
+    guard !place.hasOutdatedPasswords else { return nil }
     var warnings: [String] = []
     for peer in place.reachable.sorted() {
       let response = await peers.request(ApplyDriver.Command.localFiles, of: peer, timeout: .seconds(3))
