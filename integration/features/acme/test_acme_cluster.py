@@ -1,5 +1,6 @@
 """`certificates: acme` on three nodes: one orders, the VIP's holder answers, all serve the result."""
 
+import json
 import shutil
 from pathlib import Path
 
@@ -96,3 +97,28 @@ def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_k
     assert all(map(issued, voters))
     assert not list(Path(witness.directory, "state").rglob("*.pem"))
     wait_until(lambda: "example.org" not in witness.afloat("status").stdout, 20, "a status that misses no certificate")
+
+
+def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on):
+    cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
+    authority = authority_on(cluster.lan)
+    authority.resolver.names[NAME] = [cluster.vip]
+    seller = pki.authority("Seller")
+    bought = seller.intermediate().issue("*.example.org")
+    for agent in cluster.agents:
+        bought.write(Path(agent.directory, "bought.pem"))
+    configure(cluster, json.dumps(json.loads(authority.tls(NAME)) | {"certificates": ["acme", "bought.pem"]}))
+    cluster.start()
+    served_by_all(authority, cluster.agents)
+    first, _, last = cluster.agents
+
+    last.stop()
+    Path(last.directory, "bought.pem").unlink()
+    last.start()
+    served_by_all(authority, cluster.agents)
+    wait_until(lambda: "lacks the certificate of listener" in last.afloat("vips").stdout, 20, "the cause")
+    assert last.name not in first.query("vips")[0]["eligible"]
+    wait_until(lambda: "DEGRADED" in last.afloat("status").stdout, 20, "the verdict")
+    assert last.afloat("reload").returncode == 0
+    bought.write(Path(last.directory, "bought.pem"))
+    wait_until(lambda: last.name in first.query("vips")[0]["eligible"], 20, "the node's eligibility")

@@ -15,9 +15,8 @@ extension CertificateStock {
     var stock = CertificateStock(uses: CertificateUse.all(listeners, pools, stateDirectory: nil))
     stock.look(now: now, budget: .nanoseconds(.max))
     let survey = CertificateSurvey(stock, now: now)
-    // A listener whose files are at fault needs no second message, and one with ACME needs no files.
+    // A listener whose files are at fault needs no second message.
     let explained = Set(survey.findings.filter(\.isError).map(\.subject))
-      .union(listeners.filter { $0.tls?.acme != nil }.map { "listener \($0.name)" })
     return survey.findings.filter { $0.kind != .bare || !explained.contains($0.subject) }
       + stock.doubts(listeners, survey)
   }

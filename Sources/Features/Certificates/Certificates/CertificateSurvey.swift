@@ -7,7 +7,7 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   package enum Kind: Comparable, Sendable {
     /// A file of authorities, revocations or a certificate for servers has never been read.
     case lacking
-    /// A listener has no certificate.
+    /// A listener's paths hold no usable certificate.
     case bare
     /// Something expired is in use.
     case expired
@@ -135,17 +135,16 @@ package struct CertificateSurvey: Sendable {
     }
     addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
-    if served.isEmpty, let use = uses.first, uses.allSatisfy({ $0.orderedName == nil }) {
-      let fault = CertificateFault(
-        "there is no certificate to serve", "put a certificate and its key into \(use.place.path)")
-      findings.append(CertificateFinding(.bare, use, fault))
-      bareListeners.insert(name)
-    } else if let use = uses.first(where: { $0.orderedName == nil }), items.allSatisfy({ $0.use.orderedName != nil }) {
-      let fault = CertificateFault(
-        "\(use.path) holds no certificate", "add one, or remove the path from tls.certificates")
-      findings.append(CertificateFinding(.doubt, use, fault))
+    // Certificates by ACME do not make up for missing files, whose names are unknown.
+    let hasFiles = items.contains { $0.use.orderedName == nil && $0.good != nil }
+    guard !hasFiles, let use = uses.first(where: { $0.orderedName == nil }) else { return }
+    var fault = CertificateFault("there is no certificate to serve", "put a certificate and its key into \(use.path)")
+    if uses.contains(where: { $0.orderedName != nil }) {
+      fault = .init("\(use.path) holds no certificate to serve", "add one, or remove the path from tls.certificates")
       lacksFilesBesideACME = true
     }
+    findings.append(CertificateFinding(.bare, use, fault))
+    bareListeners.insert(name)
   }
 
   /// Adds the row and the findings of a listener's certificate, and returns its entries for the balancer.

@@ -52,8 +52,8 @@ struct CertificatePlan: Sendable {
     stock.look(now: Self.now, budget: Self.reloadBudget)
     survey = CertificateSurvey(stock, now: Self.now)
     let known = Set(present.stock.uses.map(\.path))
-    let serving = Set(
-      present.survey.material.listeners.filter { !$0.value.certificates.isEmpty }.map { "listener \($0.key)" })
+    let supplied = present.survey.material.listeners.filter { !$0.value.certificates.isEmpty }.keys
+    let serving = Set(supplied.filter { !present.survey.bareListeners.contains($0) }.map { "listener \($0)" })
     let errors = survey.findings.filter { finding in
       let isNewlyNamed = !known.contains(finding.path) && configuration.tlsPositions[finding.path] != nil
       return finding.kind == .lacking || finding.isError && isNewlyNamed
