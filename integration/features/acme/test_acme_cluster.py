@@ -99,11 +99,12 @@ def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_k
     wait_until(lambda: "example.org" not in witness.afloat("status").stdout, 20, "a status that misses no certificate")
 
 
-def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on):
+def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on, monkeypatch, tmp_path):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
     authority = authority_on(cluster.lan)
     authority.resolver.names[NAME] = [cluster.vip]
     seller = pki.authority("Seller")
+    monkeypatch.setenv("SSL_CERT_FILE", seller.write_certificate(tmp_path / "system.crt"))
     bought = seller.intermediate().issue("*.example.org")
     for agent in cluster.agents:
         bought.write(Path(agent.directory, "bought.pem"))
@@ -111,6 +112,7 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
     cluster.start()
     served_by_all(authority, cluster.agents)
     first, _, last = cluster.agents
+    wait_until(lambda: f"{NAME} is served instead of a trusted wildcard" in first.afloat("status").stdout, 20, "the warning")
 
     last.stop()
     Path(last.directory, "bought.pem").unlink()

@@ -40,6 +40,12 @@ struct CertificateRivals {
     return trust < (trust == .privateRoot ? mostTrust[name] ?? trust : most)
   }
 
+  /// Whether the certificate has a private root, although one with a public root covers this name.
+  func hidesPublicCertificate(_ one: Credential, for name: String) -> Bool {
+    APICertificate.names(covering: name).contains { mostTrust[$0] == .publicRoot }
+      && roots.trust(in: one, at: now) == .privateRoot
+  }
+
   /// Whether the balancer prefers another certificate with this name and this kind of key, because it expires later.
   func isOutlived(_ facts: CertificateFacts, for name: String) -> Bool {
     lastExpiry[facts.keyKind]?[name] ?? 0 > facts.notAfter

@@ -159,6 +159,10 @@ package struct CertificateSurvey: Sendable {
     if item.use.place.kind == .served, !isSuperseded, roots.lacksIssuer(good) {
       item.doubts = [good.missingIntermediate(item.path)]
     }
+    // A staging CA looks like a private one, whose exact name is meant to win, so this is only a warning.
+    if let name = item.use.orderedName, names.contains(name), rivals.hidesPublicCertificate(good, for: name) {
+      item.doubts.append(good.hidingWildcard(for: name))
+    }
     add(item, isSuperseded: isSuperseded)
     // Clients without SNI get the first identifier: valid certificates sort first, then by the list, then by path.
     func entry(_ band: Int, _ names: [String], notAfter: Int64) -> ServedCertificate {

@@ -38,6 +38,14 @@ extension Credential {
     return CertificateFault(cause, "remove this file; to serve it instead, remove the other certificates").unserved
   }
 
+  func hidingWildcard(for name: String) -> CertificateFault {
+    .init(
+      "the ACME certificate for \(name) is served instead of a trusted wildcard certificate, "
+        + "but this system does not trust its issuer \"\(facts.issuer)\"",
+      "use a production CA in acme.directory, or remove the name from acme.names; "
+        + "for a private CA, add its root to the system's trust store and reload")
+  }
+
   func faultOfChain(_ path: String, replacing old: Credential, at now: Int64) -> CertificateFault? {
     if let issuerEnd {
       return now < issuerEnd ? nil : Self.ending(of: facts.issuer, in: path, end: issuerEnd, now: now)
