@@ -58,6 +58,14 @@ def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, author
     wait_until(lambda: late.name in early[0].query("vips")[0]["eligible"], 20, "the node's fitness")
     assert authority.ordered() == [NAME]
 
+    # The name gives way to a wildcard whose order fails.
+    tls = json.loads(authority.tls("*.example.org"))
+    tls["acme"]["dns"] = {"run": "/bin/false"}
+    configure(cluster, json.dumps(tls))
+    for agent in cluster.agents:
+        assert agent.afloat("reload").returncode == 0
+    assert served_by_all(authority, cluster.agents) == certificate
+
 
 def test_another_node_renews_when_the_orderer_is_dead(stage, authority_on):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")

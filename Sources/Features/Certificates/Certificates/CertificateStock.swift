@@ -1,6 +1,7 @@
 // The last good content of every file that the configuration names for TLS. A look reads the files whose stamps have changed, and a
 // replacement counts only after its checks. The stock is a value, so a reload tries its configuration on a copy.
 
+internal import APIModel
 internal import Control
 internal import Kernel
 package import Primitives
@@ -72,7 +73,7 @@ package struct CertificateStock: Sendable {
 
   package private(set) var uses: [CertificateUse]
   private(set) var shelves: [CertificatePlace: Shelf] = [:]
-  /// By listener and path: the certificates that a listener had from files before it changed to ACME.
+  /// By listener and path: the certificates of a listener's former paths and ACME names, kept while new names wait for theirs.
   private(set) var inherited: [String: [String: Credential]] = [:]
 
   package init(uses: [CertificateUse]) { self.uses = uses }
@@ -80,7 +81,7 @@ package struct CertificateStock: Sendable {
   /// Takes the paths of another configuration. A look must follow.
   package mutating func change(to next: [CertificateUse]) {
     let ordering = Set(next.filter { $0.orderedName != nil }.map(\.owner))
-    for use in uses where use.place.kind == .served && ordering.contains(use.owner) {
+    for use in uses where use.purpose == .listener && ordering.contains(use.owner) {
       if next.contains(where: { $0.owner == use.owner && $0.place == use.place }) { continue }
       for (path, entry) in shelves[use.place]?.entries ?? [:] { inherited[use.owner, default: [:]][path] = entry.good }
     }

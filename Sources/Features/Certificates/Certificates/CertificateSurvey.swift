@@ -191,10 +191,9 @@ package struct CertificateSurvey: Sendable {
     let wildcards = Set(waiting.values.joined().filter { $0.hasPrefix("*.") })
     let taken = Set(served.values.filter { $0.notAfter > now }.flatMap(\.names))
     for (path, good) in inherited.sorted(by: { $0.key < $1.key }) where good.facts.isValid(at: now) {
-      let hosts = good.facts.names.filter {
-        !taken.contains($0) && !wildcards.isDisjoint(with: APICertificate.names(covering: $0))
-      }
-      let names = Set(good.facts.names.flatMap { waiting[$0] ?? [] }).union(hosts).sorted()
+      let free = good.facts.names.filter { !taken.contains($0) }
+      let hosts = free.filter { !wildcards.isDisjoint(with: APICertificate.names(covering: $0)) }
+      let names = Set(free.flatMap { waiting[$0] ?? [] }).union(hosts).filter { !taken.contains($0) }.sorted()
       if names.isEmpty { continue }
       let use = CertificateUse(purpose: .listener, owner: listener, place: .init(path: path, kind: .served))
       add(Item(use: use, path: path, good: good))
