@@ -1,5 +1,6 @@
 """`certificates: acme` on three nodes: one orders, the VIP's holder answers, all serve the result."""
 
+import json
 import shutil
 from pathlib import Path
 
@@ -57,6 +58,14 @@ def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, author
     wait_until(lambda: late.name in early[0].query("vips")[0]["eligible"], 20, "the node's fitness")
     assert authority.ordered() == [NAME]
 
+    # The name gives way to a wildcard whose order fails.
+    tls = json.loads(authority.tls("*.example.org"))
+    tls["acme"]["dns"] = {"run": "/bin/false"}
+    configure(cluster, json.dumps(tls))
+    for agent in cluster.agents:
+        assert agent.afloat("reload").returncode == 0
+    assert served_by_all(authority, cluster.agents) == certificate
+
 
 def test_another_node_renews_when_the_orderer_is_dead(stage, authority_on):
     cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
@@ -96,3 +105,30 @@ def test_a_reload_orders_in_the_middle_of_a_key_rotation_and_a_witness_gets_no_k
     assert all(map(issued, voters))
     assert not list(Path(witness.directory, "state").rglob("*.pem"))
     wait_until(lambda: "example.org" not in witness.afloat("status").stdout, 20, "a status that misses no certificate")
+
+
+def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on, monkeypatch, tmp_path):
+    cluster = stage.cluster(backends=1, start=False, heartbeat="100ms")
+    authority = authority_on(cluster.lan)
+    authority.resolver.names[NAME] = [cluster.vip]
+    seller = pki.authority("Seller")
+    monkeypatch.setenv("SSL_CERT_FILE", seller.write_certificate(tmp_path / "system.crt"))
+    bought = seller.intermediate().issue("*.example.org")
+    for agent in cluster.agents:
+        bought.write(Path(agent.directory, "bought.pem"))
+    configure(cluster, json.dumps(json.loads(authority.tls(NAME)) | {"certificates": ["acme", "bought.pem"]}))
+    cluster.start()
+    served_by_all(authority, cluster.agents)
+    first, _, last = cluster.agents
+    wait_until(lambda: f"{NAME} is served instead of a trusted wildcard" in first.afloat("status").stdout, 20, "the warning")
+
+    last.stop()
+    Path(last.directory, "bought.pem").unlink()
+    last.start()
+    served_by_all(authority, cluster.agents)
+    wait_until(lambda: "lacks the certificate of listener" in last.afloat("vips").stdout, 20, "the cause")
+    assert last.name not in first.query("vips")[0]["eligible"]
+    wait_until(lambda: "DEGRADED" in last.afloat("status").stdout, 20, "the verdict")
+    assert last.afloat("reload").returncode == 0
+    bought.write(Path(last.directory, "bought.pem"))
+    wait_until(lambda: last.name in first.query("vips")[0]["eligible"], 20, "the node's eligibility")

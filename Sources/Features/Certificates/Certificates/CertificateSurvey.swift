@@ -7,7 +7,7 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   package enum Kind: Comparable, Sendable {
     /// A file of authorities, revocations or a certificate for servers has never been read.
     case lacking
-    /// A listener has no certificate.
+    /// A listener's paths hold no usable certificate.
     case bare
     /// Something expired is in use.
     case expired
@@ -135,17 +135,16 @@ package struct CertificateSurvey: Sendable {
     }
     addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
-    if served.isEmpty, let use = uses.first, uses.allSatisfy({ $0.orderedName == nil }) {
-      let fault = CertificateFault(
-        "there is no certificate to serve", "put a certificate and its key into \(use.place.path)")
-      findings.append(CertificateFinding(.bare, use, fault))
-      bareListeners.insert(name)
-    } else if let use = uses.first(where: { $0.orderedName == nil }), items.allSatisfy({ $0.use.orderedName != nil }) {
-      let fault = CertificateFault(
-        "\(use.path) holds no certificate", "add one, or remove the path from tls.certificates")
-      findings.append(CertificateFinding(.doubt, use, fault))
+    // Certificates by ACME do not make up for missing files, whose names are unknown.
+    let hasFiles = items.contains { $0.use.orderedName == nil && $0.good != nil }
+    guard !hasFiles, let use = uses.first(where: { $0.orderedName == nil }) else { return }
+    var fault = CertificateFault("there is no certificate to serve", "put a certificate and its key into \(use.path)")
+    if uses.contains(where: { $0.orderedName != nil }) {
+      fault = .init("\(use.path) holds no certificate to serve", "add one, or remove the path from tls.certificates")
       lacksFilesBesideACME = true
     }
+    findings.append(CertificateFinding(.bare, use, fault))
+    bareListeners.insert(name)
   }
 
   /// Adds the row and the findings of a listener's certificate, and returns its entries for the balancer.
@@ -159,6 +158,10 @@ package struct CertificateSurvey: Sendable {
     let isSuperseded = !facts.names.isEmpty && names.allSatisfy { rivals.isOutlived(facts, for: $0) }
     if item.use.place.kind == .served, !isSuperseded, roots.lacksIssuer(good) {
       item.doubts = [good.missingIntermediate(item.path)]
+    }
+    // A staging CA looks like a private one, whose exact name is meant to win, so this is only a warning.
+    if let name = item.use.orderedName, names.contains(name), rivals.hidesPublicCertificate(good, for: name) {
+      item.doubts.append(good.hidingWildcard(for: name))
     }
     add(item, isSuperseded: isSuperseded)
     // Clients without SNI get the first identifier: valid certificates sort first, then by the list, then by path.
@@ -188,10 +191,9 @@ package struct CertificateSurvey: Sendable {
     let wildcards = Set(waiting.values.joined().filter { $0.hasPrefix("*.") })
     let taken = Set(served.values.filter { $0.notAfter > now }.flatMap(\.names))
     for (path, good) in inherited.sorted(by: { $0.key < $1.key }) where good.facts.isValid(at: now) {
-      let hosts = good.facts.names.filter {
-        !taken.contains($0) && !wildcards.isDisjoint(with: APICertificate.names(covering: $0))
-      }
-      let names = Set(good.facts.names.flatMap { waiting[$0] ?? [] }).union(hosts).sorted()
+      let free = good.facts.names.filter { !taken.contains($0) }
+      let hosts = free.filter { !wildcards.isDisjoint(with: APICertificate.names(covering: $0)) }
+      let names = Set(free.flatMap { waiting[$0] ?? [] }).union(hosts).filter { !taken.contains($0) }.sorted()
       if names.isEmpty { continue }
       let use = CertificateUse(purpose: .listener, owner: listener, place: .init(path: path, kind: .served))
       add(Item(use: use, path: path, good: good))
