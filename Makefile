@@ -17,7 +17,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove run
+.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone fuzz sim install uninstall package clean test-upgrade prove run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -84,11 +84,10 @@ demo-sites: packages-for-demo-sites build  ## two sites and real resolvers: one 
 test-upgrade: packages-for-demo build  ## a rolling upgrade from an older commit and back, under load: OLD=c00399a
 	@$(SCRIPT) integration/release/upgrade/rolling.py $(or $(OLD),c00399a)
 
-bench: bench-http  ## the balancer: CPU per request, memory, health checks, reloads and kills under load; about 40 minutes
+bench: bench-http bench-compression  ## the balancer: CPU per request, memory, health checks, reloads and kills under load; about 40 minutes
 	@$(SCRIPT) integration/benchmarks/bench_http.py --rounds 5 --seconds 1 --threads 2 --scenario plain features 16k
 	@$(SCRIPT) integration/benchmarks/bench_memory.py --idle 9000 --slow 9600
 	@$(SCRIPT) integration/benchmarks/bench_checks.py
-	@$(SCRIPT) integration/benchmarks/bench_compression.py
 	@$(SCRIPT) integration/benchmarks/bench_resilience.py
 
 bench-http: packages-for-benchmark build  ## CPU per proxied request, Afloat against Debian's HAProxy and nginx, interleaved; table and picture
@@ -103,6 +102,9 @@ bench-tls: packages-for-benchmark build  ## CPU of https requests and handshakes
 bench-http2: packages-for-benchmark build  ## CPU per request over HTTP/2 against HAProxy and nginx, and an upload against HTTP/1.1: ARGS="--only upload"
 	@mkdir -p .build/results
 	@$(SCRIPT) integration/benchmarks/bench_http2.py --json .build/results/http2.json $(ARGS)
+
+bench-compression: packages-for-benchmark build  ## CPU and size of compressed responses against nginx: ARGS="--rounds 5"
+	@$(SCRIPT) integration/benchmarks/bench_compression.py $(ARGS)
 
 bench-dns: packages-for-benchmark build  ## DNS answers per second against Debian's gdnsd, and a killed site behind real resolvers: ARGS="--only killed"
 	@mkdir -p .build/results

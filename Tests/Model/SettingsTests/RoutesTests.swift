@@ -109,11 +109,11 @@ import Testing
       ("{pool: ap}", "16: listeners.web.routes[0].pool: there is no pool \"ap\" (did you mean \"app\"?)"),
       (
         "{match: {host: a.test}}",
-        "9: listeners.web.routes[0] has no action (set exactly one of pool, redirect, respond, static)"
+        "9: listeners.web.routes[0] has no action (set exactly one of pool, redirect, respond, static, split)"
       ),
       (
         "{pool: app, respond: {}}",
-        "9: listeners.web.routes[0] has more than one action: pool and respond (set exactly one of pool, redirect, respond, static)"
+        "9: listeners.web.routes[0] has more than one action: pool and respond (set exactly one of pool, redirect, respond, static, split)"
       ),
       (
         "{match: {host: \"a.test:80\"}, pool: app}",
@@ -161,7 +161,7 @@ import Testing
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
-        "24: unknown key \"not\" in listeners.web.routes[0].match.not (valid keys: host, path, path_prefix, path_regex, method, header, header_regex, source, sni)"
+        "24: unknown key \"not\" in listeners.web.routes[0].match.not (valid keys: host, path, path_prefix, path_regex, method, header, header_regex, query, cookie, client_certificate, source, sni, sni_regex)"
       ),
       (
         "{match: {hots: a.test}, pool: app}",
@@ -177,7 +177,7 @@ import Testing
       ),
       (
         "{redirect: {to: \"/{hots}\"}}",
-        "25: listeners.web.routes[0].redirect.to: \"/{hots}\" has an unknown placeholder (choose from {host}, {uri}, {path}, {query}, {scheme}, {port})"
+        "25: listeners.web.routes[0].redirect.to: \"/{hots}\" has an unknown placeholder {hots} (did you mean {host}?)"
       ),
       (
         "{redirect: {to: \"/x\", status: 304}}",

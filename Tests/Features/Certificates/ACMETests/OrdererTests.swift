@@ -179,7 +179,9 @@ import Testing
     nodes.ordersHang = true
     nodes.run(5)
     let (first, now) = (nodes.orders[0].node, nodes.now)
-    nodes.schedules[first]?.finish("*." + site, .failed(OrderFailure("busy", isCounted: false)), now: now)
+    for name in nodes.names {
+      nodes.schedules[first]?.finish(name, .failed(OrderFailure("busy", isCounted: false)), now: now)
+    }
     nodes.run(120)
     #expect(nodes.orders.count == 2 && nodes.orders.last?.node != first)
   }

@@ -35,7 +35,8 @@ struct RenewalNote: Equatable, Sendable {
     } else if let attempt = report.attempt, attempt.outcome == .unknown {
       text = "\(attempt.node) began an order at \(Self.time(attempt.startedAt)); "
       text += "if it does not complete, the next attempt is at \(Self.time(attempt.retryAt))"
-      isTrouble = false
+      // Meanwhile, the clients of a new name get no valid certificate.
+      isTrouble = schedule.certificate(of: name) == nil && now - attempt.startedAt > 60
     } else {
       (text, isTrouble) = ("an ACME order is due", false)
     }
