@@ -29,6 +29,7 @@ listeners.NAME.routes:
   - [{redirect: {to: /}, rate_limit: {requests: 1}}]
   - [{respond: {}}]
   - [{static: {root: /srv}}]
+listeners.NAME.routes.rewrite.location: [{from: /a, to: /b}]
 pools.NAME.affinity: [{cookie: {}}]
 pools.NAME.check: [{http: /}]
 pools.NAME.servers: [{dns: localhost, port: 8080}, {members: {label: app}, port: 8080}, {service: NAME, role: replica}]

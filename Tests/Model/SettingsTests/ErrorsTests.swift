@@ -146,7 +146,7 @@ import Testing
       ),
       (
         "log: {access: {to: stdout, format: haproxy}}\n" + web,
-        "1:36: log.access.format cannot be \"haproxy\" (choose from combined, json, hap)"
+        "1:36: log.access.format cannot be \"haproxy\" (choose from combined, json, hap, {template: TEXT})"
       ),
       (
         "log: {access: {format: json}}\n" + web,

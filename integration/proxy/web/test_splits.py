@@ -14,14 +14,15 @@ LISTENER = """{bind: ["*:80"], pool: app, forwarded: {trust: [192.0.2.0/24], cli
       routes: [{name: shop, match: {path: /shop}, split: {app: 95, canary: 5}}]}"""
 
 
-def clients_of(side, wire, count, path="/shop"):
-    found = set()
+def clients_of(side, connect, count, path="/shop"):
+    found, wire = set(), connect()
     for first in range(0, count, 100):
         numbers = range(first, first + 100)
         wire.send(b"".join(request(path, f"X-Forwarded-For: 2001:db8:{number:x}::1\r\n") for number in numbers))
         responses = {number: wire.response() for number in numbers}
         assert {head.status for head, _ in responses.values()} == {200}
         found |= {number for number, (_, body) in responses.items() if body == side}
+    wire.close()
     return found
 
 
@@ -34,7 +35,7 @@ def test_a_growing_share_moves_clients_one_way_on_every_node(stage):
         agent.write(f"{cluster.configuration()}listeners:\n  web: {LISTENER}\npools:\n{pools}")
     cluster.start()
     wait_until(lambda: all(agent.server_states(pool) == {"s1": "up"} for agent in cluster.agents for pool in servers), 30, "the pools")
-    here, there = (Wire(lan.client.connect(node.address, 80)) for node in lan.nodes)
+    here, there = (lambda node=node: Wire(lan.client.connect(node.address, 80)) for node in lan.nodes)
     few = clients_of(b"canary", here, 10_000)
     assert len(few) == pytest.approx(500, abs=100)
     few = {number for number in few if number < 1000}
@@ -77,5 +78,5 @@ pools:
     for port in (8090, 8090, 8091):
         fresh.connect(81).send("x")
         assert fresh.accept(port).take(1) == b"x"
-    own = clients_of(b"8080", fresh.connect(80), 100)
-    assert 20 < len(own) < 80 and clients_of(b"8080", fresh.connect(80), 100, "/b") == own
+    own = clients_of(b"8080", lambda: fresh.connect(80), 100)
+    assert 20 < len(own) < 80 and clients_of(b"8080", lambda: fresh.connect(80), 100, "/b") == own
