@@ -396,7 +396,7 @@ def test_a_redirect_that_would_be_too_long_is_refused():
     with front(http_backend("s"), routes=routes) as balancer, Client(balancer.port) as client:
         status, fields, _ = client.get("/x?y=1")
         assert status == 301 and fields["location"] == "https://test" + "/x?y=1" * 40
-        status, _, body = client.get("/" + "x" * 8000)
+        status, _, body = client.get("/" + "x" * 10_000)  # 40 of them exceed the limit of 388 KiB
         assert status == 414 and b"would be too long" in body
         assert client.get("/x")[0] == 301, "the connection is as good as before"
 

@@ -13,8 +13,8 @@ import random
 import re
 from collections.abc import Callable, Iterable
 
-from proxy.http2.frames import MIB, Fields, Setting
-from proxy.http2.peer import Message, Peer, Stream
+from support.http2.frames import MIB, Fields, Setting
+from support.http2.peer import Message, Peer, Stream
 from support.proxy.peers import Head, Server, Wire
 from support.proxy.tls_peers import NAME
 

@@ -5,8 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-
-from proxy.http2.peer import dial
+from support.http2.peer import dial
 from support.proxy.proxy_stage import cpu_nanoseconds, resident_mb
 from support.proxy.tls_fixtures import fresh, site
 

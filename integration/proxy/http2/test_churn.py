@@ -4,10 +4,10 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from lab import pki, wait_until
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, http2_server, length, send_reply, serve_http1
-from proxy.http2.frames import Code
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import Code
+from support.http2.peer import dial
 
 CONFIGURATION = """balancer: {threads: 2}
 log: {access: {to: $dir/access.log}}

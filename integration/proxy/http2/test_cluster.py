@@ -6,11 +6,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-
 from lab import wait_until
-from proxy.http2.frames import LARGEST, Code
 from proxy.http2.grpc_peers import GrpcServer, SteadyClient
-from proxy.http2.peer import greet
+from support.http2.frames import LARGEST, Code
+from support.http2.peer import greet
 from support.proxy.peers import Wire
 from support.proxy.tls_peers import NAME, SecureWire, client_context
 from support.proxy.tls_site import PATIENCE, write_files

@@ -9,13 +9,30 @@ from pathlib import Path
 
 import hpack
 import pytest
-
-from proxy.http2 import frames
 from proxy.http2.application import serve_http1
-from proxy.http2.frames import (
-    END_HEADERS, END_STREAM, HAS_PRIORITY, INDEXING, NEVER_INDEXED, NEWEST, NOT_INDEXING, PADDED, Code, Kind, Setting,
-    block, dependency, frame, headers, indexed, literal, padded, table_size)
-from proxy.http2.peer import dial, greet
+from support.http2 import frames
+from support.http2.frames import (
+    END_HEADERS,
+    END_STREAM,
+    HAS_PRIORITY,
+    INDEXING,
+    NEVER_INDEXED,
+    NEWEST,
+    NOT_INDEXING,
+    PADDED,
+    Code,
+    Kind,
+    Setting,
+    block,
+    dependency,
+    frame,
+    headers,
+    indexed,
+    literal,
+    padded,
+    table_size,
+)
+from support.http2.peer import dial, greet
 from support.proxy.tls_site import Site
 
 CONFIGURATION = """listeners:

@@ -5,12 +5,11 @@ import json
 import struct
 
 import pytest
-
 from lab import pki, wait_until
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, OldClient, is_silent, length, serve_http1, serve_http2
-from proxy.http2.frames import KIB, MIB, Code
-from proxy.http2.peer import Peer, accept, dial, greet
+from support.http2 import frames
+from support.http2.frames import KIB, MIB, Code
+from support.http2.peer import Peer, accept, dial, greet
 from support.proxy.tls_peers import CLIENTS, NAME, answer, client_context
 from support.proxy.tls_site import Site
 

@@ -4,12 +4,11 @@ import socket
 import time
 
 import pytest
-
 from lab import pki
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, length, serve_http1
-from proxy.http2.frames import FIRST_WINDOW, KIB, LARGEST, MIB, Kind, Setting
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import FIRST_WINDOW, KIB, LARGEST, MIB, Kind, Setting
+from support.http2.peer import dial
 from support.proxy.tls_site import Site
 
 CONFIGURATION = """balancer: {threads: 1}

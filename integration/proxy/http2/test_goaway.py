@@ -3,10 +3,9 @@
 import signal
 
 import pytest
-
-from proxy.http2 import frames
-from proxy.http2.frames import ACK, LARGEST, Code, Kind
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import ACK, LARGEST, Code, Kind
+from support.http2.peer import dial
 from support.proxy.tls_peers import answer
 from support.proxy.tls_site import Site
 

@@ -3,12 +3,11 @@
 import time
 
 import pytest
-
 from lab import wait_until
 from proxy.http2.application import serve_http2
-from proxy.http2.frames import MIB
 from proxy.http2.grpc_peers import GrpcServer, SteadyClient, call
-from proxy.http2.peer import greet
+from support.http2.frames import MIB
+from support.http2.peer import greet
 from support.proxy.tls_site import Site
 
 CONFIGURATION = """listeners:

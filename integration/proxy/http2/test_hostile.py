@@ -5,12 +5,25 @@ import socket
 import time
 
 import pytest
-
 from lab import pki, wait_until
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, serve_http1
-from proxy.http2.frames import END_HEADERS, END_STREAM, FIRST_WINDOW, INDEXING, KIB, LARGEST, MIB, NEWEST, Code, Kind, Setting, block, frame
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import (
+    END_HEADERS,
+    END_STREAM,
+    FIRST_WINDOW,
+    INDEXING,
+    KIB,
+    LARGEST,
+    MIB,
+    NEWEST,
+    Code,
+    Kind,
+    Setting,
+    block,
+    frame,
+)
+from support.http2.peer import dial
 from support.proxy.tls_peers import client_context
 from support.proxy.tls_site import Site
 

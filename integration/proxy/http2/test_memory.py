@@ -1,10 +1,9 @@
 """The memory of a burst of stalled downloads goes back to the system, also while other connections stay open."""
 
 import pytest
-
 from lab import pki, wait_until
 from proxy.http2.application import NOISE
-from proxy.http2.peer import dial
+from support.http2.peer import dial
 from support.proxy.proxy_stage import resident_mb
 from support.proxy.tls_peers import get, request
 

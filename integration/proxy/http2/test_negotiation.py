@@ -1,10 +1,9 @@
 """Where HTTP/2 is spoken (the key `http2`, ALPN, prior knowledge), and which names a connection serves."""
 
 import pytest
-
 from proxy.http2.application import OldClient, serve_http1
-from proxy.http2.frames import KIB, PREFACE, Setting, settings
-from proxy.http2.peer import Peer, dial, greet
+from support.http2.frames import KIB, PREFACE, Setting, settings
+from support.http2.peer import Peer, dial, greet
 from support.proxy.tls_peers import CLIENTS, NAME, ROOT, VERSIONS, client_context
 from support.proxy.tls_site import Site
 

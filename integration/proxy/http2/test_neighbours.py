@@ -3,12 +3,11 @@
 import json
 
 import pytest
-
 from lab import wait_until
-from proxy.http2 import frames
 from proxy.http2.application import serve_http1
-from proxy.http2.frames import ACK, END_STREAM, INDEXING, LARGEST, NEWEST, Code, Kind, Setting, block, frame
-from proxy.http2.peer import Peer, dial
+from support.http2 import frames
+from support.http2.frames import ACK, END_STREAM, INDEXING, LARGEST, NEWEST, Code, Kind, Setting, block, frame
+from support.http2.peer import Peer, dial
 from support.proxy.tls_peers import client_context
 from support.proxy.tls_site import Site
 

@@ -6,11 +6,10 @@ import json
 import re
 
 import pytest
-
 from lab import Backend, pki, wait_until
 from proxy.http2.application import NOISE, serve_http1
-from proxy.http2.peer import dial
 from support import browser
+from support.http2.peer import dial
 from support.proxy.tls_peers import NAME
 from support.proxy.tls_site import Site
 

@@ -1,10 +1,9 @@
 """A time-out ejects a server only where silence is a sign of failure."""
 
 import pytest
-
 from lab import wait_until
 from proxy.http2.application import http2_server
-from proxy.http2.peer import dial
+from support.http2.peer import dial
 from support.proxy.tls_site import Site
 
 GRPC = [("content-type", "application/grpc"), ("te", "trailers")]

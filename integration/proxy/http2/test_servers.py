@@ -5,12 +5,11 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-
 from lab import wait_until
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, OldClient, http2_server, is_silent, length, send_reply, serve_http1, serve_http2
-from proxy.http2.frames import KIB, MIB, Code, Setting
-from proxy.http2.peer import accept, dial
+from support.http2 import frames
+from support.http2.frames import KIB, MIB, Code, Setting
+from support.http2.peer import accept, dial
 from support.proxy.peers import plain
 from support.proxy.tls_peers import request, secured, server_context
 from support.proxy.tls_site import WWW, Site

@@ -3,11 +3,10 @@
 import time
 
 import pytest
-
-from proxy.http2 import frames
 from proxy.http2.application import serve_http1, serve_http2
-from proxy.http2.frames import Code
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import Code
+from support.http2.peer import dial
 from support.proxy.tls_peers import NAME
 from support.proxy.tls_site import Site
 

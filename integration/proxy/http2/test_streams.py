@@ -4,11 +4,10 @@ import base64
 import hashlib
 
 import pytest
-
-from proxy.http2 import frames
 from proxy.http2.application import NOISE, is_silent, length, serve_http1
-from proxy.http2.frames import END_STREAM, MIB, Code, Kind
-from proxy.http2.peer import dial
+from support.http2 import frames
+from support.http2.frames import END_STREAM, MIB, Code, Kind
+from support.http2.peer import dial
 from support.proxy.tls_peers import NAME, answer
 from support.proxy.tls_site import Site
 

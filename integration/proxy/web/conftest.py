@@ -1,8 +1,7 @@
 """`ask` sends one request to the module's balancer. Each test that uses it runs over HTTP/1.1 and over HTTP/2."""
 
 import pytest
-
-from proxy.http2.peer import Message, dial
+from support.http2.peer import Message, dial
 from support.proxy.tls_fixtures import fresh, site
 from support.proxy.tls_peers import NAME
 

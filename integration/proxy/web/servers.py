@@ -5,7 +5,7 @@ import zlib
 from typing import Any
 
 from lab.zone import ask
-from proxy.http2.peer import Message
+from support.http2.peer import Message
 from support.proxy.peers import Head, Server, Wire, request_loop
 from support.proxy.tls_site import Site
 

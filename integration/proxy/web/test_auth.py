@@ -6,9 +6,8 @@ import subprocess
 import zlib
 
 import pytest
-
-from proxy.http2.peer import dial
 from proxy.web.servers import application, figures, seen
+from support.http2.peer import dial
 from support.proxy.peers import plain, request_loop
 from support.proxy.tls_peers import CLIENTS, NAME, answer, client_context, get, request
 from support.proxy.tls_site import Site

@@ -9,10 +9,9 @@ import zlib
 import brotli
 import pytest
 import zstandard
-
-from proxy.http2.peer import dial
 from proxy.web.servers import figures
 from support import ROOT
+from support.http2.peer import dial
 from support.proxy.peers import request_loop
 from support.proxy.proxy_stage import raise_descriptor_limit, resident_mb
 from support.proxy.tls_peers import NAME, get, request

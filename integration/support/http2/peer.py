@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 
 import hpack
 
-from proxy.http2 import frames
-from proxy.http2.frames import ACK, END_HEADERS, END_STREAM, FIRST_WINDOW, FRAME_SIZE, PADDED, PREFACE, Code, Fields, Kind, Setting
+from support.http2 import frames
+from support.http2.frames import ACK, END_HEADERS, END_STREAM, FIRST_WINDOW, FRAME_SIZE, PADDED, PREFACE, Code, Fields, Kind, Setting
 from support.proxy.peers import Wire
 from support.proxy.tls_peers import NAME, SecureWire, client_context
 from support.proxy.tls_site import Site

@@ -1,0 +1,1 @@
+"""A peer that speaks HTTP/2 frame by frame."""
