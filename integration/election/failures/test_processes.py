@@ -4,6 +4,8 @@ import os
 import signal
 import time
 
+import pytest
+
 from lab import ArpWatch, Probe, wait_until
 
 SOON_MS = 1000
@@ -31,6 +33,7 @@ def test_sigkill_of_the_elector_hands_over_and_it_comes_back(stage):
     assert cluster.holders() == [successor]
 
 
+@pytest.mark.alone
 def test_a_hanging_elector_is_replaced(stage):
     cluster = stage.cluster()
     holder = cluster.holder()

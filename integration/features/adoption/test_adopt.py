@@ -4,6 +4,8 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from features.adoption.keepalived_site import MAIL, WEB, WEB6, copies, instance, served, start_keepalived
 from lab import wait_until
 from lab.agent import keygen
@@ -90,6 +92,7 @@ def test_a_backup_with_open_listeners_takes_nothing_in_an_undoing(stage):
     assert "vip_gained" not in Path(n2.log).read_text().split("to undo the adoption")[1]
 
 
+@pytest.mark.alone
 def test_each_node_holds_some_and_gets_them_back(stage):
     files = [instance(1, WEB, first) + instance(2, f"{MAIL}/24", second) + instance(3, WEB6, second)
              for first, second in ((250, 100), (100, 250), (20, 20))]
