@@ -11,8 +11,8 @@ from lab import Backend, Cluster, Lan, executables, sweep
 from lab.agent import available
 from support.proxy import lone_balancer
 
-# At the default heartbeat, a host that stalls for 35 ms moves a VIP. Only tests of the election and of times need that default.
-CALM_HEARTBEAT = "100ms"
+# At the default heartbeat, a host that stalls for 35 ms moves a VIP. So tests that share the machine get a slower one.
+CALM_HEARTBEAT, ELECTION_HEARTBEAT = "100ms", "40ms"
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -54,7 +54,7 @@ class Stage:
         self.item = item
         self.item.clusters = []
         self.lans = []
-        self.is_timed = item.get_closest_marker("alone") or "election" in item.path.relative_to(item.config.rootpath).parts
+        self.is_of_election = "election" in item.path.relative_to(item.config.rootpath).parts
 
     def lan(self, **options):
         lan = Lan(**options)
@@ -67,8 +67,9 @@ class Stage:
     def cluster(self, nodes=3, backends=0, clients=1, start=True, ipv6=False, second=False, **options):
         """Agents on `nodes` hosts, in front of nginx on `backends` hosts; waits until the VIP is held and served, and
         others may take it."""
-        if not self.is_timed:
-            options.setdefault("heartbeat", CALM_HEARTBEAT)
+        has_own_timing = self.is_of_election and "dead_after" in options.get("cluster", {})
+        if not self.item.get_closest_marker("alone") and not has_own_timing:
+            options.setdefault("heartbeat", ELECTION_HEARTBEAT if self.is_of_election else CALM_HEARTBEAT)
         lan = self.lan(nodes=nodes, backends=backends, clients=clients, ipv6=ipv6, second=second)
         cluster = Cluster(lan, backends=self.backends(lan), **options)
         self.item.clusters.append(cluster)

@@ -115,6 +115,8 @@ class Agent:
     def clear_away(self):
         """Removes the gate of services' ports from the root control group, which all hosts share. An agent leaves it there when it
         is killed, and also at a clean stop while no other node takes its service. The rest goes with the host's namespace."""
+        if not os.path.exists(self.configuration):
+            return
         with open(self.configuration, encoding="utf-8") as file:
             if "\nservices:" in file.read():
                 self.afloat("agent", "--remove-leftovers", "--run-dir", os.path.join(self.directory, "run"))

@@ -235,6 +235,8 @@ class Zone(Cluster):
         with ThreadPoolExecutor(4) as threads:
             list(threads.map(enter, servers))
         self.wait_until_serving(server.name for server in servers)
+        # The join itself counts as a report, so a server can serve before its agent listens.
+        wait_until(lambda: all(os.path.exists(server.socket) for server in servers), 20, "the sockets of the servers' agents")
         return servers
 
     def restart_command(self) -> list[str]:

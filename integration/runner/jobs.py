@@ -57,6 +57,8 @@ class Case:
     seconds: float = 0.0
     # pytest can run it again by its name.
     is_repeatable: bool = False
+    # One line about a failure.
+    cause: str = ""
 
 
 @dataclass
@@ -74,6 +76,15 @@ class Outcome:
 
 PYTEST_HAS_FAILURES = 1
 PYTEST_HAS_NO_TESTS = 5
+LONGEST_CAUSE = 200
+
+
+def _cause(element: ET.Element) -> str:
+    for child in element:
+        if child.tag in ("failure", "error"):
+            place = re.search(r"\.py:(\d+):", child.text or "")
+            return (f"line {place[1]}: " if place else "") + child.get("message", "").partition("\n")[0][:LONGEST_CAUSE]
+    return ""
 
 
 def _case(element: ET.Element) -> Case:
@@ -81,7 +92,7 @@ def _case(element: ET.Element) -> Case:
     result = Result.FAILED if kinds & {"failure", "error"} else Result.SKIPPED if "skipped" in kinds else Result.PASSED
     owner, name, seconds = element.get("classname", ""), element.get("name", ""), float(element.get("time", 0))
     if owner.startswith("integration."):
-        return Case(f"{owner.replace('.', '/')}.py::{name}", result, seconds, is_repeatable=True)
+        return Case(f"{owner.replace('.', '/')}.py::{name}", result, seconds, is_repeatable=True, cause=_cause(element))
     return Case(f"{owner} {name}".strip(), result, seconds)
 
 

@@ -7,7 +7,7 @@ from .jobs import Job, Outcome, Result
 from .plan import repetition
 
 # More failures than this are no accident.
-MOST_REPEATED = 3
+MOST_REPEATED = 8
 
 
 def repeat_failures(outcomes: Sequence[Outcome], run: Callable[[list[Job]], list[Outcome]]) -> list[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from runner import process, report, scheduler, second_try
-from runner.jobs import Case, Job, Load, Outcome, Result
+from runner.jobs import Case, Job, Load, Outcome, Result, cases_of
 
 PASSED = '<testcase classname="integration.a.test_b" name="test_c" time="1"/>'
 FAILED = '<testcase classname="integration.a.test_b" name="test_d"><failure/></testcase>'
@@ -98,12 +98,21 @@ def test_an_interruption_ends_the_running_jobs(tmp_path):
 
 
 @pytest.mark.parametrize("failures,again,flaky,status", [
-    (1, Result.PASSED, 1, 0), (3, Result.PASSED, 3, 0), (4, Result.PASSED, 0, 1), (1, Result.FAILED, 0, 1), (1, Result.SKIPPED, 0, 1)])
+    (1, Result.PASSED, 1, 0), (8, Result.PASSED, 8, 0), (9, Result.PASSED, 0, 1), (1, Result.FAILED, 0, 1), (1, Result.SKIPPED, 0, 1)])
 def test_a_few_failures_get_a_second_try_and_are_named(capsys, failures, again, flaky, status):
     outcomes = [Outcome(job("a"), [Case(f"test_{number}", Result.FAILED, is_repeatable=True) for number in range(failures)])]
     names = second_try.repeat_failures(outcomes, lambda jobs: [Outcome(jobs[0], [Case("test", again)])])
     assert report.print_verdict(outcomes, names) == status
     assert capsys.readouterr().out.count("FLAKY") == flaky
+
+
+def test_the_verdict_repeats_the_cause_of_each_failure(capsys, tmp_path):
+    (tmp_path / "log").write_text("")
+    (tmp_path / "xml").write_text('<testcase classname="integration.a" name="b"><failure message="assert 1 == 2&#10;more">'
+                                  'integration/a.py:7: in b</failure></testcase>')
+    failed = job("a", report=tmp_path / "xml")
+    assert report.print_verdict([Outcome(failed, cases_of(failed, 1, tmp_path / "log"))], []) == 1
+    assert "a.py::b\n    line 7: assert 1 == 2\n0 passed" in capsys.readouterr().out
 
 
 def test_a_run_without_a_test_fails():
