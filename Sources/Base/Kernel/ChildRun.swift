@@ -60,6 +60,12 @@ package final class ChildRun: Sendable {
     return .late
   }
 
+  /// After the program's end: reads on until its descendants have closed the output too, or the time is up.
+  package func readRest(within timeout: TimeSpan, output: (ArraySlice<UInt8>, Stream) -> Void) {
+    let deadline = Clock.monotonic + timeout
+    while read(.output, times: Self.readsAtEnd, output), Clock.monotonic < deadline { Threads.sleep(.milliseconds(5)) }
+  }
+
   private func makePoller(_ interruption: Int32?) throws(SystemError) -> Poller {
     do throws(SystemError) {
       let poller = try Poller(capacity: 4)

@@ -22,6 +22,8 @@ package struct CertificateShelf: Sendable {
 
   var isEmpty: Bool { entries.isEmpty }
 
+  func lists(_ name: String) -> Bool { identifiersByName[name] != nil }
+
   package mutating func apply(_ change: TLSUpdate.Listener) {
     for identifier in change.removed { remove(identifier) }
     for certificate in change.added {

@@ -70,8 +70,12 @@ package final class SecureServer: Sendable {
 
   /// The name for a request with this value of Host. SNI cannot carry an address, so the usual name stands in for one.
   package func name(forHost host: UnsafeBufferPointer<UInt8>) -> String {
+    Self.name(inHost: host) ?? name
+  }
+
+  static func name(inHost host: some Collection<UInt8>) -> String? {
     let text = String(decoding: host.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self)
-    return HostName.isValid(text) ? text.dropLast(text.hasSuffix(".") ? 1 : 0).lowercased() : name
+    return HostName.isValid(text) ? text.dropLast(text.hasSuffix(".") ? 1 : 0).lowercased() : nil
   }
 
   /// Has the session ask for the name, and expect it in the certificate.
@@ -81,7 +85,8 @@ package final class SecureServer: Sendable {
     let checks = SSL_get0_param(session.ssl)
     if IPAddress(name) != nil { return X509_VERIFY_PARAM_set1_ip_asc(checks, name) == 1 }
     X509_VERIFY_PARAM_set_hostflags(checks, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
-    return !name.isEmpty && X509_VERIFY_PARAM_set1_host(checks, name, 0) == 1
+    return !name.isEmpty
+      && TLSSession.spellings(of: name).allSatisfy { X509_VERIFY_PARAM_add1_host(checks, $0, 0) == 1 }
       && name.withCString {
         SSL_ctrl(session.ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, 0, UnsafeMutableRawPointer(mutating: $0)) == 1
       }
@@ -122,7 +127,12 @@ extension PoolConfiguration {
   /// The same for the server's checks.
   package func tlsOfCheck(_ server: ServerConfiguration) -> ServerTLS? {
     let isOwnPort = (check.port ?? server.endpoint.port) == server.endpoint.port
-    return check.usesTLS ?? (server.tls != nil && isOwnPort) ? named(checked(server.tls), for: server) : nil
+    guard check.usesTLS ?? (server.tls != nil && isOwnPort) else { return nil }
+    var tls = named(checked(server.tls), for: server)
+    if tls.followsHost == true, case .http(_, _, let host?, _) = check.kind {
+      tls.name = SecureServer.name(inHost: host.utf8) ?? tls.name
+    }
+    return tls
   }
 
   /// A server's TLS with the check's own `verify`.

@@ -103,7 +103,16 @@ package struct TLSSession {
   /// Whether our certificate on this connection is valid for the host.
   package func covers(_ host: String) -> Bool {
     guard let certificate = SSL_get_certificate(ssl), !host.hasPrefix(".") else { return false }
-    return X509_check_host(certificate, host, 0, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS), nil) == 1
+    return Self.spellings(of: host).contains {
+      X509_check_host(certificate, $0, 0, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS), nil) == 1
+    }
+  }
+
+  /// Unlike browsers, OpenSSL lets no wildcard cover a host with `_`, so it is also asked for the wildcard itself.
+  static func spellings(of host: String) -> [String] {
+    let domain = String(host.drop { $0 != "." })
+    let needsWildcard = host.utf8.contains(UInt8(ascii: "_")) && domain.utf8.dropFirst().contains(UInt8(ascii: "."))
+    return needsWildcard ? [host, "*" + domain] : [host]
   }
 
   // MARK: Bytes

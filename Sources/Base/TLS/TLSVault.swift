@@ -158,6 +158,11 @@ package final class TLSVault: Sendable {
     }
   }
 
+  /// Whether a certificate of the listener has exactly this name.
+  package func hasCertificate(named name: String, on listener: String) -> Bool {
+    shelves.withLock { $0[listener]?.lists(name) == true }
+  }
+
   /// Nil if the listener orders no certificate for the name.
   package func thumbprint(of listener: SecureListener, for name: String) -> String? {
     listener.orderedNames.contains(name) ? shelves.withLock { $0[listener.name]?.thumbprint } : nil

@@ -56,18 +56,26 @@ typedef struct list list;
 
 #define DECLARE(result, name, ...) result (*name)(__VA_ARGS__);
 static struct { CALLS(DECLARE) } ldns;
-static char load_fault[256];
+static _Thread_local char load_fault[256];
 
-static void load(void) {
+static bool load(void) {
   void *library = dlopen("libldns.so.3", RTLD_NOW | RTLD_LOCAL);
 #define FIND(result, name, ...) &&(*(void **)&ldns.name = dlsym(library, "ldns_" #name))
-  if (!(library CALLS(FIND))) snprintf(load_fault, sizeof load_fault, "%s", dlerror());
+  if (library CALLS(FIND)) return true;
+  snprintf(load_fault, sizeof load_fault, "%s", dlerror());
+  if (library) dlclose(library);
+  return false;
 }
 
+// A failure is not remembered, because the package may be installed while the agent runs.
 const char *afloat_dns_load(void) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
-  pthread_once(&once, load);
-  return *load_fault ? load_fault : 0;
+  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+  static bool is_loaded;
+  pthread_mutex_lock(&lock);
+  if (!is_loaded) is_loaded = load();
+  const char *fault = is_loaded ? 0 : load_fault;
+  pthread_mutex_unlock(&lock);
+  return fault;
 }
 
 static int64_t now(void) {

@@ -106,3 +106,16 @@ package struct APIAuthorityCertificate: Codable, Equatable, Sendable {
 extension Endpoints {
   package static let authority = APIEndpoint<NoBody, APIAuthorityCertificate>(get: "/v1/certificates/authority")
 }
+
+/// POST /v1/certificates/renew. The response does not wait for the order.
+package struct APIRenewalRequest: Codable, Equatable, Sendable, OperatorOrder {
+  /// An entry of `acme.names`.
+  package var name: String
+  package var by: String?
+
+  package init(name: String, by: String?) { (self.name, self.by) = (name, by) }
+}
+
+extension Endpoints {
+  package static let renewCertificate = APIEndpoint<APIRenewalRequest, NoBody>(post: "/v1/certificates/renew")
+}

@@ -37,6 +37,7 @@ extension Condition {
     case poolOnFallback = "pool_on_fallback"
     case serverDown = "server_down"
     case serversDown = "servers_down"
+    case serverFailing = "server_failing"
     // Processes
     case noElector = "no_elector"
     case processDown = "process_down"

@@ -22,6 +22,8 @@ package struct PasswordFile: Codable, Equatable, Sendable, CustomStringConvertib
   package var path: String
   /// Lines of `USER:HASH`. Empty while the file is unread, and then nobody is admitted.
   package var entries = ""
+  /// Tells a file without users from an unusable one.
+  package var isRead: Bool?
 
   package init(path: String) { self.path = path }
 

@@ -260,6 +260,10 @@ package struct BalancerStatus: Codable, Equatable, Sendable {
   package var warnings: [String]
   /// Nil without a name server.
   package var dns: DNSFigures?
+  /// By pool: a message about real hosts whose requests fail in the TLS handshake with its servers. Nil without any.
+  package var hostOutages: [String: String]?
+  /// By `pool/server`: the latest error of a server that fails requests, but cannot be ejected. Nil without any.
+  package var failingServers: [String: String]?
 
   package init(pools: [PoolStatus], listeners: [ListenerStatus], warnings: [String]) {
     self.pools = pools

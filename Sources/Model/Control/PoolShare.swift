@@ -63,8 +63,13 @@ extension RouteSwitch {
         return change
       }
     }
-    guard let rest = configured.filter({ $0.pool != share.pool }).max(by: { $0.weight < $1.weight }) else { return nil }
-    (change.pool, change.keepsSplit) = (rest.pool, configured.count > 1 ? true : nil)
+    guard let rest = configured.filter({ $0.pool != share.pool }).max(by: { $0.weight < $1.weight }) else {
+      // The route's only configured pool gets its share from the canary.
+      guard let other = earlier?.share, other.pool != share.pool else { return nil }
+      (change.share, change.keepsSplit) = (PoolShare(pool: other.pool, percent: 100 - share.percent), true)
+      return change
+    }
+    (change.pool, change.keepsSplit) = (rest.pool, true)
     return change
   }
 }
@@ -72,10 +77,16 @@ extension RouteSwitch {
 extension [ListenerConfiguration] {
   /// The pools that get all clients of a pool without servers: the other sides of its splits, then its fallback pools.
   package func fallbacks(of pool: String, among pools: [PoolConfiguration]) -> [PoolConfiguration] {
-    if contains(where: { $0.routes.contains { $0.auth?.pool == pool } }) { return [] }
+    if authenticates(by: pool) { return [] }
+    return sides(of: pool).flatMap(pools.standIns).filter { $0.name != pool } + pools.standIns(behind: pool).dropFirst()
+  }
+
+  private func authenticates(by pool: String) -> Bool { contains { $0.routes.contains { $0.auth?.pool == pool } } }
+
+  /// The other pools that every route to this pool also uses.
+  package func sides(of pool: String) -> [String] {
+    if authenticates(by: pool) { return [] }
     let uses = flatMap(\.sharesByRoute.values).map(\.pools).filter { $0.contains(pool) }
-    let sides = pools.filter { side in side.name != pool && !uses.isEmpty && uses.allSatisfy { $0.contains(side.name) }
-    }
-    return sides + pools.standIns(behind: pool).dropFirst()
+    return (uses.first ?? []).filter { side in side != pool && uses.allSatisfy { $0.contains(side) } }.sorted()
   }
 }

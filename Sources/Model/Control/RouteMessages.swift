@@ -50,6 +50,8 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
     /// The same, with patterns as values.
     package var fieldPatterns: [Field]?
     package var sources: [AddressPrefix] = []
+    /// The connection's address, also where a proxy names another client.
+    package var peers: [AddressPrefix]?
     /// Names in the ClientHello, written like `hosts`; in mode tcp only.
     package var serverNames: [String]?
     package var serverNamePatterns: [String]?
@@ -163,6 +165,7 @@ extension RouteConfiguration.Match {
     }
     var all = words("query", query) + words("cookie", cookies)
     if let names = clientCertificate { all.append("client_certificate \(names.joined(separator: "\t"))") }
+    all += (peers ?? []).map { "peer \($0)" }
     return all + (serverNamePatterns ?? []).map { "sni_regex \($0)" }
   }
 

@@ -9,7 +9,7 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package var identity: UInt64?
   /// With it, `pool` gets the other clients. A release without splits sends all clients to `pool`.
   package var share: PoolShare?
-  /// True: the other clients follow the configured split instead.
+  /// True: the other clients follow the configured pool or split instead.
   package var keepsSplit: Bool?
 
   /// The pool that the operator named.
@@ -29,7 +29,8 @@ package struct RouteSwitch: Codable, Equatable, Sendable {
   package func obstacle(_ listeners: [ListenerConfiguration], _ pools: [PoolConfiguration]) -> SwitchObstacle? {
     guard let listener = listeners.first(where: { $0.poolsByRoute[route] != nil }) else { return .noRoute }
     if let identity, listener.identity(of: route) != identity { return .otherRoute }
-    let lines = ([pool] + [share].compactMap(\.self).pools).map(pools.standIns)
+    let own: [String] = keepsSplit == true ? [] : [pool]
+    let lines = (own + [share].compactMap(\.self).pools).map(pools.standIns)
     if lines.contains(where: \.isEmpty) { return .noPool }
     return lines.joined().flatMap { $0.misfits(in: listener.mode) }.first.map { .misfit($0) }
   }
@@ -155,13 +156,14 @@ extension ListenerConfiguration {
 
   fileprivate mutating func apply(_ change: RouteSwitch) {
     if change.route == defaultRoute && !pool.isEmpty {
-      pool = change.pool
+      if change.keepsSplit != true { pool = change.pool }
       if change.share != nil { routes.append(RouteConfiguration(name: defaultRoute, action: .pool(pool))) }
     }
     for index in routes.indices where routes[index].name == change.route && !routes[index].shares.isEmpty {
       let base = change.keepsSplit == true ? routes[index].shares : [PoolShare(pool: change.pool, percent: 100)]
       routes[index].split = change.share.map(base.setting)
-      routes[index].action = .pool(change.pool)
+      let main = base.filter { $0.pool != change.share?.pool }.max { $0.weight < $1.weight } ?? base[0]
+      routes[index].action = .pool(main.pool)
     }
   }
 }

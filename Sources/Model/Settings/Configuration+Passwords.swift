@@ -80,6 +80,7 @@ extension Configuration {
       }
       file.entries += "\(user):\(hash)\n"
     }
+    file.isRead = true
     return file
   }
 

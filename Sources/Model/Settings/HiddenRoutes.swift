@@ -32,7 +32,9 @@ extension RouteConfiguration.Match {
     func isShared<Value: Equatable>(_ condition: KeyPath<Self, Value?>) -> Bool {
       self[keyPath: condition] == nil || self[keyPath: condition] == other[keyPath: condition]
     }
-    guard isShared(\.query), isShared(\.cookies), isShared(\.clientCertificate), isShared(\.serverNamePatterns) else {
+    guard isShared(\.query), isShared(\.cookies), isShared(\.clientCertificate), isShared(\.serverNamePatterns),
+      isShared(\.peers)
+    else {
       return false
     }
     return prefixesHold && patternsHold && holds(hosts, other.hosts) && holds(paths, other.paths)

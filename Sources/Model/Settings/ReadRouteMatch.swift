@@ -27,7 +27,7 @@ extension Reader {
       "host", "path", "path_prefix", "path_regex", "method", "header", "header_regex", "query", "cookie",
       "client_certificate",
     ]
-    let keys = Keys(ofHTTP + ["source", "sni", "sni_regex"] + (mayExcept ? ["not"] : []))
+    let keys = Keys(ofHTTP + ["source", "peer", "sni", "sni_regex"] + (mayExcept ? ["not"] : []))
     guard let fields = self.fields(field, keys, shape: "{host: www.example.org, path_prefix: /api}") else {
       return match
     }
@@ -38,6 +38,7 @@ extension Reader {
     match.pathPatterns = alternatives(fields["path_regex"], item: "\"\\\\.png$\"") { matchedPattern($0) }
     match.methods = alternatives(fields["method"], item: "GET") { matchedMethod($0) }
     match.sources = alternatives(fields["source"], item: "198.51.100.0/24") { matchedSource($0) }
+    match.peers = fields["peer"].map { alternatives($0, item: "198.51.100.0/24", matchedSource) }
     for case let sni? in [fields["sni"], fields["sni_regex"]] where !isTCP {
       add(sni.keyPosition, "\"\(sni.name)\" is valid only in a tcp listener", "in an http listener, use `host` instead")
     }

@@ -39,6 +39,15 @@ struct PoolShareTests {
     #expect("\(switches(commands, listener).applied(to: [listener], pools)[0].routes[0].shares)" == result)
   }
 
+  @Test(arguments: [("green", "[green 75%, canary 25%]"), ("canary", "[canary 100%]")])
+  func `the other clients follow a changed file`(pool: String, result: String) {
+    var listener = listener(isSplit: false)
+    let switches = switches("canary=25", listener)
+    listener.routes[0].action = .pool(pool)
+    let route = switches.applied(to: [listener], Array(pools.dropFirst()))[0].routes[0]
+    #expect("\(route.shares)" == result && route.action == .pool(pool))
+  }
+
   @Test func `a requirement follows the main pool, not the canary`() {
     let listener = listener(isSplit: false)
     #expect(switches("green canary=60", listener).destinations(of: "app", [listener], pools) == ["green"])

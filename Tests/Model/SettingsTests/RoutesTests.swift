@@ -161,7 +161,7 @@ import Testing
       ),
       (
         "{match: {not: {not: {}}}, pool: app}",
-        "24: unknown key \"not\" in listeners.web.routes[0].match.not (valid keys: host, path, path_prefix, path_regex, method, header, header_regex, query, cookie, client_certificate, source, sni, sni_regex)"
+        "24: unknown key \"not\" in listeners.web.routes[0].match.not (valid keys: host, path, path_prefix, path_regex, method, header, header_regex, query, cookie, client_certificate, source, peer, sni, sni_regex)"
       ),
       (
         "{match: {hots: a.test}, pool: app}",
