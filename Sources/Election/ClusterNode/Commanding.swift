@@ -30,6 +30,8 @@ extension NodeCore {
       guard vips[vip.value].announcements.next != .distantFuture else { break }
       vips[vip.value].announcements.startBurst(now: now)
       step(vip, now: now, effects: &effects)
+    case .answeredElsewhere(let vip): noteAnswer(for: vip, now: now)
+    case .disputed(let vip, let member): yieldIfCutOff(vip, to: member, now: now, effects: &effects)
     case .intentsDigest(let digest): intentsDigest = digest
     case .service(let order): handle(order, now: now, effects: &effects)
     case .move(let vip, let to):

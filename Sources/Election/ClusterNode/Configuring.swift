@@ -136,6 +136,8 @@ extension NodeCore {
       vips[slot].keepsConnections = vip.isGated && vip.keepsConnections && vip.lease == nil
       configureLease(slot, vip.lease, before: before, now: now)
       vips[slot].addresses = vip.addresses
+      // A new address may come from another VIP's holder, and the gate may drop its first announcement.
+      if before.isClaimed, before.addresses != vip.addresses { announceAgain(slot, now: now) }
       vips[slot].priority = Preference.priority(vip: vip.name, node: new.node, prefer: vip.prefer)
       vips[slot].urgentRepeats = ElectionLimits.releaseRepeats
       hasNews = true

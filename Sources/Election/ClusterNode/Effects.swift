@@ -132,6 +132,10 @@ package enum Command: Hashable, Sendable {
   case vipCarrier(VIPIndex, up: Bool)
   /// The VIP's interface has another hardware address, which its neighbours do not know.
   case hardwareAddressChanged(VIPIndex)
+  /// Another machine answers ARP or neighbour discovery for a VIP that this node does not hold.
+  case answeredElsewhere(VIPIndex)
+  /// That member's machine keeps answering for a VIP that this node holds.
+  case disputed(VIPIndex, by: MemberIndex)
   /// The answer to one `Effect.acquire`; each gets exactly one, in order.
   case addressResult(VIPIndex, ok: Bool)
   /// The answer to one `Effect.release`.

@@ -130,6 +130,8 @@ extension NodeCore {
     let boot = datagram.header.boot.fold
     if voting.folders[sender.value] != voter.folder {
       voting.folders[sender.value] = voter.folder
+      // Grants from its previous state directory must not pass for those of the new voter.
+      voting.leases.forget(voter: sender.value)
       voting.recount(memberSlots)
     }
     for position in 0..<datagram.leaseGrants.count {
@@ -170,7 +172,7 @@ extension NodeCore {
 
   // MARK: Majority
 
-  var votersView: VotersView {
+  func votersView(now: Instant) -> VotersView {
     var view = VotersView()
     guard voting.isVoter else { return view }
     let electorate = voting.leases.electorate
@@ -178,6 +180,7 @@ extension NodeCore {
     view.named = voting.named
     view.counted = electorate.old | electorate.new
     view.heard = voting.heard
+    view.grantors = voting.leases.grantors(boot: voting.boot(now))
     view.missing = electorate.missing(of: voting.heard)
     view.cutOffSince = voting.cutOffSince
     return view

@@ -88,6 +88,9 @@ struct NodeCore: ~Copyable {
 
   /// By member slot: what came in its name and is not believed.
   var strangers = [Stranger](repeating: Stranger(), count: MemberIndex.limit)
+  var namesakes = [Namesakes](repeating: Namesakes(), count: MemberIndex.limit)
+  /// By member slot: it claimed a VIP that this configuration lacks, and that may share addresses with our VIPs.
+  var heldUnknownVIP = [Bool](repeating: false, count: MemberIndex.limit)
 
   /// Nodes that this configuration does not list, by `StableHash` of the name, and when each was last heard.
   var unlisted = [(name: UInt64, heardAt: Instant)](

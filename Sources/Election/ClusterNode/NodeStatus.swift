@@ -3,6 +3,7 @@
 package import Election
 package import Membership
 package import Primitives
+package import Quorum
 
 package struct VIPView: Hashable, Sendable {
   /// False for a free slot; the rest means nothing then.
@@ -60,6 +61,8 @@ package struct MemberView: Hashable, Sendable {
   package var hasOurKey = false
   /// The key that it signs with besides or instead of this node's.
   package var otherKeyID: UInt32?
+  /// See `Voter.folder`; 0 until it has sent a heartbeat as a voter.
+  package var folder: UInt64 = 0
 
   package init() {}
 }
@@ -80,6 +83,8 @@ package struct VotersView: Hashable, Sendable {
   package var named: UInt64 = 0
   package var counted: UInt64 = 0
   package var heard: UInt64 = 0
+  /// See `LeaseHolder.grantors`.
+  package var grantors: UInt64?
   /// How many votes more a majority takes.
   package var missing = 0
   package var cutOffSince: Instant?
@@ -98,6 +103,10 @@ package struct StatusSnapshot: Sendable {
   /// Of member i over path j, at i × `Arrival.pathLimit` + j, for the slots and paths in use.
   package var paths = [PathView](repeating: PathView(), count: MemberIndex.limit * Arrival.pathLimit)
   package var voters = VotersView()
+  /// No member has heard this node yet, so it wants `Command.answeredElsewhere`.
+  package var looksForHolders = false
+  /// It hears none of several other members, so it wants `Command.disputed`.
+  package var isCutOff = false
   package var worstStall = TimeSpan.zero
   package var detectionTime = TimeSpan.zero
   /// Larger than the configured one while this node's heartbeats were late by up to `lateness` lately.
@@ -106,4 +115,13 @@ package struct StatusSnapshot: Sendable {
   package var nextSequence: UInt64 = 0
 
   package init() {}
+
+  /// `VotersView.grantors` as voters, given the members' names by slot. Allocates.
+  package func grantors(names: [NodeName?]) -> [Voter]? {
+    guard let mask = voters.grantors else { return nil }
+    return names.enumerated().compactMap { slot, name in
+      guard let name, mask >> UInt64(slot) & 1 == 1 else { return nil }
+      return Voter(name: name, folder: members[slot].folder)
+    }
+  }
 }

@@ -16,10 +16,19 @@ extension NodeCore {
     let receivedAt = min(stamped, now)
     guard let slot = memberSlots.slot(of: datagram.header.sender) else {
       noteUnlisted(datagram, now: now)
+      // A removed member that was cut off may have drawn the clients to itself before it stopped.
+      if datagram.resign != nil { announceAllAgain(now: now, unlessUnderWay: true) }
       return .unknownSender
     }
     let sender = MemberIndex(slot)
     if sender == selfIndex { return .ownName }
+    let (bootBefore, digest) = (members[sender].boot, datagram.header.configurationDigest)
+    if datagram.header.boot != bootBefore,
+      namesakes[slot].ignores(datagram.header.boot, digest: digest, own: configuration.digest)
+    {
+      noteStranger(datagram, .unconfirmed, now: now)
+      return .unconfirmedBoot
+    }
     if datagram.unlisted.count > 0 { takeUnlisted(datagram, from: sender, now: now) }
     noteWake(now: now, effects: &effects)
     isReading = true
@@ -60,7 +69,12 @@ extension NodeCore {
       if !isEchoed, let sentAt = members[sender].acknowledgedAt {
         noteEchoed(of: sentAt, patience: members[sender].patience, now: now)
       }
-      if newBoot { rebooted(sender, now: now) }
+      if newBoot {
+        namesakes[slot].note(
+          datagram.header.boot, digest: digest, replacing: bootBefore, oldDigest: digestBefore,
+          own: configuration.digest)
+        rebooted(sender, now: now)
+      }
       takeLeases(datagram, from: sender, now: now)
       if deafened { speakSoon(now: now) }
       if revived {
@@ -68,8 +82,7 @@ extension NodeCore {
       } else if newest {
         // Others heard it all the time, not this node: it may have held and announced anything.
         if !wasHeard { announceAllAgain(now: now, unlessUnderWay: true) }
-        // It may have VIPs now of which it did not listen to what was told before.
-        if members[sender].configurationDigest != digestBefore { tellEverything(now: now) }
+        if members[sender].configurationDigest != digestBefore { reloaded(sender, from: digestBefore, now: now) }
       }
       // It may have given this node up for a moment, and forgotten what it claims.
       if let sentAt = members[sender].acknowledgedAt, sentAt - (acknowledged ?? sentAt) >= detectionTime {
@@ -175,9 +188,11 @@ extension NodeCore {
     let sequence = datagram.header.sequence
     for position in 0..<datagram.vips.count {
       let report = datagram.vips[position]
-      guard let slot = vipSlots.slot(of: report.vip), candidacies[VIPIndex(slot), sender].toldIn <= sequence else {
+      guard let slot = vipSlots.slot(of: report.vip) else {
+        if report.role == .holder { heldUnknownVIP[sender.value] = true }
         continue
       }
+      guard candidacies[VIPIndex(slot), sender].toldIn <= sequence else { continue }
       if report.isUnconfigured, faults.contains(.untoldClaimsCount) { continue }
       let vip = VIPIndex(slot)
       var priority = report.priority
@@ -316,6 +331,14 @@ extension NodeCore {
     evaluateAllWanted = true
   }
 
+  private mutating func reloaded(_ member: MemberIndex, from digestBefore: UInt64, now: Instant) {
+    // The member ignored our entries for VIPs that it did not have yet.
+    tellEverything(now: now)
+    // With a different file, it may have drawn the clients of our addresses to a VIP of another name.
+    if digestBefore != configuration.digest { announceAllAgain(now: now) }
+    heldUnknownVIP[member.value] = false
+  }
+
   private mutating func becameAlive(_ member: MemberIndex, now: Instant, effects: inout EffectBuffer) {
     effects.append(.event(NodeEvent(.memberAlive(member))))
     evaluateAllWanted = true
@@ -355,7 +378,7 @@ extension NodeCore {
   }
 
   /// Somebody else may have announced it since this node did.
-  private mutating func announceAgain(_ slot: Int, now: Instant) {
+  mutating func announceAgain(_ slot: Int, now: Instant) {
     guard vips[slot].announcements.next != .distantFuture, !faults.contains(.noAnnouncementAfterHeal) else { return }
     vips[slot].announcements.startBurst(now: now)
     noteStep(slot)
@@ -376,6 +399,10 @@ extension NodeCore {
     effects.append(.event(NodeEvent(.memberDead(member), cause: cause, elapsed: silence)))
     // Copies in another key came while it was heard. If it lives on with that key, more will come.
     forgetStranger(member.value)
+    if heldUnknownVIP[member.value], members[member].configurationDigest != configuration.digest {
+      announceAllAgain(now: now)
+    }
+    heldUnknownVIP[member.value] = false
     for slot in 0..<vipCount where vips[slot].isConfigured {
       let vip = VIPIndex(slot)
       let held = candidacies[vip, member].position == .holder

@@ -12,7 +12,9 @@ extension NodeCore {
     status.configuredDetectionTime = members.configuredDetection
     status.lateness = ownLateness.value(now: now)
     status.nextSequence = nextSequence
-    status.voters = votersView
+    status.voters = votersView(now: now)
+    status.looksForHolders = looksForHolders
+    status.isCutOff = isCutOff
     for slot in 0..<MemberIndex.limit { status.members[slot] = memberView(MemberIndex(slot), now: now) }
     for hearer in 0..<memberCount {
       for other in 0..<memberCount {
@@ -81,6 +83,7 @@ extension NodeCore {
     var view = MemberView()
     guard peer.isConfigured else { return view }
     view.isConfigured = true
+    view.folder = voting.folders[member.value]
     if member == selfIndex {
       view.isSelf = true
       view.state = listening ? .starting : .alive

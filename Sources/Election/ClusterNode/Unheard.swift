@@ -3,6 +3,8 @@
 //
 // Nobody vouches for such a datagram: who plays the recording of a holder that is gone keeps a node that has just started, and has
 // no living peer, from taking that holder's VIPs while it is played. A node that was heard once does not listen to it.
+//
+// A removed member or a clone may get no heartbeats at all. So the holder's responses to ARP and neighbour discovery count too.
 
 import Election
 import Membership
@@ -10,6 +12,37 @@ import Primitives
 import Wire
 
 extension NodeCore {
+  /// Outlasts a few lost probes, and a failover among the other members.
+  private static let answerMemory = TimeSpan.seconds(3)
+
+  /// `alone_after: 0s` is the way out on a network that answers for unused addresses.
+  private var heedsAnswers: Bool { mayHold && otherMemberCount > 0 && configuration.aloneAfter > .zero }
+  var looksForHolders: Bool { heedsAnswers && !isEchoed }
+
+  /// Of only two members, neither can tell which one is cut off.
+  var isCutOff: Bool {
+    guard heedsAnswers, otherMemberCount > 1 else { return false }
+    for slot in 0..<memberCount where slot != selfIndex.value {
+      if members.isAlive(MemberIndex(slot)) { return false }
+    }
+    return true
+  }
+
+  mutating func noteAnswer(for vip: VIPIndex, now: Instant) {
+    let slot = vip.value
+    guard looksForHolders, vips[slot].isConfigured, !vips[slot].isClaimed else { return }
+    let until = now + max(Self.answerMemory, longestDetection)
+    vips[slot].heldUnheardUntil = max(vips[slot].heldUnheardUntil ?? until, until)
+    noteStep(slot)
+  }
+
+  mutating func yieldIfCutOff(_ vip: VIPIndex, to member: MemberIndex, now: Instant, effects: inout EffectBuffer) {
+    guard isCutOff, member != selfIndex, members[member].isConfigured, vips[vip.value].phase == .holding else { return }
+    (isEchoed, listeningSince) = (false, now)
+    drop(vip, cause: .yieldedUnheard(member), now: now, effects: &effects)
+    noteAnswer(for: vip, now: now)
+  }
+
   /// A datagram came of a boot that is not believed.
   mutating func noteUnconfirmed(_ datagram: Datagram, receivedAt: Instant) {
     guard !isEchoed, !faults.contains(.unheardClaims) else { return }

@@ -20,6 +20,8 @@ struct ForeignClaims: Sendable {
   static let disputedProbeInterval = TimeSpan.seconds(1)
   /// A duplicate that has not responded to the probes for this long is gone.
   static let goneAfter = TimeSpan.seconds(3)
+  /// Longer than `defendInterval`, so that the other holder has won the clients back before a cut-off node yields.
+  static let yieldAfter = TimeSpan.seconds(15)
 
   private(set) var claimant = MACAddress(0)
   /// The member that it is, if it is one.
@@ -30,10 +32,12 @@ struct ForeignClaims: Sendable {
   /// Since the last defence.
   private var count = 0
   private var isDisputed = false
+  private var disputedSince = Instant(nanoseconds: 0)
 
   /// A claim. What to do about it now: nil is nothing, else how many claims since the last defence this one stands for.
   mutating func note(_ sender: MACAddress, now: Instant) -> Int? {
     if sender != claimant { member = nil }
+    if sender != claimant || !isDisputed { disputedSince = now }
     claimant = sender
     seenAt = now
     count += 1
@@ -61,5 +65,6 @@ struct ForeignClaims: Sendable {
     return true
   }
 
+  func hasLasted(now: Instant) -> Bool { isDisputed && now >= disputedSince + Self.yieldAfter }
   func isShown(now: Instant) -> Bool { seenAt.map { now < $0 + Self.shownFor } ?? false }
 }

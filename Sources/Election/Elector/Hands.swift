@@ -52,6 +52,12 @@ final class Hands: @unchecked Sendable {
   var putBacks = PutBacks()
   /// By slot: who else claims what is held.
   var claims: [ForeignClaims] = .init(repeating: ForeignClaims(), count: VIPIndex.limit)
+  /// Another machine that has this member's first address, as a clone does.
+  var twin = ForeignClaims()
+  let startedAt = Clock.monotonic
+  var search = HolderSearch(now: Clock.monotonic)
+  /// As in the last status.
+  var isCutOff = false
   /// Events of gains, kept until the VIP is announced, so that they can say how long that took.
   var gains: [(event: NodeEvent, at: Instant)?] = .init(repeating: nil, count: VIPIndex.limit)
   /// When the hands began to add a VIP's addresses.
@@ -143,7 +149,9 @@ final class Hands: @unchecked Sendable {
       while let first = backlog.first, push(first) { backlog.removeFirst() }
       if shared.status.isOffered {
         reportStatus()
+        (search.isWanted, isCutOff) = (shared.status.snapshot.looksForHolders, shared.status.snapshot.isCutOff)
         shared.status.giveBack()
+        probeForHolders(now: Clock.monotonic)
         probeForDuplicates(now: Clock.monotonic)
       }
       reporter.flush()

@@ -163,10 +163,15 @@ extension Hands {
 
   /// After a reload: VIPs that are held get the addresses that they have now.
   func reconcile() {
+    // All removals come first, because an address may move between two held VIPs.
     for slot in held.indices {
       guard let present = held[slot], let configuration = names.vips[slot] else { continue }
       let wanted = interfaces.addresses(of: configuration, beside: otherAddresses)
       for address in present where !wanted.contains(where: { Self.same($0, address) }) { removeOrOwe(address) }
+    }
+    for slot in held.indices {
+      guard let present = held[slot], let configuration = names.vips[slot] else { continue }
+      let wanted = interfaces.addresses(of: configuration, beside: otherAddresses)
       held[slot] = wanted
       endDetours(inTheWayOf: wanted)
       var grew = false

@@ -15,7 +15,9 @@ extension Hands {
   /// At the start and after a reload: packets about these VIPs' addresses arrive from now on.
   func watchClaims() {
     let addresses = names.vips.compactMap { $0 }.flatMap { $0.addresses.map(\.address) }
-    do throws(SystemError) { try packets.watchClaims(of: addresses.compactMap(\.v4Value)) } catch {
+    do throws(SystemError) {
+      try packets.watchClaims(of: (addresses + [plan.addresses[0]]).compactMap(\.v4Value))
+    } catch {
       reporter.warn("cannot detect other machines that claim a VIP: \(error)")
     }
     guard addresses.contains(where: { $0.family == .v6 }) else { return }
@@ -26,22 +28,42 @@ extension Hands {
 
   /// Linux neither announces nor defends an IPv4 address, so a duplicate shows only when it is asked for.
   func probeForDuplicates(now: Instant) {
+    _ = twin.takeEnd(isProbed: true, now: now)
+    if plan.addresses[0].family == .v4, twin.takeProbe(heldSince: startedAt, now: now) {
+      probe(plan.addresses[0], through: interfaces[plan.configuration.interfaces[0]])
+    }
     for slot in held.indices {
       guard let addresses = held[slot], let since = acquiringSince[slot] else { continue }
       if claims[slot].takeEnd(isProbed: addresses.allSatisfy { $0.prefix.address.family == .v4 }, now: now) {
         announce(VIPIndex(slot))
       }
       guard claims[slot].takeProbe(heldSince: since, now: now) else { continue }
-      for address in addresses {
-        guard let value = address.prefix.address.v4Value,
-          let link = interfaces.links.first(where: { $0.index == address.interface }), link.hardwareAddress != 0
-        else { continue }
-        withUnsafeTemporaryAllocation(byteCount: ARPAnnouncement.paddedByteCount, alignment: 8) { frame in
-          ARPAnnouncement.encodeProbe(address: value, mac: MACAddress(link.hardwareAddress), into: frame)
-          // The next probe makes up for a lost one.
-          try? packets.send(UnsafeRawBufferPointer(frame), interface: link.index)
-        }
+      // The response to an IPv6 probe goes to all nodes, and draws the clients to the other machine.
+      let mayYield = isCutOff && claims[slot].member != nil
+      for address in addresses where mayYield || address.prefix.address.family == .v4 {
+        probe(address.prefix.address, through: interfaces.links.first { $0.index == address.interface })
       }
+    }
+  }
+
+  func probeForHolders(now: Instant) {
+    guard search.takeProbe(now: now) else { return }
+    for case (let slot, let vip?) in names.vips.enumerated() where held[slot] == nil {
+      for prefix in vip.addresses { probe(prefix.address, through: interfaces[vip.interface]) }
+    }
+  }
+
+  private func probe(_ address: IPAddress, through link: NetworkLink?) {
+    guard let link, link.hardwareAddress != 0 else { return }
+    let byteCount = address.family == .v4 ? ARPAnnouncement.paddedByteCount : NeighbourAdvertisement.byteCount
+    withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 8) { frame in
+      if let value = address.v4Value {
+        ARPAnnouncement.encodeProbe(address: value, mac: MACAddress(link.hardwareAddress), into: frame)
+      } else {
+        NeighbourAdvertisement.encodeProbe(address: address, mac: MACAddress(link.hardwareAddress), into: frame)
+      }
+      // The next probe makes up for a lost one.
+      try? packets.send(UnsafeRawBufferPointer(frame), interface: link.index)
     }
   }
 
@@ -87,10 +109,22 @@ extension Hands {
       held?.contains { $0.interface == interface && $0.prefix.address == claim.address } ?? false
     }
     // A bridge or a bond may show us our own packets.
-    guard let slot, !interfaces.links.contains(where: { $0.hardwareAddress == claim.claimant.value }),
-      let since = acquiringSince[slot], now >= since + ForeignClaims.grace,
-      let count = claims[slot].note(claim.claimant, now: now)
-    else { return }
+    guard !interfaces.links.contains(where: { $0.hardwareAddress == claim.claimant.value }) else { return }
+    if claim.address == plan.addresses[0], interfaces[plan.configuration.interfaces[0]]?.index == interface {
+      let isKnown = twin.isShown(now: now)
+      _ = twin.note(claim.claimant, now: now)
+      if !isKnown, let twinFault { reporter.event(.warning, subject: plan.configuration.node.text, cause: twinFault) }
+    }
+    guard let slot else { return noteHolder(claim, interface: interface, now: now) }
+    guard let since = acquiringSince[slot], now >= since + ForeignClaims.grace else { return }
+    let count = claims[slot].note(claim.claimant, now: now)
+    // Only a fresh claim makes this node yield, so two cut-off holders do not both let go.
+    if isCutOff, let member = claims[slot].member {
+      guard claims[slot].hasLasted(now: now) else { return }
+      claims[slot] = ForeignClaims()
+      return tellNode(.command(.disputed(VIPIndex(slot), by: member)))
+    }
+    guard let count else { return }
     announce(VIPIndex(slot))
     let member = member(at: claim.claimant)
     let times = count > 1 ? "\(count) times since the last announcement, " : ""
@@ -98,6 +132,28 @@ extension Hands {
       .warning, subject: names.vip(VIPIndex(slot)),
       cause: "\(claim.address) is claimed by \(claim.claimant)\(member.map { " (\($0))" } ?? "") too: "
         + "\(times)VIP announced again")
+  }
+
+  var twinFault: String? {
+    guard plan.configuration.aloneAfter > .zero, twin.isShown(now: Clock.monotonic) else { return nil }
+    return "another machine, \(twin.claimant), has \(ownWords(plan.addresses[0])) (if one is a clone, shut it down)"
+  }
+
+  private func noteHolder(_ claim: NeighbourClaim, interface: UInt32, now: Instant) {
+    guard search.isActive else { return }
+    for case (let slot, let vip?) in names.vips.enumerated()
+    where vip.addresses.contains(where: { $0.address == claim.address })
+      && interfaces[vip.interface]?.index == interface
+    {
+      let answer = search.noteAnswer(slot: slot, now: now)
+      if answer != .tooSoon { tellNode(.command(.answeredElsewhere(VIPIndex(slot)))) }
+      guard answer == .first else { continue }
+      reporter.event(
+        .warning, subject: vip.name,
+        cause:
+          "\(claim.claimant) answers for \(claim.address), and no member hears this node, so it does not take the VIP "
+          + "(if that machine is no holder, remove its address, or set cluster.alone_after: 0s and reload)")
+    }
   }
 
   /// Where the neighbours' cache knows the member.

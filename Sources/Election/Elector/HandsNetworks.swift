@@ -73,7 +73,8 @@ extension Hands {
     let used = plan.configuration.interfaces + (mayHold ? names.vips.compactMap { $0?.interface } : [])
     let missing = Set(used).filter { interfaces[$0] == nil }.sorted().map { "there is no interface \($0)" }
     let gone = plan.addresses.filter { own in !otherAddresses.contains { $0.prefix.address == own } }
-    return missing + gone.map { "this machine does not have \(ownWords($0))" }
+    let faults = missing + gone.map { "this machine does not have \(ownWords($0))" }
+    return twinFault.map { faults + [$0] } ?? faults
   }
 
   func ownWords(_ address: IPAddress) -> String { "the address \(address) of \(plan.configuration.node)" }

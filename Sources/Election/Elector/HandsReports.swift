@@ -80,10 +80,12 @@ extension Hands {
   private func voters(_ snapshot: StatusSnapshot) -> VotersStatus? {
     let view = snapshot.voters
     guard view.isKnown else { return nil }
-    return VotersStatus(
+    var status = VotersStatus(
       voters: members(in: view.named), silent: members(in: view.named & ~view.heard),
       uncounted: members(in: view.named & view.heard & ~view.counted), missing: view.missing,
       missingFor: view.cutOffSince.map { snapshot.takenAt - $0 })
+    status.grantors = snapshot.grantors(names: names.members)
+    return status
   }
 
   /// Bit i stands for member slot i.

@@ -50,14 +50,16 @@ package struct DocumentRound: Sendable {
     answers.append(answer)
   }
 
-  package mutating func decide(now: Instant) -> Decision {
+  /// - Parameter grantors: for each node that holds leases, the members that grant all of them. This only delays a change, so
+  ///   safety does not depend on it.
+  package mutating func decide(now: Instant, grantors: [[Voter]] = []) -> Decision {
     guard !hasProposed else { return .wait }
-    let decision = next(now: now)
+    let decision = next(now: now, grantors: grantors)
     if case .propose = decision { hasProposed = true }
     return decision
   }
 
-  private mutating func next(now: Instant) -> Decision {
+  private mutating func next(now: Instant, grantors: [[Voter]]) -> Decision {
     guard let newest = answers.compactMap(\.accepted).max(by: { $0.ballot < $1.ballot }) else { return found() }
     let document = newest.document
     guard document.isQuorum({ voter in answers.contains { $0.voter == voter } }) else { return .wait }
@@ -72,7 +74,7 @@ package struct DocumentRound: Sendable {
       if now < end, !faults.contains(.settlesAtOnce) { return .waitUntil(end) }
       return propose(VotersDocument(settled: document.new))
     }
-    if let change = change(of: document) { return change }
+    if let change = change(of: document, grantors: grantors) { return change }
     return isEverywhere ? .settled : propose(document)
   }
 
@@ -90,13 +92,15 @@ package struct DocumentRound: Sendable {
 
   /// Nil if nothing is to change. A configuration that only some nodes have yet changes nothing: a majority of those that vote
   /// now must want the list, and a majority of the list too.
-  private func change(of document: VotersDocument) -> Decision? {
+  private func change(of document: VotersDocument, grantors: [[Voter]]) -> Decision? {
     for wanted in Set(answers.map(\.wanted)) {
       let agreeing = answers.filter { $0.wanted == wanted }.map(\.voter)
       guard let list = voters(wanted, known: document.new), list != document.new else { continue }
       guard VotersDocument.isMajority(of: document.new, agreeing.contains),
         VotersDocument.isMajority(of: list, agreeing.contains)
       else { continue }
+      // A holder counts by both lists as soon as it accepts the change, and a voter that has just started grants nothing yet.
+      guard grantors.allSatisfy({ VotersDocument.isMajority(of: list, $0.contains) }) else { continue }
       return propose(VotersDocument(old: document.new, new: list))
     }
     return nil

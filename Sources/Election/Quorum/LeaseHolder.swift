@@ -39,6 +39,17 @@ package struct LeaseHolder: ~Copyable, Sendable {
   package func end(_ thing: Int) -> Instant { claims[thing].end }
   package func isLive(_ thing: Int, now: Instant) -> Bool { now < claims[thing].end }
 
+  /// The members that grant every live lease, whether or not their votes count: one bit per slot. Nil without a live lease.
+  package func grantors(now: Instant) -> UInt64? {
+    var common: UInt64?
+    for thing in claims.indices where isLive(thing, now: now) {
+      var granting: UInt64 = 0
+      for voter in 0..<voterRoom where now < ends[thing * voterRoom + voter] { granting |= 1 << UInt64(voter) }
+      common = granting & (common ?? .max)
+    }
+    return common
+  }
+
   /// A request leaves now. `now` must not be later than its sending, nor than the request before.
   package mutating func ask(_ thing: Int, length: TimeSpan, now: Instant) {
     if claims[thing].length != length {

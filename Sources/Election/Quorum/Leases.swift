@@ -74,6 +74,8 @@ package struct Leases: ~Copyable, Sendable {
   package func end(_ index: Int) -> Instant { holder.end(index) }
   package func isLive(_ index: Int, boot now: Instant) -> Bool { holder.isLive(index, now: now) }
   package func isWanted(_ index: Int) -> Bool { wishes[index].isWanted }
+  /// See `LeaseHolder.grantors`.
+  package func grantors(boot now: Instant) -> UInt64? { holder.grantors(now: now) }
   /// See `LeaseVoter.freeSince`.
   package func freeSince(_ thing: UInt64, now: Instant) -> Instant { voter.freeSince(thing, besides: boot) }
 

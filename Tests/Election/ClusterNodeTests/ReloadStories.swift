@@ -26,6 +26,31 @@ struct LostVIPStories {
     #expect(bench.holders(0) == [0])
   }
 
+  @Test(
+    "may have been merged, so the other VIPs are announced when its last holder drops it", arguments: [true, false])
+  func merged(byReload: Bool) {
+    var bench = Bench(count: 2, vips: 2)
+    bench.run(.seconds(2))
+    lost(&bench, 0)
+    bench.run(.seconds(2))
+    #expect(bench.holders(1) == [1])
+    bench.clear()
+    if byReload { lost(&bench, 1) } else { bench.nodes[1] = nil }
+    bench.run(.milliseconds(100))
+    #expect(bench.made.contains { $0.node == 0 && $0.effect == .announce(VIPIndex(0)) })
+  }
+
+  @Test("causes no announcement when a standby loses it first, and then dies")
+  func standby() {
+    var bench = Bench(count: 2, vips: 2)
+    bench.run(.seconds(2))
+    bench.clear()
+    lost(&bench, 1)
+    bench.nodes[1] = nil
+    bench.run(.seconds(1))
+    #expect(!bench.made.contains { $0.effect == .announce(VIPIndex(0)) })
+  }
+
   @Test("has a holder again also where nobody heard that it was let go")
   func unheard() {
     var bench = Bench(count: 3, vips: 2, deadAfter: 8)

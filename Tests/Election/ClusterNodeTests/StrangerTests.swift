@@ -100,4 +100,44 @@ struct StrangerTests {
     bench.run(.seconds(3))
     #expect(rivals(bench, 0).isEmpty && rivals(bench, 1).isEmpty, "what is not repeated is forgotten")
   }
+
+  @Test func `a node that starts unheard takes no VIP while another machine answers for it`() {
+    var bench = Bench(count: 2)
+    bench.run(.milliseconds(500))
+    bench.cut = [[0, 1], [1, 0]]
+    bench.start(1)
+    for _ in 0..<8 {
+      bench.command(1, .answeredElsewhere(VIPIndex(0)))
+      bench.run(.seconds(1))
+    }
+    #expect(bench.holders() == [0])
+    bench.nodes[0] = nil
+    bench.run(.seconds(3))
+    #expect(bench.holders() == [1])
+  }
+
+  @Test func `responses to ARP delay no failover`() {
+    var bench = Bench(count: 2)
+    bench.run(.milliseconds(500))
+    bench.nodes[0] = nil
+    bench.command(1, .answeredElsewhere(VIPIndex(0)))
+    bench.run(.milliseconds(200))
+    #expect(bench.holders() == [1])
+  }
+
+  @Test(arguments: [2, 3]) func `only a holder that is cut off from several members yields to a claim`(count: Int) {
+    var bench = Bench(count: count)
+    bench.run(.milliseconds(500))
+    bench.cut = [[0, 1], [1, 0], [2, 1], [1, 2]]
+    bench.run(.milliseconds(500))
+    bench.command(0, .disputed(VIPIndex(0), by: bench.index(1)))
+    bench.command(1, .disputed(VIPIndex(0), by: bench.index(0)))
+    bench.run(.seconds(1))
+    #expect(bench.holders() == (count == 2 ? [0, 1] : [0]))
+    bench.cut = []
+    bench.run(.milliseconds(500))
+    bench.nodes[0] = nil
+    bench.run(.milliseconds(200))
+    #expect(bench.holders() == [1])
+  }
 }

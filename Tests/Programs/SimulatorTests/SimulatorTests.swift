@@ -84,8 +84,8 @@ struct PlantedFaultTests {
   static let faults: [(name: String, seeds: ClosedRange<UInt64>)] = [
     ("own-evidence-only", 3...6), ("order-from-own-configuration", 2...5), ("no-announcement-after-heal", 24...27),
     ("unconfirmed-boot-believed", 1...4), ("draining-acquires", 2...5), ("release-before-removal", 1...4),
-    ("sleeps-without-doubt", 14...17), ("claims-without-listening", 1...4), ("gate-counts-from-waking", 51...54),
-    ("resign-of-any-boot", 6...9), ("lower-rank-stays", 2...5), ("resigns-before-gate", 13...16),
+    ("sleeps-without-doubt", 14...17), ("claims-without-listening", 1...4), ("gate-counts-from-waking", 59...62),
+    ("resign-of-any-boot", 27...30), ("lower-rank-stays", 2...5), ("resigns-before-gate", 13...16),
     ("announces-early", 1...4), ("keeps-address", 1...4), ("hearsay-ignored", 24...27), ("acts-out-of-turn", 17...20),
     ("last-resort-at-once", 8...11), ("strict-ignored", 6...9), ("no-copy-in-other-key", 4...7),
     ("untold-claims-count", 39...42), ("witness-acquires", 6...9), ("own-interval-for-all", 171...174),
@@ -99,7 +99,8 @@ struct PlantedFaultTests {
     let found = seeds.first {
       Simulation.run(SimulationSetup(seed: $0, length: .seconds(1), plantedFaults: fault)).violation != nil
     }
-    #expect(found != nil, "\(name) was not found in the seeds \(seeds)")
+    let search = "afloat-sim --seeds 650 --seconds 1 --plant \(name)"
+    #expect(found != nil, "\(name) was not found in the seeds \(seeds); `\(search)` finds a new first seed")
   }
 
   /// Those of leases and voters: `QuorumTests` finds each of them in histories of its own.

@@ -48,7 +48,7 @@ def test_the_survivor_serves_while_all_others_are_off(stage, network, transport)
 
 
 def test_two_that_live_hear_each_other_beside_two_that_are_off(stage):
-    cluster = stage.cluster(nodes=4, start=False, cluster={**PATIENT, "transport": "unicast"}, heartbeat="2ms")
+    cluster = stage.cluster(nodes=4, start=False, cluster={**PATIENT, "dead_after": 100, "transport": "unicast"}, heartbeat="2ms")
     one, two = only(cluster, 2)
     holder = wait_until(lambda: cluster.agreed([one, two]), 20, "agreement")
     time.sleep(LONG_ENOUGH)

@@ -7,7 +7,7 @@ import pytest
 
 from lab import ArpWatch, Probe, wait_until
 
-# The detection time at 10 ms × 3 is 30 ms. A busy machine with two cores may be slow to schedule six namespaces.
+# The detection time is 140 ms. A busy machine with two cores may be slow to schedule six namespaces.
 SOON_MS = 1000
 
 

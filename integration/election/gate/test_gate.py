@@ -77,7 +77,7 @@ def test_every_vip_is_behind_the_gate_and_says_so(stage):
 
 @pytest.mark.parametrize("end", ["SIGKILL", "SIGSTOP"])
 def test_a_node_whose_every_process_is_struck_falls_silent_by_itself(stage, end):
-    cluster = stage.cluster()
+    cluster = stage.cluster(heartbeat="10ms")
     lan, holder = cluster.lan, cluster.holder()
     gates = [Gate(agent.pid) for agent in cluster.agents]
     with GateWatch(gates) as gate_watch, AnswerWatch(lan.client, cluster.vip, lan.nodes) as watch, Probe(lan.client, cluster.vip) as probe:
@@ -107,7 +107,7 @@ def test_a_node_whose_every_process_is_struck_falls_silent_by_itself(stage, end)
 
 
 def test_a_holder_that_wakes_soon_does_not_answer_beside_its_successor(stage):
-    cluster = stage.cluster()
+    cluster = stage.cluster(heartbeat="10ms")
     lan = cluster.lan
     gates = [Gate(agent.pid) for agent in cluster.agents]
     with GateWatch(gates) as gate_watch, AnswerWatch(lan.client, cluster.vip, lan.nodes) as watch:

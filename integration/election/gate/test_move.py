@@ -9,7 +9,7 @@ def test_move_to_each_node_in_turn(stage):
     cluster = stage.cluster()
     with Probe(cluster.lan.client, cluster.vip) as probe, ArpWatch(cluster.lan.client, cluster.vip) as watch:
         for name in ("n1", "n2", "n3", "n1"):
-            if cluster.holder().name == name:
+            if cluster.wait_for_holder().name == name:
                 continue
             moved = time.time()
             # Any node takes the command.

@@ -73,7 +73,7 @@ def test_a_stranger_that_claims_to_be_a_member_is_not_believed(stage, stranger):
 
 @pytest.mark.alone
 def test_garbage_changed_and_replayed_datagrams_change_nothing(stage):
-    cluster = stage.cluster(vip_options={"failback": "at_once"})
+    cluster = stage.cluster(cluster={"dead_after": 20}, vip_options={"failback": "at_once"})
     host = cluster.lan.client
     electors = [agent.elector for agent in cluster.agents]
     heard = listen(host, 1.0)

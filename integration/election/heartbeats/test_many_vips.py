@@ -57,7 +57,7 @@ def test_two_hundred_vips_are_spread_and_taken_over_in_one_go(stage):
             assert after[address] == names, "what did not have to move stayed"
     moved = collections.Counter(after[address][0] for address, names in before.items() if names == [victim.name])
     assert len(moved) == 4, f"they went to all of the others, not to {moved}"
-    # 35 ms to notice, then some 50 addresses on four nodes at once; the limit leaves room for a busy machine.
+    # Four nodes take some 50 addresses at once; the limit leaves room for a busy machine.
     assert took < 5, f"it took {took:.1f} s"
     cluster.lan.restore(victim.host)
     wait_until(lambda: each_once(cluster), 20, "every VIP on one node after the repair")

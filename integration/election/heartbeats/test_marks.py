@@ -34,7 +34,8 @@ def test_heartbeats_leave_as_network_control_and_from_their_port(stage, family, 
 @pytest.mark.parametrize("family", ["IPv4", "IPv6"])
 def test_what_arrives_reaches_the_socket_that_reads_also_beside_a_doctor(stage, family, transport):
     six = family == "IPv6"
-    cluster = stage.cluster(ipv6=six, cluster={"transport": transport}, member=lambda host: host.address6 if six else host.address)
+    cluster = stage.cluster(ipv6=six, cluster={"transport": transport, "dead_after": 20},
+                            member=lambda host: host.address6 if six else host.address)
     node = cluster["n2"]
     before = received(node.host, six)
     node.afloat("doctor", "--config", node.configuration, "--for", "2s")

@@ -35,7 +35,8 @@ def holder_of(cluster, vip):
 
 
 def reaches(host, address):
-    return host.run("ping", "-c", "1", "-W", "2", address, check=False).returncode == 0
+    """The kernel sets a new IPv6 address up in the background, so the first echo may be lost."""
+    return host.run("ping", "-c", "1", "-i", "0.1", "-w", "2", address, check=False).returncode == 0
 
 
 def leave(agent, other, way):
