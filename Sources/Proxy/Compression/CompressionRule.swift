@@ -55,7 +55,7 @@ extension HeadEditor {
     {
       return
     }
-    append(.init("Vary: Accept-Encoding\r\n"))
+    add("Accept-Encoding", toList: "vary", orLine: "Vary: Accept-Encoding\r\n")
   }
 
   /// A strong tag would promise the very same bytes.

@@ -33,6 +33,16 @@ package struct HeadEditor {
     replace(.init(start: base + (headCount - 2), count: 0), with: lines)
   }
 
+  /// Extends the last field of this name, because some caches read only one. `name` is in lower case.
+  package mutating func add(_ item: StaticString, toList name: StaticString, orLine line: StaticString) {
+    var last: UnsafeBufferPointer<UInt8>?
+    for field in fields where field.name.spells(name) && !field.value.isEmpty { last = field.value }
+    guard let last else { return append(.init(line)) }
+    let end = UnsafeBufferPointer(rebasing: last[last.count...])
+    replace(end, with: .init(item))
+    replace(end, with: .init(", "))
+  }
+
   /// `part` lies in the head, and `text` outside the message.
   package mutating func replace(_ part: UnsafeBufferPointer<UInt8>, with text: UnsafeBufferPointer<UInt8>) {
     let (start, growth) = (part.baseAddress! - UnsafePointer(base), text.count - part.count)

@@ -33,6 +33,12 @@ package struct HeadFields: Sequence, IteratorProtocol {
     walk = FieldWalk(Int32(head.firstIndex(of: 10)! + 1), Int32(head.count))
   }
 
+  /// Whole header lines, without a first line and an empty one.
+  package init?(lines: UnsafeBufferPointer<UInt8>) {
+    guard let start = lines.baseAddress else { return nil }
+    (bytes, walk) = (start, FieldWalk(0, Int32(lines.count + 2)))
+  }
+
   package mutating func next() -> HeadField? {
     while let field = walk.next(bytes) {
       while let cut = cuts.first, cut.end <= field.line.start { cuts = cuts.dropFirst() }

@@ -4,7 +4,7 @@
 package struct LocalPage {
   package let statuses: ClosedRange<Int>
   let status: Int?
-  let fields: UnsafeBufferPointer<UInt8>
+  package let fields: UnsafeBufferPointer<UInt8>
   let body: UnsafeBufferPointer<UInt8>
 
   package init(

@@ -33,7 +33,8 @@ extension RequestHead {
     methodByteCount = Int32(truncatingIfNeeded: methodEnd &- begin)
 
     let targetStart = methodEnd &+ 1
-    let targetEnd = firstOutsideTarget(bytes, targetStart, count)
+    var targetEnd = firstOutsideTarget(bytes, targetStart, count)
+    if targetEnd < count && bytes[targetEnd] >= 128 { targetEnd = endOfRawQuery(bytes, targetStart, targetEnd, count) }
     if targetEnd >= count { return .incomplete(inTarget: true) }
     if bytes[targetEnd] != 32 || targetEnd == targetStart { return .fault(targetFault(bytes[targetEnd])) }
     target = ByteRange(targetStart, targetEnd)
@@ -56,6 +57,13 @@ extension RequestHead {
       if let fault = takeOtherForm(bytes, &authority) { return .fault(fault) }
     }
     return target.count > targetLimit ? .fault(.targetTooLong) : .done
+  }
+
+  /// curl encodes a path but sends a query as it was typed. So bytes beyond ASCII, the first at `index`, may follow a "?".
+  @inline(never)
+  private func endOfRawQuery(_ bytes: Bytes, _ start: Int, _ index: Int, _ count: Int) -> Int {
+    guard (start..<index).contains(where: { bytes[$0] == 63 }) else { return index }
+    return (index..<count).first { bytes[$0] <= 32 || bytes[$0] == 127 || bytes[$0] == 35 } ?? count
   }
 
   @inline(never)

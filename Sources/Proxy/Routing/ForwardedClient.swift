@@ -41,7 +41,11 @@ package enum ForwardedClient {
     if let plain = dottedQuad(element) { return plain }
     guard element.count <= longestElement else { return nil }
     let text = String(decoding: element, as: UTF8.self)
-    guard let address = IPAddress(text) ?? (Endpoint(text) ?? Endpoint(text + ":1"))?.address else { return nil }
+    // CloudFront writes the port behind an IPv6 address without brackets.
+    func bracketed() -> Endpoint? { text.lastIndex(of: ":").flatMap { Endpoint("[\(text[..<$0])]\(text[$0...])") } }
+    guard let address = IPAddress(text) ?? (Endpoint(text) ?? Endpoint(text + ":1") ?? bracketed())?.address else {
+      return nil
+    }
     return address.isMapped ? IPAddress(v4: UInt32(truncatingIfNeeded: address.low)) : address
   }
 

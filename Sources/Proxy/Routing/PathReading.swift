@@ -9,6 +9,8 @@ package enum PathReading: UInt8, CaseIterable, Sendable {
   case lenient
   /// The same, after parameters have been dropped from the undecoded path, as Java's servlets do.
   case servlet
+  /// As `lenient`, but decoded once, and "%2F" is a part of a name.
+  case encodedSlashes
 
   /// Whether the readings can differ by more than case.
   package static func isUnusual(_ sent: Text) -> Bool {
@@ -20,22 +22,22 @@ package enum PathReading: UInt8, CaseIterable, Sendable {
     return previous == 46
   }
 
-  /// Returns the path in lower case, or nil if it has a ".." segment. `sent` starts with "/", and `area` has room for as many bytes.
+  /// Returns the path in one case, or nil if it has a ".." segment. `sent` starts with "/", and `area` has room for as many bytes.
   package func read(_ sent: Text, into area: UnsafeMutablePointer<UInt8>) -> Text? {
     var (count, isParameter) = (0, false)
     for byte in sent {
       isParameter = self == .servlet && (byte == UInt8(ascii: ";") || isParameter && byte != 47)
       if !isParameter { (area[count], count) = (byte, count + 1) }
     }
-    for _ in 0..<(self == .caseless ? 1 : 2) {
+    for _ in 0..<(self == .lenient || self == .servlet ? 2 : 1) {
       // Decoding only shortens, so it can work in place.
-      let decoded = PercentDecoded(Text(start: area, count: count))
+      let decoded = PercentDecoded(Text(start: area, count: count), keepsSlashes: self == .encodedSlashes)
       count = 0
       for byte in decoded {
         (area[count], count) = (byte == UInt8(ascii: "\\") && self != .caseless ? 47 : lowercase(byte), count + 1)
       }
     }
-    return joinSegments(area, count)
+    return joinSegments(area, UnicodeCase.fold(area, count: count))
   }
 
   /// The shorter path whose page many servers give for this one: a PHP script without the rest, or a path without its last "/".

@@ -40,6 +40,7 @@ package enum RouteCondition: @unchecked Sendable {
   case field(name: Text, values: UnsafeBufferPointer<Text>)
   case fieldPattern(name: Text, patterns: UnsafeBufferPointer<Pattern>)
   case source(UnsafeBufferPointer<AddressPrefix>)
+  case peer(UnsafeBufferPointer<AddressPrefix>)
   /// As `field`.
   case parameter(name: Text, values: UnsafeBufferPointer<Text>)
   case cookie(name: Text, values: UnsafeBufferPointer<Text>)
@@ -53,6 +54,13 @@ package enum RouteCondition: @unchecked Sendable {
     default: false
     }
   }
+
+  var isOfClient: Bool {
+    switch self {
+    case .host, .method: false
+    default: !isOfPath
+    }
+  }
 }
 
 /// What is matched: a head in its buffer, read once for all routes.
@@ -63,6 +71,8 @@ package struct RouteRequest {
   package var path: TargetPath
   let host: TargetHost
   package let source: IPAddress
+  /// The connection's address, if it may differ from `source`.
+  package var peer: IPAddress?
   /// The common name of the client's verified certificate.
   package var certificate: Text?
 
@@ -120,10 +130,66 @@ package struct RouteMatch: @unchecked Sendable {
     }
   }
 
+  /// Whether the request would match if its Connection header did not hide a header, which a proxy in front may have added.
+  @inline(never)
+  package func matchesHiddenField(of request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
+    Self.allIfShown(conditions, request, matcher) && !excepts(request, matcher)
+  }
+
+  /// The same for the conditions under `not`.
+  package func exceptsHiddenField(of request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
+    Self.allIfShown(exceptions, request, matcher)
+  }
+
+  private static func allIfShown(
+    _ conditions: UnsafeBufferPointer<RouteCondition>, _ request: RouteRequest, _ matcher: PatternMatcher
+  ) -> Bool {
+    conditions.contains { Self.holdsIfShown($0, request, matcher) }
+      && conditions.indices.allSatisfy { place in
+        Self.holdsIfShown(conditions[place], request, matcher)
+          || Self.all(.init(rebasing: conditions[place...place]), request, matcher) != .differs
+      }
+  }
+
+  private static func holdsIfShown(_ condition: RouteCondition, _ request: RouteRequest, _ matcher: PatternMatcher)
+    -> Bool
+  {
+    func hasValue(_ name: Text, where holds: (Text) -> Bool) -> Bool {
+      var fields = FieldValues(named: name, in: request.head)
+      while let value = fields.next(request.bytes) { if holds(value.text(of: request.bytes)) { return true } }
+      return false
+    }
+    func isHidden(_ name: Text) -> Bool {
+      // Clients must list these there.
+      !(name.spells("upgrade") || name.spells("te") || name.spells("keep-alive") || name.spells("http2-settings"))
+        && hasValue(Text("connection")) { list in
+          var rest = list
+          while !rest.isEmpty {
+            if rest.take(upTo: ",").spells(name) { return true }
+          }
+          return false
+        }
+    }
+    switch condition {
+    case .field(let name, let values):
+      return isHidden(name) && hasValue(name) { values.isEmpty || isAny(of: values, $0) }
+    case .fieldPattern(let name, let patterns):
+      return isHidden(name) && hasValue(name) { search(patterns, $0, matcher) != .absent }
+    default: return false
+    }
+  }
+
   package func excepts(_ request: RouteRequest, _ matcher: PatternMatcher) -> Bool {
     !exceptions.isEmpty && Self.all(exceptions, request, matcher) == .matches
   }
 
+  package var looksAtClient: Bool {
+    conditions.contains(where: \.isOfClient) || exceptions.contains(where: \.isOfClient)
+  }
+  package var hasPathPattern: Bool {
+    func isPattern(_ condition: RouteCondition) -> Bool { if case .pathPattern = condition { true } else { false } }
+    return conditions.contains(where: isPattern) || exceptions.contains(where: isPattern)
+  }
   package var looksAtPath: Bool { conditions.contains(where: \.isOfPath) || exceptions.contains(where: \.isOfPath) }
 
   /// For TCP, where only the source and the name in a ClientHello are known. Conditions on the host apply to that name.
@@ -132,6 +198,7 @@ package struct RouteMatch: @unchecked Sendable {
       for condition in conditions {
         switch condition {
         case .source(let prefixes) where Self.contains(prefixes, source): continue
+        case .peer(let prefixes) where Self.contains(prefixes, source): continue
         case .host(let rules) where rules.contains(where: { $0.holds(name, name.count) }): continue
         case .serverNamePattern(let patterns):
           guard let matcher, name.withUnsafeBufferPointer({ Self.search(patterns, $0, matcher) }) == .found else {
@@ -159,7 +226,8 @@ package struct RouteMatch: @unchecked Sendable {
         if !isAny(of: methods, method) { return .differs }
       case .field(let name, let values): if !fieldHolds(name, values, request) { return .differs }
       case .source(let prefixes): if !contains(prefixes, request.source) { return .differs }
-      case .parameter, .cookie, .certificate, .serverNamePattern: if !valueHolds(condition, request) { return .differs }
+      case .peer, .parameter, .cookie, .certificate, .serverNamePattern:
+        if !valueHolds(condition, request) { return .differs }
       case .fieldPattern(let name, let patterns):
         let verdict = fieldVerdict(name, patterns, request, matcher)
         if verdict != .matches { return verdict }
@@ -192,6 +260,7 @@ package struct RouteMatch: @unchecked Sendable {
         }
       }
       return false
+    case .peer(let prefixes): return contains(prefixes, request.peer ?? request.source)
     case .certificate(let names): return request.certificate.map { names.isEmpty || isAny(of: names, $0) } ?? false
     default: return false
     }

@@ -39,7 +39,8 @@ extension RouteRequest {
     for place in path.text.indices {
       let wasEncoded = sent[position] == UInt8(ascii: "%")
       output.append(
-        Text(rebasing: path.text[place...place]), encoding: wasEncoded && path.text[place] == 47 ? .component : .path)
+        Text(rebasing: path.text[place...place]),
+        encoding: wasEncoded && Text("/+;").contains(path.text[place]) ? .component : .path)
       position += wasEncoded ? 3 : 1
     }
   }

@@ -16,6 +16,7 @@ package struct TargetPath {
   package private(set) var hasQuery: Bool
   /// There were "." or ".." segments, encoded or not.
   package private(set) var hasDots = false
+  package private(set) var hasEncodedSlash = false
 
   /// Reads the path of a head that has been parsed from `bytes`. `area` has room for as many bytes as the head, and belongs
   /// to the result. Nil: the path is ambiguous, the request must be refused.
@@ -45,6 +46,8 @@ package struct TargetPath {
     path.takeQuery(position, end)
     if isPlain { return path }
     guard let decoded = decode(bytes + start, position &- start, area) else { return nil }
+    path.hasEncodedSlash =
+      Text(start: area, count: decoded).count { $0 == 47 } > path.sent.text(of: bytes).count { $0 == 47 }
     return path.resolve(area, decoded) ? path : nil
   }
 
@@ -53,6 +56,25 @@ package struct TargetPath {
     var path = self
     path.text = UnsafeBufferPointer(start: area, count: Self.decode(bytes + sent.offset, sent.count, area) ?? 0)
     return path
+  }
+
+  /// As a server reads it that takes "%2F" for a part of a name, as GitLab and RabbitMQ do. `area` belongs to the result.
+  package func withEncodedSlashes(of bytes: UnsafePointer<UInt8>, area: UnsafeMutablePointer<UInt8>) -> TargetPath {
+    var (path, count) = (self, 0)
+    for byte in PercentDecoded(sent.text(of: bytes), keepsSlashes: true) { (area[count], count) = (byte, count + 1) }
+    if !path.resolve(area, count) { return self }
+    return path
+  }
+
+  /// Whether the text has a ".." segment, as only an unresolved path can.
+  package var climbs: Bool {
+    var rest = text[...]
+    while !rest.isEmpty {
+      let segment = rest.prefix { $0 != 47 }
+      if segment.elementsEqual(Text("..")) { return true }
+      rest = rest.dropFirst(segment.count + 1)
+    }
+    return false
   }
 
   private init(_ text: UnsafeBufferPointer<UInt8>, _ start: Int) {
@@ -134,7 +156,7 @@ package struct TargetPath {
   }
 }
 
-/// The host of a request for comparisons: without port, without a dot at its end. In the case that it came in.
+/// The host of a request for comparisons: without port, without dots at its end. In the case that it came in.
 package struct TargetHost {
   package private(set) var name: ByteRange
   /// Digits; empty without a port.
@@ -149,7 +171,7 @@ package struct TargetHost {
       port = ByteRange(index, end)
       end = index &- 1
     }
-    if end > head.host.offset &+ 1 && bytes[end &- 1] == 46 { end &-= 1 }
+    while end > head.host.offset &+ 1 && bytes[end &- 1] == 46 { end &-= 1 }
     name = ByteRange(head.host.offset, end)
   }
 }

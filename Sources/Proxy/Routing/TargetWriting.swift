@@ -15,6 +15,8 @@ package struct PrefixRewrite: @unchecked Sendable {
     self.to = to
   }
 
+  package func applies(to path: TargetPath) -> Bool { PathPrefix.holds(from, of: path.text) }
+
   /// An upper bound of what `write` writes.
   package func writtenByteBound(_ path: TargetPath) -> Int {
     to.count &+ 2 &+ max(path.sent.count, path.text.count &* 3) &+ path.query.count

@@ -35,6 +35,10 @@ package struct TextOutput {
     }
   }
 
+  mutating func append(_ byte: UInt8, encoding: ValueEncoding) {
+    withUnsafePointer(to: byte) { append(Text(start: $0, count: 1), encoding: encoding) }
+  }
+
   package mutating func append(decimal value: UInt64) {
     if value >= 10 { append(decimal: value / 10) }
     append(UInt8(ascii: "0") + UInt8(value % 10))

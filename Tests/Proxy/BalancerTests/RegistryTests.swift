@@ -112,7 +112,7 @@ struct RegistryTests {
     }
     func fail(_ count: UInt32) -> [Int] {
       shared.serverLoads[0].failures.wrappingAdd(count, ordering: .relaxed)
-      return registry.takeFailures(shared, requests: { _ in 0 }, now: start).map(\.index)
+      return registry.takeFailures(shared, listeners: [], requests: { _ in 0 }, now: start).map(\.index)
     }
     configure(watched, layout)
     #expect(fail(4).isEmpty)

@@ -141,7 +141,8 @@ enum Reference {
     else { return nil }
     let isOld = minor == 48
     guard (1...limits.targetByteCount).contains(target.count),
-      target.allSatisfy({ $0 > 32 && $0 < 127 && $0 != UInt8(ascii: "#") })
+      target.allSatisfy({ $0 > 32 && $0 != 127 && $0 != UInt8(ascii: "#") }),
+      target.prefix(while: { $0 != UInt8(ascii: "?") }).allSatisfy({ $0 < 127 })
     else { return nil }
 
     let hosts = fields.filter { $0.name == "host" }.map(\.value)

@@ -6,6 +6,7 @@ import socket
 import threading
 import time
 
+from lab.signals import pause
 from support.proxy.balancer_backends import Client, http_backend
 from support.proxy.balancer_harness import Balancer, listener, pool, server
 
@@ -123,7 +124,7 @@ def test_busy_clients_lose_no_request():
 
 def test_whoever_waits_in_the_queue_is_served_first():
     with Balancer([listener("web", ["0.0.0.0:0"], "app")], [pool("app", [])]) as balancer:
-        os.kill(balancer.process.pid, signal.SIGSTOP)
+        pause(balancer.process.pid)
         clients = [Client(balancer.port, LEAVING) for _ in range(300)]
         for client in clients:
             client.send("GET / HTTP/1.1\r\nHost: t\r\n\r\n")

@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from lab.signals import pause
 from support.proxy.balancer_backends import Backend, Client, Reader, cookie_of, http_backend
 from support.proxy.balancer_harness import (
     NO_AFFINITY, SOURCE_AFFINITY, Balancer, cookie_affinity, http_check, listener, no_check, pool, server, tcp_check,
@@ -285,7 +286,7 @@ def test_what_keeps_the_balancer_from_its_checks_counts_against_no_server():
         balancer.wait_up()
         for turn in range(8):
             time.sleep(0.15 + turn * 0.013)
-            os.kill(balancer.process.pid, signal.SIGSTOP)
+            pause(balancer.process.pid)
             time.sleep(0.6)
             os.kill(balancer.process.pid, signal.SIGCONT)
         time.sleep(0.3)

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from lab.signals import pause
 from support.proxy.balancer_backends import Backend, Client, Reader, http_backend
 from support.proxy.balancer_harness import Balancer, listener, pool, server, span, tcp_check
 
@@ -107,7 +108,7 @@ def test_data_behind_an_urgent_byte_waits_for_nothing(side):
         while received != [b"hello"] and time.monotonic() < deadline:
             time.sleep(0.01)
         sender = client.socket if side == "client" else backend.peer
-        os.kill(balancer.process.pid, signal.SIGSTOP)
+        pause(balancer.process.pid)
         sender.send(b"ab")
         sender.send(b"X", socket.MSG_OOB)
         sender.send(b"cd")

@@ -226,7 +226,8 @@ def test_a_switch_to_a_pool_that_goes_and_comes_back_is_told_of(site):
     assert here.warnings() == []
     assert here.get("/m") == "green"
     # A route that is gone leaves a switch that can be forgotten.
-    assert here.reload(routes(to_app("/m", ", name: other"))).returncode == 0
+    assert here.reload(routes(to_app("/m", ", name: other"))).returncode == 2
+    assert here.agent.afloat("reload", "--force").returncode == 0
     done = here.switch("main", "--back")
     assert done.returncode == 0 and "no route main" in done.stdout, done
     assert here.reload(whole).returncode == 0

@@ -85,6 +85,9 @@ def test_streams_and_requests_survive_the_departure_of_the_vip(stage, tmp_path, 
         assert ordered.result() == 0
         go_on()
     assert set(chatted) == {"echoed", "OK"}, chatted
-    assert set(outcomes := calls.finish()) == {server.address}, outcomes
+    outcomes = calls.finish()
+    # At any GOAWAY, gRPC without retries fails the calls that it has not sent yet: at most one in each of four threads.
+    assert outcomes.pop("failed: UNAVAILABLE, GOAWAY received", 0) <= 4
+    assert set(outcomes) == {server.address}, outcomes
     assert load.left[:1] == [(LARGEST, Code.NO_ERROR)]
     wait_until(lambda: cluster.holder() is other, 20, "the former holder's release of the address")

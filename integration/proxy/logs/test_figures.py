@@ -10,6 +10,7 @@ import time
 import pytest
 
 from lab import wait_until
+from lab.signals import pause
 from support.proxy import lone_balancer
 
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z_]+="(?:[^"\\]|\\.)*",?)*)\})? ([0-9.e+-]+|\+Inf|NaN)')
@@ -178,7 +179,7 @@ def test_a_log_that_is_renamed_goes_on_in_a_new_file(front):
     assert (first["status"], first["bytes_out"]) == (status, head + body), "what curl counted"
 
     # The agent would notice the new name by itself, at a moment of its own.
-    os.kill(one.agent.pid, signal.SIGSTOP)
+    pause(one.agent.pid)
     try:
         os.rename(path, path + ".1")
         ask(one, "/2")

@@ -83,3 +83,8 @@ def test_a_ticket_of_another_name_opens_nothing_on_any_node(stage, tmp_path):
         assert not is_served(visit(ADMIN, first.tls.session))
         resumed = visit(NAME, first.tls.session).handshake()
         assert resumed.tls.session_reused and get(resumed, host=ADMIN)[0].status == 421
+
+
+def test_a_name_that_only_a_wildcard_covers_may_be_misspelt(site):
+    done = site.agent.afloat("check", site.agent.configuration)
+    assert f"no route or certificate lists {ADMIN}" in done.stdout + done.stderr

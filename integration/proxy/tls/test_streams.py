@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from lab import wait_until
+from lab.signals import pause
 from support.proxy.tls_peers import CutError, SecureWire, answer, client_context, request, server_context
 from support.proxy.tls_records import pieces
 from support.proxy.tls_site import WWW, Site
@@ -255,7 +256,7 @@ def test_an_answer_with_a_length_needs_no_close_notify(site, version, whole):
 def test_a_large_batch_of_whole_and_partial_messages_is_served(fresh):
     def in_one_batch(wires, message):
         records = [wire.seal(message(number)[:9]) + wire.seal(message(number)[9:]) for number, wire in enumerate(wires)]
-        os.kill(balancer, signal.SIGSTOP)
+        pause(balancer)
         try:
             for number, wire in enumerate(wires):
                 wire.connection.sendall(records[number][:2 * number])

@@ -27,6 +27,30 @@ listeners:
       - {match: {path_prefix: /tools/public}, pool: app}
       - {match: {path_prefix: /admin}, auth: {basic: "file:$dir/users", realm: Staff}, pool: app,
          headers: {request: {set: {X-User: {template: "{user}"}}}}}
+      - {match: {host: staff.example.org, path_regex: "[.]jpg$$"}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {host: staff.example.org}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {path_prefix: /doc}, auth: {basic: "file:$dir/users"}, static: {root: /usr/share}}
+      - {match: {path_prefix: /café}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {path_regex: ["^/Übersicht", "^/p/[^/]+/settings"]}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {path_regex: "^/api/(?!admin)(.*)"}, pool: app, rewrite: {path: {template: "/{1}"}}}
+      - {match: {path_regex: "^/pub/([^/.]+)$$"}, pool: app, rewrite: {path: {template: "/files/{1}"}}}
+      - {match: {path_regex: "^/names/.*[^a-z. ]"}, respond: {status: 403}}
+      - {match: {path: [/f/a/index.html, /f/b/, /f/r.txt, /f/s.txt.gz]}, auth: {basic: "file:$dir/users"}, static: {root: $dir}}
+      - {match: {path_prefix: /f/c, source: 0.0.0.0/0, not: {path: /f/c/}}, respond: {status: 403}}
+      - {match: {path_regex: "^/f/d/.*[.]html$$"}, respond: {status: 403}}
+      - {match: {path: /f/e/index.html, header: {X-Outside: "1"}}, respond: {status: 403}}
+      - {match: {path: /f/g/index.html, source: 203.0.113.0/24}, static: {root: $dir}}
+      - {match: {path: /f/g/index.html}, respond: {status: 403}}
+      - {match: {path_regex: "^/t/[^/]+/staff"}, respond: {status: 403}}
+      - {match: {path_regex: "^/t/[^/]+/(.*)"}, pool: app, rewrite: {path: {template: "/{1}"}}}
+      - {match: {path_prefix: /f}, static: {root: $dir}, compress: yes}
+      - {match: {path: /office, not: {header: {X-Outside: "1"}}}, pool: app}
+      - {match: {path: /office}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {path: /hop, not: {header: {Keep-Alive: "1"}}}, pool: app}
+      - {match: {path: /inside, header: {X-Outside: "1"}}, respond: {status: 403}}
+      - {match: {path: /limited}, auth: {forward: {pool: gate, path: /, copy: [Remote-User]}}, pool: app,
+         rate_limit: {per: header Remote-User, requests: 1, every: 1h},
+         headers: {request: {set: {X-Name: {template: "{header.Remote-User}"}}, remove: [Remote-User]}}}
       - {match: {path_prefix: /closed}, respond: {status: 403}}
       - {match: {path: /exact}, auth: {basic: "file:$dir/users"}, respond: {body: secret}}
       - {match: {path_prefix: /tools}, auth: {forward: {pool: gate, path: /verify, copy: [Remote-User, Remote-Groups]}}, pool: app,
@@ -60,7 +84,8 @@ def basic(user, password="pä:ss"):
 def gate(_server, wire, head, _body):
     if head.get("cookie") != SESSION["Cookie"]:
         return wire.send("HTTP/1.1 302 Found\r\nLocation: https://sso.example.org/\r\nContent-Length: 7\r\n\r\nsign in")
-    wire.send("HTTP/1.1 200 OK\r\nRemote-User: ann\r\nX-Inner: 1\r\nSet-Cookie: session=new\r\nTransfer-Encoding: chunked\r\n\r\n")
+    user = head.get("x-account", "ann")
+    wire.send(f"HTTP/1.1 200 OK\r\nRemote-User: {user}\r\nX-Inner: 1\r\nSet-Cookie: session=new\r\nTransfer-Encoding: chunked\r\n\r\n")
     return wire.send("2\r\nOK\r\n0\r\n\r\n")
 
 
@@ -93,12 +118,52 @@ def test_other_credentials_get_the_challenge(site, ask):
 def test_no_spelling_of_a_path_gets_past(site, ask):
     before = len(site.app.heads)
     paths = [form.format(name) for form in SPELLINGS for name in ("admin", "%74ools", "ADMIN")]
-    paths += ["/exact/", "/tools/PUBLIC", "/reports/1/", "/a.php/x"]
+    paths += ["/exact/", "/tools/PUBLIC", "/reports/1/", "/a.php/x", "/CAF%C3%89", "/%C3%BCbersicht", "/tool%C5%BF", "/adm%C4%B0n"]
     assert {path: status for path in paths if (status := ask(path).status) not in {302, 400, 401}} == {}
+    assert [ask(path).status for path in ("/p/a%2Fb/settings", "/P/%2f/settings")] == [401, 400]
+    hosts = ["STAFF.example.org..", "staff.example.org.:1", "%73taff.example.org", "staff.example.org,x"]
+    assert [ask("/", host=host).status for host in hosts] == [401, 401, 400, 400]
     assert len(site.app.heads) == before
-    assert all(seen(ask(path)) for path in ("/administrator", "/tools/public/a;b", "/a%2Fb", "/x/admin"))
+    assert all(seen(ask(path)) for path in ("/administrator", "/tools/public/a;b", "/a%2Fb", "/x/admin", "/caf%C3%A8", "/%C8%BA%FF%C3"))
     assert seen(ask("/q/..%2Fx", host="shop.example.org"))
+    assert seen(ask("/p/a%2Fb/settings", basic("apr"))) and seen(ask("/A.JPG", basic("apr"), host="staff.example.org"))
+    assert ask("/doc/..%2Fclosed/x", basic("apr")).status == 403
     assert ask("/Admin", basic("apr")).status == ask("/CLOSED").status == 400
+
+
+def test_an_escape_does_not_make_a_pattern_match(ask):
+    for path in ("/api/%61dmin", "/api//admin", "/pub/private%2Fk%2Epem", "/names/a%20b.pdf"):
+        assert seen(ask(path))["target"] == path
+
+
+def test_a_rewrite_reads_no_mix_of_slashes_that_a_rule_has_not_seen(ask):
+    assert seen(ask("/t/a%2Fb/c"))["target"] == "/c"
+    assert seen(ask("/t/a/b%2Fc%2Fd"))["target"] == "/b%2Fc%2Fd"
+    assert ask("/t/a%2Fb/%2Fstaff").status == 400
+
+
+def test_a_file_is_protected_under_each_of_its_names(site, ask):
+    for name in ("a/index.html", "b/index.html", "c/index.html", "d/index.html", "r.txt.gz", "s.txt.gz", "s.txt"):
+        file = site.folder / "f" / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(name)
+        os.utime(file, (1, 1))
+    for path in ("/f/a/", "/f/a/.", "/f/b/index.html", "/f/r.txt.gz"):
+        assert (ask(path).status, ask(path, basic("apr")).status) == (401, 200), path
+    assert ask("/f/g/").status == 403
+    assert ask("/f/c/").status == ask("/f/d/").status == 200 and ask("/f/s.txt", {"Accept-Encoding": "gzip"}).body == b"s.txt"
+
+
+def test_connection_hides_no_header_from_a_rule(site):
+    for path, value, status in (("/inside", 1, 400), ("/inside", 0, 200), ("/", 1, 200), ("/office", 1, 400), ("/office", 0, 200),
+                                ("/f/e/", 1, 403)):
+        wire = site.secure()
+        wire.send(request(path, f"Connection: close, x-OUTSIDE\r\nX-Outside: {value}\r\n"))
+        assert wire.response()[0].status == status
+    for path in ("/office", "/hop"):
+        wire = site.secure()
+        wire.send(request(path, "Connection: upgrade, te, keep-alive\r\nUpgrade: websocket\r\nTE: trailers\r\nKeep-Alive: 1\r\n"))
+        assert wire.response()[0].status == 200
 
 
 def test_no_route_passes_a_clients_identity_headers(ask):
@@ -106,6 +171,12 @@ def test_no_route_passes_a_clients_identity_headers(ask):
     for path in ("/", "/tools/public", "/tools"):
         got = seen(ask(path, dict.fromkeys(names, "forged") | SESSION))
         assert "forged" not in str(got) and got.get("remote-user") == ("ann" if path == "/tools" else None)
+
+
+def test_templates_and_rate_limits_see_copied_headers(ask):
+    users = [os.urandom(4).hex() for _ in range(2)]
+    assert [seen(ask("/limited", SESSION | {"X-Account": user}))["x-name"] for user in users] == users
+    assert ask("/limited", SESSION | {"X-Account": users[0]}).status == 429
 
 
 def test_the_auth_server_sees_the_request_that_was_routed(site, ask):
@@ -117,7 +188,10 @@ def test_the_auth_server_sees_the_request_that_was_routed(site, ask):
     assert [head.get(f"x-forwarded-{name}") for name in ("method", "proto", "host", "uri", "for")] == [
         "POST", "https", NAME, "/tools/a%20b?c=d", "203.0.113.7"]
     assert seen(response)["crc"] == zlib.crc32(body) and "x-inner" not in seen(response)
-    assert response.get("set-cookie") == "session=new"
+    assert (response.get("set-cookie"), response.get("cache-control")) == ("session=new", "public, private")
+    assert ask("/tools", SESSION | {"X-Reply": "Set-Cookie: session="}).all("set-cookie") == ["session=new", "session="]
+    for name, value in (("cdn-cache-control", ""), ("x-accel-expires", ""), ("surrogate-control", "max-age=9, no-store")):
+        assert ask("/tools", SESSION | {"X-Reply": f"{name.title()}: max-age=9"}).get(name) == value
     ask("/%74ools/group%2fproject")
     assert site.gate.heads[-1].get("x-forwarded-uri") == "/tools/group%2Fproject"
 

@@ -22,7 +22,7 @@ CHECKS = {
     "postgresql-user": (5432, "postgresql: {user: checker}", "answered in"),
     "postgresql-stranger": (5432, "postgresql: {user: stranger}", "no pg_hba.conf entry"),
     "postgresql-trusted": (5432, "postgresql: {user: nobody}", "answered in"),
-    "postgresql-no-role": (5432, "postgresql: {user: ghost}", "does not exist"),
+    "postgresql-no-role": (5432, "postgresql: {user: ghost}", "answered in"),
     "wrong-kind": (3306, "postgresql: yes", "does not speak"),
     "verified": (8443, "http: /, tls: yes", "TLS"),
     "unverified": (8443, "http: /, tls: {verify: no}, headers: {Authorization: Bearer x, User-Agent: mine}", "200 in"),

@@ -95,6 +95,7 @@ def test_the_head_describes_the_compressed_body(ask):
     assert gzip.decompress(response.body) == PAGE and len(response.body) < len(PAGE) / 2
     assert [response.get(name) for name in ("etag", "accept-ranges", "content-length", "vary")] == [
         'W/"1"', "", "", "Origin, Accept-Encoding"]
+    assert len(response.all("vary")) == 1
 
 
 def test_some_responses_stay_as_they_are(site, ask):

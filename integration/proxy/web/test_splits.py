@@ -7,7 +7,7 @@ import pytest
 from lab import wait_until
 from lab.zone import refused, succeeded
 from support.proxy.peers import Server, Wire, plain
-from support.proxy.tls_peers import request
+from support.proxy.tls_peers import get, request
 
 CHECK = "{tcp: yes, every: 200ms, fast: 50ms}"
 LISTENER = """{bind: ["*:80"], pool: app, forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for},
@@ -47,6 +47,8 @@ def test_a_growing_share_moves_clients_one_way_on_every_node(stage):
     assert "shop goes to app 75%, canary 25%" in second.afloat("status").stdout
     assert "shop canary 25%" in " ".join(second.afloat("pools").stdout.split())
 
+    assert "shop: app 75%, canary 25%" in second.afloat("listeners").stdout
+
     succeeded(second.afloat("switch", "web/default", "--to", "canary=25%"))
     wait_until(lambda: clients_of(b"canary", here, 1000, "/") == clients_of(b"canary", there, 1000), 20, "the same clients")
     succeeded(first.afloat("switch", "shop", "app"))
@@ -55,11 +57,86 @@ def test_a_growing_share_moves_clients_one_way_on_every_node(stage):
     wait_until(lambda: clients_of(b"canary", there, 1000) == few, 20, "the configured share")
 
     assert "no pool typo" in refused(first.afloat("switch", "shop", "--to", "typo=5"))
+    assert "no pool typo" in refused(first.afloat("switch", "shop", "--to", "typo=0"))
     assert "0 to 100" in refused(first.afloat("switch", "shop", "--to", "canary=101"))
     servers["canary"].close()
     wait_until(lambda: first.server_states("canary") == {"s1": "down"}, 20, "a failed canary")
     assert len(clients_of(b"app", here, 200)) == 200 and first.query("status")["verdict"] == "DEGRADED"
     servers["app"].close()
+
+
+def test_a_dead_side_loses_no_client_and_a_stopped_one_stays_stopped(fresh):
+    fresh.serve(8080, plain(b"app"))
+    fresh.start("""
+listeners:
+  web:
+    bind: ["*:80"]
+    forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}
+    routes: [{name: shop, split: {app: 50, canary: 50}}]
+  bare: {bind: ["*:82"], pool: app}
+  raw: {bind: ["*:81"], mode: tcp, routes: [{split: {app: 1, canary: 99}}]}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  green: {servers: {s1: $b1:8080}, check: none}
+  canary: {servers: {s1: $b1:9}, check: none}
+""")
+    assert [len(clients_of(b"app", lambda port=port: fresh.connect(port), 100)) for port in (81, 80)] == [100, 100]
+    succeeded(fresh.agent.afloat("switch", "shop", "--to", "canary=0"))
+    assert "canary would get clients" in refused(fresh.agent.afloat("switch", "shop", "--to", "green=10"))
+    succeeded(fresh.agent.afloat("switch", "bare/default", "--to", "green=10"))
+    assert get(fresh.connect(82), "/sale/50%")[1] == b"app"
+
+
+def test_a_canary_that_passes_its_check_and_fails_requests_is_ejected(fresh):
+    fresh.serve(8080, plain(b"app"))
+    fresh.serve(8081, lambda _, wire: wire.close())
+    fresh.start("""
+listeners:
+  web: {bind: ["*:80"], forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}, routes: [{split: {app: 50, canary: 50}}]}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  canary: {servers: {s1: $b1:8081}, check: none}
+""")
+    assert len(clients_of(b"app", lambda: fresh.connect(80), 100)) == 100
+    wait_until(lambda: fresh.agent.query("status")["verdict"] == "DEGRADED", 10, "the ejection")
+
+
+def test_a_failing_canary_that_is_too_large_to_eject_degrades_the_status(fresh):
+    fresh.serve(8080, plain(b"app"))
+    fresh.serve(8081, lambda _, wire: wire.close())
+    fresh.start("""
+listeners:
+  web: {bind: ["*:80"], forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}, routes: [{split: {app: 20, canary: 80}}]}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  canary: {servers: {s1: $b1:8081}, check: none}
+""")
+    clients_of(b"app", lambda: fresh.connect(80), 20)
+    wait_until(lambda: "DEGRADED: server canary/s1 fails requests" in fresh.agent.afloat("status").stdout, 10, "the condition")
+
+
+def test_a_drained_side_keeps_its_sticky_clients_and_hands_on_its_queue(fresh):
+    fresh.serve(8080, plain(b"app"))
+    fresh.listen(8081)
+    fresh.start("""
+balancer: {threads: 1}
+listeners:
+  web: {bind: ["*:80"], routes: [{split: {app: 1, canary: 99}}]}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  canary: {servers: {s1: {address: $b1:8081, max_connections: 1}}, check: none, affinity: cookie}
+""")
+    first, queued = fresh.connect(80), fresh.connect(80)
+    first.send(request("/"))
+    canary = fresh.accept(8081)
+    queued.send(request("/"))
+    succeeded(fresh.agent.afloat("server", "canary/s1", "drain"))
+    assert queued.response()[1] == b"app"
+    canary.send("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+    cookie = first.head().get("set-cookie").split(";")[0]
+    assert get(first, "/")[1] == b"app"
+    first.send(request("/own", f"Cookie: {cookie}\r\n"))
+    assert fresh.accept(8081).head().first.startswith("GET /own")
 
 
 def test_balance_first_fills_servers_in_order_and_a_group_hashes_alike(fresh):

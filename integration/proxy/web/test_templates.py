@@ -24,10 +24,14 @@ listeners:
     error_pages: {5xx: $dir/listener.txt}
     routes:
       - {match: {source: 203.0.113.66/32}, respond: {status: 403}}
+      - {match: {not: {peer: 192.0.2.0/24}}, respond: {status: 403}}
+      - {match: {path: /edge, peer: 192.0.2.0/24}, respond: {status: 204}}
       - {match: {path: /rate}, respond: {}, rate_limit: {requests: 1, every: 1h}}
       - {match: {path: /quiet}, respond: {}, log: no}
       - {match: {path_regex: "(?s)^/old/(.*)", query: {lang: de}}, redirect: {to: "/{1}?from={1}&q={query.q}&h={header.X-Text}"}}
       - {match: {path_regex: "(?s)^/img(.*)"}, pool: app, rewrite: {path: {template: "/files/{1}"}}}
+      - {match: {path_regex: ["^/g/([^/]+)/(.+)", "^/cut/(..)(.*)"]}, pool: app, rewrite: {path: {template: "/{2}/of/{1}"}}}
+      - {match: {path_prefix: /staff, not: {path: /staff/open}}, redirect: {to: /login}}
       - {match: {cookie: {beta: "1"}}, respond: {body: beta}, headers: {response: {set: {X-Who: {template: "{cookie.who} {status}"}}}}}
       - {match: {client_certificate: alice}, respond: {}, headers: {response: {set: {X-Who: {template: "{client_subject}"}}}}}
       - {match: {path: /dead}, pool: dead}
@@ -76,6 +80,7 @@ def test_the_client_is_the_rightmost_untrusted_address(site, ask):
         (["203.0.113.66, 203.0.113.7, 192.0.2.9"], "203.0.113.7"),
         (["203.0.113.66", "203.0.113.7:4711", "192.0.2.9"], "203.0.113.7"),
         (["nonsense, [2001:db8::7]:4711"], "2001:db8::7"),
+        (["2001:db8:1:2:3:4:5:6:46532"], "2001:db8:1:2:3:4:5:6"),
         (["::ffff:203.0.113.7"], "203.0.113.7"),
         (["192.0.2.8, 192.0.2.9"], "192.0.2.8"),
         (["203.0.113.7, unknown"], peer),
@@ -84,11 +89,21 @@ def test_the_client_is_the_rightmost_untrusted_address(site, ask):
         assert seen(ask("/", [("X-Forwarded-For", line) for line in lines]))["x-real-ip"] == client
     assert figures(site)["unknown_clients"] == unknown + 2
     assert ask("/", {"X-Forwarded-For": "203.0.113.66"}).status == 403
+    assert ask("/edge", {"X-Forwarded-For": "203.0.113.7"}).status == 204
 
 
 def test_clients_on_one_connection_have_their_own_rate_limits(site):
     wire = site.secure()
     assert [get(wire, "/rate", f"X-Forwarded-For: 203.0.113.{host}\r\n")[0].status for host in (1, 2, 1)] == [200, 200, 429]
+
+
+def test_status_warns_while_proxies_name_no_client(site):
+    wire = site.secure()
+    for _ in range(100):
+        get(wire, "/quiet")
+    wait_until(lambda: "check forwarded.client" in site.agent.afloat("status").stdout, 10, "the warning")
+    get(wire, "/quiet", "X-Forwarded-For: 203.0.113.1\r\n")
+    wait_until(lambda: "check forwarded.client" not in site.agent.afloat("status").stdout, 10, "its end")
 
 
 def test_a_stranger_cannot_name_a_client(site, ask):
@@ -99,7 +114,7 @@ def test_a_stranger_cannot_name_a_client(site, ask):
 def test_headers_take_values_and_are_never_split(site, ask):
     response = ask("/a%0d%0aEvil:%201", {"Origin": "https://a.example", "X-Reply": "X-Nonce: n"})
     got = seen(response)
-    assert got["x-all"] == f"{{{site.lan.client.address} 443 GET a%0D%0AEvil:%201}}" and "evil" not in got
+    assert got["x-all"] == f"{{{site.lan.client.address} 443 GET a%0d%0aEvil:%201}}" and "evil" not in got
     assert got["x-old"] == "{source}"
     assert (response.get("x-from"), response.get("x-nonce")) == ("app/s1 https://a.example n", "")
 
@@ -119,7 +134,19 @@ def test_a_redirect_encodes_each_value_for_its_place(ask):
 
 def test_a_rewritten_path_keeps_the_query_and_stays_in_its_directory(ask):
     assert seen(ask("/imga%20b?c=d"))["target"] == "/files/a%20b?c=d"
+    assert seen(ask("//%69mga%2Fb%2B/https://c"))["target"] == "/files/a%2Fb%2B/https://c"
+    assert seen(ask("/x/../imga%2Fb"))["target"] == "/files/a/b"
     assert [ask(path).status for path in ("/img../secret", "/img..;/secret", "/img%252e%252e/secret")] == [400] * 3
+
+
+def test_groups_keep_an_encoded_slash_if_the_route_matches_so_too(ask):
+    expected = {"/g/a%2Fb/c": "/c/of/a%2Fb", "//%67/a%2f%252F%20/c": "/c/of/a%2f%252F%20", "/g/a%2Fb": "/b/of/a",
+                "/g/./a%2Fb/c": "/b/c/of/a", "/cut/a%2Fb": "/b/of/a%2F", "/g/%2F/c": "/g/%2F/c"}
+    assert {path: seen(ask(path))["target"] for path in expected} == expected
+
+
+def test_a_path_cannot_climb_out_of_a_redirect(ask):
+    assert [ask(path).status for path in ("/staff/../a", "/staff/./open")] == [400, 200]
 
 
 def test_location_is_rewritten_by_whole_names(ask):
@@ -164,6 +191,14 @@ listeners: {web: {bind: ["*:80"], routes: [{match: {path: /bad}, respond: {statu
 def test_a_pools_error_pages_come_first_and_can_replace_a_servers(ask):
     assert ask("/dead").body == b"pool"
     assert [bytes(ask("/", {"X-Status": status}).body[:8]) for status in ("404", "500", "403")] == [b"pool", b"listener", b'{"host":']
+    response = ask("/", [("X-Status", "500"), *(("X-Reply", f"{name}: 1") for name in ("Retry-After", "Access-Control-Max-Age", "ETag"))])
+    assert [response.get(name) for name in ("retry-after", "access-control-max-age", "etag")] == ["1", "1", ""]
+
+
+def test_a_query_may_have_raw_utf8(site):
+    wire = site.secure()
+    wire.send("GET /?q=é HTTP/1.1\r\nHost: a\r\n\r\n".encode())
+    assert rb"/?q=\u00c3\u00a9" in wire.response()[1]
 
 
 def test_a_half_closed_tunnel_has_its_own_timeout(site):

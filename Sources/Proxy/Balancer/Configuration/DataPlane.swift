@@ -166,6 +166,7 @@ struct DataPlane {
     if owners.count <= 1 { for slot in maker.releaseRoutes() where slot < preparedRouteCount { zero(route: slot) } }
     let owner = try maker.make(next)
     shared.vault.prepare(next)
+    shared.nameFailures.configure(next)
     generation += 1
     owners.append((generation, owner))
     base = agents

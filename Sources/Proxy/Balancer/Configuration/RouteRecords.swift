@@ -53,6 +53,14 @@ struct RouteRecord {
   var match: RouteMatch
   /// Only exact paths match: with "/" at its end a path is another route's.
   var isExact: Bool
+  /// It has `auth`, or responds with 4xx.
+  var protects = false
+  /// It has `auth`, or responds with 401 or 403. A 404 may only hide one name of a public file.
+  var restrictsAccess = false
+  /// It protects, and tests a header.
+  var guardsByHeader = false
+  /// It tests a header under `not`.
+  var exceptsByHeader = false
   var action: RouteAction
   /// `nobody` where no server gets the request.
   var pool: PoolSlot
@@ -61,6 +69,11 @@ struct RouteRecord {
   var rewrite: PrefixRewrite?
   var rate: RateRecord?
   var layers: UnsafePointer<RouteLayers>?
+
+  var auth: UnsafePointer<AuthRecord>? { layers?.pointee.auth }
+  var servesFiles: Bool { if case .files = action { true } else { false } }
+  /// It responds or redirects, so its requests reach no server and no file.
+  var isTerminal: Bool { !pool.exists && !servesFiles }
 }
 
 /// Builds the records; what they point to lives in `memory`.
@@ -112,7 +125,12 @@ struct RouteBuilder {
       let cut = Set((route.responseFields.remove + route.responseFields.set.map(\.name)).map { $0.lowercased() })
       let head = PreparedAnswer.head(status, body, fields) { cut.contains($0.lowercased()) }
       record.action = .respond(head: memory.text(head), body: memory.text(body))
+      record.protects = (400..<500).contains(status)
+      record.restrictsAccess = status == 401 || status == 403
     }
+    if route.auth != nil { (record.protects, record.restrictsAccess) = (true, true) }
+    record.guardsByHeader = route.match.testsHeader && record.protects
+    record.exceptsByHeader = route.exception.testsHeader
     record.layers = try layers(of: route, redirect: target)
     return record
   }
@@ -134,6 +152,7 @@ struct RouteBuilder {
     var conditions: [RouteCondition] = []
     if !match.methods.isEmpty { conditions.append(.method(texts(match.methods))) }
     if !match.sources.isEmpty { conditions.append(.source(memory.keep(match.sources))) }
+    if let peers = match.peers { conditions.append(.peer(memory.keep(peers))) }
     for hosts in [match.hosts, match.serverNames ?? []] where !hosts.isEmpty {
       let rules = hosts.map { host in
         let isWildcard = host.hasPrefix("*")
@@ -175,6 +194,10 @@ struct RouteBuilder {
   }
 
   func texts(_ texts: [String]) -> UnsafeBufferPointer<Text> { memory.keep(texts.map { memory.text($0) }) }
+}
+
+extension RouteConfiguration.Match {
+  fileprivate var testsHeader: Bool { !fields.isEmpty || fieldPatterns?.isEmpty == false }
 }
 
 /// `respond` of a route or a pool.

@@ -63,7 +63,7 @@ extension Worker {
   @inline(never)
   mutating func serverFailed(_ index: UpstreamIndex, _ upstream: Upstream, _ failure: ServerFailure) {
     if upstream.pointee.session != nil { return carrierFailed(index, upstream, failure) }
-    excuseLateAlert(upstream)
+    let refused = excuseLateAlert(upstream)
     if let stream = upstream.pointee.stream.http2, tookStreamFailure(index, upstream, stream, failure) { return }
     let place = upstream.pointee.client
     let client = clients[place]
@@ -91,7 +91,7 @@ extension Worker {
     case .closed where client.pointee.exchange.answerHasBegun:
       client.pointee.exchange.notes.ending = .serverClosed
       answer(place, client, status: 502, "the server closed its connection in the middle of its response headers")
-    case .closed: lostConnection(place, client, server, wasReused: wasReused)
+    case .closed: lostConnection(place, client, server, wasReused: wasReused, refused: refused)
     case .malformed: answer(place, client, status: 502, "the server's response is malformed")
     case .timedOut: timedOut(place, client, server)
     case .unavailable: preconditionFailure("such an answer is passed on, or another server is asked")
@@ -131,9 +131,11 @@ extension Worker {
         place, client, status: 503, "this node cannot open more connections to servers", retryAfterSeconds: 1)
     } else if failure == .handshake {
       client.pointee.exchange.notes.ending = .serverHandshakeFailed
+      noteNameUnserved(for: client, at: server)
       answerUnreachable(place, client, "the TLS handshake with the server failed")
     } else if failure == .preface {
       client.pointee.exchange.notes.ending = .serverWithoutStreams
+      noteNameUnserved(for: client, at: server)
       answer(place, client, status: 502, "the server does not speak HTTP/2")
     } else {
       if client.pointee.exchange.notes.ending == .none { client.pointee.exchange.notes.ending = .connectFailed }
@@ -148,9 +150,12 @@ extension Worker {
     if !sorryForHeld(place, client) { answer(place, client, status: 503, reason, retryAfterSeconds: 1) }
   }
 
-  private mutating func lostConnection(_ place: ClientIndex, _ client: Client, _ server: ServerSlot, wasReused: Bool) {
+  private mutating func lostConnection(
+    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, wasReused: Bool, refused: NameFailures.Key?
+  ) {
     let isOwn = belongs(client, to: server, snapshot.servers[server].pool)
     if retried(place, client, server, after: .connectionLost(wasReused: wasReused, isOwnServer: isOwn)) { return }
+    if let refused { shared.nameFailures.noteLostRequest(refused) }
     client.pointee.exchange.notes.ending = .serverClosed
     answer(place, client, status: 502, "the server closed its connection before it responded")
   }
@@ -182,10 +187,10 @@ extension Worker {
     case .pause: return pause(place, client, before: server)
     case .otherServerOrPause(let isFree):
       return tryElsewhere(place, client, server, pool, isFree: isFree) || pause(place, client, before: server)
-    case .otherServerOrSame: if tryElsewhere(place, client, server, pool) { return true }
+    case .otherServerOrSame: if tryElsewhere(place, client, server, pool, staysOnSide: true) { return true }
     case .sameServer: break
     case .otherConnection(let triesOthers):
-      if triesOthers && tryElsewhere(place, client, server, pool, isFree: true) { return true }
+      if triesOthers && tryElsewhere(place, client, server, pool, isFree: true, staysOnSide: true) { return true }
       noteRetry(client, pool: pool)
       client.pointee.exchange.bodyIsDropped = false
       sendAndReadOn(place, client, to: server)
@@ -224,7 +229,10 @@ extension Worker {
       Int(client.pointee.exchange.requestSentCount) == client.pointee.exchange.request.count
     else { return false }
     // Only for another server that is well: without one, this answer is the answer.
-    return moved(index, upstream, place, client, pool)
+    guard moved(index, upstream, place, client, pool) else { return false }
+    // The response is in no statistics, and a failing canary must not look clean.
+    counters.servers[server].failures.increase()
+    return true
   }
 
   /// Gives up the exchange on `upstream` for one with another server of the pool that is well. False, with nothing changed,
@@ -232,11 +240,13 @@ extension Worker {
   private mutating func moved(
     _ index: UpstreamIndex, _ upstream: Upstream, _ place: ClientIndex, _ client: Client, _ pool: PoolSlot
   ) -> Bool {
-    let tried = client.pointee.exchange.tried
+    let own = client.pointee.exchange
     if retryCredit[pool] < 100 || !client.pointee.exchange.tried.insert(upstream.pointee.server.offset) { return false }
-    let (next, cause) = chooseServer(client)
+    var (next, cause) = chooseServer(client)
+    if isExhausted(next, cause), let other = chooseOtherSide(client) { (next, cause) = other }
     if !next.exists || availability(next).isLastResort {
-      client.pointee.exchange.tried = tried
+      leaveStandIn(client, for: own)
+      client.pointee.exchange.tried = own.tried
       return false
     }
     _ = payForRetry(pool)
@@ -244,11 +254,11 @@ extension Worker {
     client.pointee.exchange.answerHasBegun = false
     // Nothing more is read from its connection, so that carries nothing more.
     releaseServer(index, upstream, reuse: false, abortively: true)
-    sendAgain(place, client, to: next, cause, pool)
+    sendAgain(place, client, to: next, cause, client.pointee.exchange.pool)
     return true
   }
 
-  private func availability(_ server: ServerSlot) -> ServerAvailability {
+  func availability(_ server: ServerSlot) -> ServerAvailability {
     let record = snapshot.servers.at(server)
     return tables[record.pointee.pool].availability(Int(record.pointee.place))
   }
@@ -303,12 +313,13 @@ extension Worker {
   /// Another server, without those that failed this request; the sorry site if none is up any more. False, with nothing
   /// sent, if there is none. What is sent for the second time goes over a new connection, because there is no third.
   private mutating func tryElsewhere(
-    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ pool: PoolSlot, isFree: Bool = false
+    _ place: ClientIndex, _ client: Client, _ server: ServerSlot, _ pool: PoolSlot, isFree: Bool = false,
+    staysOnSide: Bool = false
   ) -> Bool {
     let isNoted = client.pointee.exchange.tried.insert(server.offset)
     if !isNoted || client.pointee.exchange.request.isEmpty { return false }
     let own = client.pointee.exchange
-    let (next, cause) = chooseWithStandIns(client)
+    let (next, cause) = chooseWithStandIns(client, staysOnSide: staysOnSide)
     if cause.isNoneUp && sorryForHeld(place, client) { return true }
     let isPaid = isFree || retryCredit[pool] >= 100
     if !next.exists {
@@ -332,7 +343,7 @@ extension Worker {
   }
 
   /// The client goes to no pool that stands in after all: it is its own pool's again, as in `own`.
-  private func leaveStandIn(_ client: Client, for own: Exchange) {
+  func leaveStandIn(_ client: Client, for own: Exchange) {
     client.pointee.exchange.pool = own.pool
     client.pointee.exchange.cookieServer = own.cookieServer
     client.pointee.exchange.hashKey = own.hashKey

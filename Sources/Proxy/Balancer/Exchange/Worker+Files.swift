@@ -29,9 +29,10 @@ extension Worker {
 
   /// Answers a request for a file.
   mutating func serveFile(
-    _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ folder: FileRoot, _ path: TargetPath,
+    _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int, _ folder: FileRoot,
     _ rewrite: PrefixRewrite?
   ) {
+    let (head, path) = (request.head, request.path)
     takeWholeBody(client, head, count)
     guard head.method == .get || head.method == .head else {
       let start: StaticString = "HTTP/1.1 405 Method Not Allowed\r\nAllow: GET, HEAD\r\nContent-Length: 0\r\n"
@@ -61,7 +62,8 @@ extension Worker {
     case .file(let byteCount, let second, let nanosecond):
       let original = FileVersion(
         byteCount: byteCount, modifiedSecond: second, modifiedNanosecond: nanosecond, now: Clock.unixNanoseconds)
-      let (file, version) = openPrecompressed(client, root: folder.root, path: relative, original) ?? (raw, original)
+      let (file, version) =
+        openPrecompressed(client, request, root: folder.root, path: relative, original) ?? (raw, original)
       if file != raw { StreamSocket.close(raw) }
       let answer = FileAnswer.decide(head, of: receiveStart, version)
       serve(

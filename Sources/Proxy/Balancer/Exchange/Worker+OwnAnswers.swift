@@ -51,15 +51,37 @@ extension Worker {
 
   /// True: an error page has replaced the server's response. A 401 always passes, since its headers say how to sign in.
   @inline(never)
-  mutating func intercepted(_ place: ClientIndex, _ client: Client, _ upstream: Upstream, status: Int) -> Bool {
+  mutating func intercepted(_ place: ClientIndex, _ client: Client, _ upstream: Upstream, _ head: ResponseHead) -> Bool
+  {
+    let status = Int(head.status)
     guard snapshot.pools[client.pointee.exchange.pool].terms.intercepted.contains(where: { $0.contains(status) }),
       status != 401,
       !client.pointee.exchange.isCall
     else { return false }
     counters.serverTraffic[upstream.pointee.server.offset].add(1, TrafficLines.responses + status / 100 - 1)
     client.pointee.exchange.notes.ending = .answeredHere
+    keepForErrorPage(of: head, client)
     answer(place, client, status: status, "the server could not fulfil this request")
     return true
+  }
+
+  /// A browser's script cannot read an error without its CORS headers, and a client needs the others for its next request.
+  private mutating func keepForErrorPage(of head: ResponseHead, _ client: Client) {
+    let (layers, page) = (
+      layers(of: client), errorPage(client, Int(head.status)).flatMap { HeadFields(lines: $0.fields) }
+    )
+    let edits = client.pointee.exchange.isWithAuthServer ? nil : route(of: client)?.pointee.response
+    func keep(_ field: HeadField) {
+      let names: [4 of StaticString] = ["access-control-", "retry-after", "allow", "vary"]
+      guard names.indices.contains(where: { field.resembles(Text(names[$0])) }),
+        page?.contains(where: { field.resembles($0.name) }) != true
+      else { return }
+      buffers.append(field.line, to: &layers.pointee.responseLines)
+    }
+    for field in HeadFields(Text(start: receiveStart, count: Int(head.byteCount)))
+    where edits?.cut.contains(where: { field.name.spells($0) }) != true { keep(field) }
+    guard let added = edits.flatMap({ HeadFields(lines: $0.lines) }) else { return }
+    for field in added { keep(field) }
   }
 
   /// Sends an answer from the scratch memory and goes on to the next request, or to closing.

@@ -51,6 +51,9 @@ extension Worker {
           return
         }
       }
+      if !upstream.pointee.isReused && upstream.pointee.phase == .head && upstream.pointee.stream.tls != nil {
+        noteNameServed(by: upstream)
+      }
       client.pointee.exchange.answerHasBegun = true
       if upstream.pointee.phase == .head {
         takeAnswerHead(index, upstream, place, client, count)
@@ -103,7 +106,7 @@ extension Worker {
       return
     }
     if client.pointee.exchange.isWithAuthServer, tookAdmission(index, upstream, place, client, &head, count) { return }
-    if head.status >= 400, intercepted(place, client, upstream, status: Int(head.status)) { return }
+    if head.status >= 400, intercepted(place, client, upstream, head) { return }
     if client.pointee.carrier.exists && !streamTakesAnswer(place, client, upstream, head) { return }
     client.pointee.exchange.notes.status = UInt16(truncatingIfNeeded: head.status)
     client.pointee.exchange.notes.isServerStatus = true

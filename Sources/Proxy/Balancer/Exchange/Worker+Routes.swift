@@ -12,6 +12,7 @@ extension Worker {
   @inline(never)
   mutating func answeredByRoute(_ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int) -> Bool {
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea) else {
+      if tookDefaultSplit(client) { return false }
       refuse(index, client, head, count, status: 400, "the path is ambiguous")
       return true
     }
@@ -19,23 +20,46 @@ extension Worker {
     var request = RouteRequest(
       head, of: receiveStart, scratch: headScratch, path: path, host: host, source: client.pointee.source)
     let hasLayers = listenerLayers(client) != nil
-    if hasLayers { request.certificate = certificateName(of: client) }
+    if hasLayers { (request.certificate, request.peer) = (certificateName(of: client), client.pointee.address) }
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    for place in 0..<routes.count {
+    var place = 0
+    search: while place < routes.count {
       let route = routes.baseAddress! + place
       switch route.pointee.match.verdict(on: request, patternMatcher) {
-      case .differs: continue
+      case .differs:
+        if route.pointee.guardsByHeader, route.pointee.match.matchesHiddenField(of: request, patternMatcher) {
+          refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
+          return true
+        }
+        if path.hasEncodedSlash, protectsAsSent(route, request) {
+          guard path.hasDots || route.pointee.layers?.pointee.groups.isEmpty == false else { break search }
+          refuse(index, client, head, count, status: 400, "the path is ambiguous")
+          return true
+        }
+        place &+= 1
       case .tooHard:
         refuse(index, client, head, count, status: 400, "matching the path against the routes took too long")
         return true
-      case .matches: break
+      case .matches:
+        guard route.pointee.exceptsByHeader, evadesException(of: place, request, client) else { break search }
+        refuse(index, client, head, count, status: 400, "the Connection header lists a header that a route tests")
+        return true
       }
+    }
+    if place < routes.count, routes[place].servesFiles, !reconcileAliases(request, client, &place) {
+      refuse(index, client, head, count, status: 400, "the path is ambiguous")
+      return true
+    }
+    if place < routes.count {
+      let route = routes.baseAddress! + place
       client.pointee.exchange.route = Int32(truncatingIfNeeded: place)
       client.pointee.exchange.pool = route.pointee.pool
       if let rate = route.pointee.rate, isOverRate(index, client, head, count, rate) { return true }
       if hasLayers || route.pointee.layers != nil, stoppedByLayers(index, client, request, count) { return true }
       switch route.pointee.action {
-      case .pool: return path.hasDots && route.pointee.rewrite == nil && refusedAsSent(index, client, head, count, path)
+      case .pool:
+        return path.hasDots && route.pointee.rewrite?.applies(to: path) != true
+          && refusedAsSent(index, client, head, count, path)
       case .redirect(let start, let target):
         redirect(index, client, head, count, start, target, path)
         return true
@@ -44,7 +68,7 @@ extension Worker {
         return true
       case .files(let root, let name):
         let folder = FileRoot(root: root, index: name, isRedirected: !route.pointee.isExact)
-        serveFile(index, client, head, count, folder, path, route.pointee.rewrite)
+        serveFile(index, client, request, count, folder, route.pointee.rewrite)
         return true
       }
     }
@@ -60,14 +84,27 @@ extension Worker {
     return true
   }
 
+  /// Whether the route's `not` would leave this request to a protection, if Connection did not hide a header.
+  @inline(never)
+  private func evadesException(of place: Int, _ request: RouteRequest, _ client: Client) -> Bool {
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
+    guard routes[place].match.exceptsHiddenField(of: request, patternMatcher) else { return false }
+    // Any later protection counts, because it may also hold for other readings of the path.
+    return !client.pointee.exchange.pool.exists || routes[(place + 1)...].contains(where: \.protects)
+  }
+
   /// Whether the source, or the value of a field, has sent too much; answered then.
   private mutating func isOverRate(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
   ) -> Bool {
-    // It has paid before it waited for its admission.
-    if let layers = client.pointee.exchange.layers, layers.pointee.auth != .none { return false }
+    // A request pays once: before it waits for its admission, or after it if the admission supplies the value.
+    let hasWaited = client.pointee.exchange.layers.map { $0.pointee.auth != .none } ?? false
+    guard hasWaited == isCopied(rate.field, client) else { return false }
     let wait: Int64
-    if rate.field.isEmpty {
+    if hasWaited {
+      let value = copiedFields(client)?.first { $0.name.spells(rate.field) }?.value
+      wait = shared.rates.take(value ?? .empty, rule: rate.name, rate.rule, now: now)
+    } else if rate.field.isEmpty {
       wait = shared.rates.take(client.pointee.source, rule: rate.name, rate.rule, now: now)
     } else {
       var values = PassedFieldValues(named: rate.field, in: head, scratch: headScratch)
@@ -90,23 +127,33 @@ extension Worker {
   private mutating func refusedAsSent(
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ path: TargetPath
   ) -> Bool {
-    var request = RouteRequest(
-      head, of: receiveStart, scratch: headScratch, path: path.unresolved(of: receiveStart, area: pathArea),
-      host: TargetHost(head, of: receiveStart), source: client.pointee.source)
-    request.certificate = certificateName(of: client)
+    let request = routeRequest(head, client, path: path.unresolved(of: receiveStart, area: pathArea))
     let routes = snapshot.listeners[Int(client.pointee.listener)].routes
-    guard case .respond = routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action
-    else { return false }
+    switch routes.first(where: { $0.match.verdict(on: request, patternMatcher) != .differs })?.action {
+    case .respond: break
+    case .redirect where request.path.climbs: break
+    default: return false
+    }
     refuse(index, client, head, count, status: 400, "the path is ambiguous")
     return true
+  }
+
+  func routeRequest(_ head: RequestHead, _ client: Client, path: TargetPath) -> RouteRequest {
+    var request = RouteRequest(
+      head, of: receiveStart, scratch: headScratch, path: path, host: TargetHost(head, of: receiveStart),
+      source: client.pointee.source)
+    (request.certificate, request.peer) = (certificateName(of: client), client.pointee.address)
+    return request
   }
 
   /// The pool of a TCP client; `nobody`: none takes it.
   mutating func pool(of client: Client, name: String) -> PoolSlot {
     let name = Array(name.utf8)
     let listener = snapshot.listeners.baseAddress! + Int(client.pointee.listener)
-    for route in listener.pointee.routes
+    for (place, route) in listener.pointee.routes.enumerated()
     where route.match.holds(source: client.pointee.source, name: name, patternMatcher) {
+      // A retry needs the other sides of a split.
+      if route.layers?.pointee.split != nil { client.pointee.exchange.route = Int32(truncatingIfNeeded: place) }
       return pool(of: route, for: client.pointee.address)
     }
     return listener.pointee.pool
@@ -170,7 +217,7 @@ extension Worker {
     if needsHost && TargetHost(head, of: receiveStart).name.isEmpty {
       return refuse(index, client, head, count, status: 400, "the request has no Host header")
     }
-    var location = render(target, client, values(of: head, client, path: path.text), limit: Self.targetByteCount)
+    var location = render(target, client, values(of: head, client, path: path), limit: Self.targetByteCount)
     location.joinLeadingSlashes()
     location.append("\r\n")
     if location.hasOverflowed {

@@ -67,13 +67,7 @@ package struct DatabaseGreeting {
 
   private func postgresql(_ reply: ArraySlice<UInt8>, _ passed: CheckOutcome) -> CheckOutcome? {
     guard reply.count >= 9 else { return nil }
-    // The method `trust` says AuthenticationOk first, and only then finds that the role cannot log in.
-    if user != nil, reply.starts(with: [82, 0, 0, 0, 8, 0, 0, 0, 0]) {
-      let rest = Array(reply.dropFirst(9))
-      guard let kind = rest.first else { return nil }
-      guard kind == UInt8(ascii: "E") else { return passed }
-      return postgresql(rest[...], passed).map { HealthProbe.contains(rest[...], Array("\0C28".utf8)) ? $0 : passed }
-    }
+    // The method `trust` may find later that the role cannot log in. The server works nonetheless.
     if reply.starts(with: "R\0\0".utf8) { return passed }
     guard reply.starts(with: "E\0\0".utf8) else { return stranger }
     guard reply.count > Int(reply[3]) << 8 | Int(reply[4]) else { return nil }
@@ -90,7 +84,9 @@ package struct DatabaseGreeting {
     if greeting.first == 0xff { return refusal(greeting.dropFirst(3)) }
     guard greeting.first == 10 else { return stranger }
     guard let result = bodies.first(where: { $0.first == 0 || $0.first == 0xff }) else { return nil }
-    return user != nil && result.first == 0xff ? refusal(result.dropFirst(3)) : passed
+    // The error's number comes first, and then perhaps "#" with the SQL state.
+    let text = result.dropFirst(result.dropFirst(3).first == UInt8(ascii: "#") ? 9 : 3)
+    return user != nil && result.first == 0xff ? refusal(text) : passed
   }
 
   /// The complete packets of MySQL's protocol.

@@ -52,6 +52,11 @@ struct HealthProbe {
   private var stepIndex = 0
   private let proxyHeader: ProxyHeaderVersion?
   let tls: ServerTLS?
+  /// With the default name, if `tls` has that of `check.host`. Servers may accept only one of them, so the checks alternate
+  /// until one has passed.
+  private let defaultTLS: ServerTLS?
+  private var usesDefaultName = true
+  private var hasPassed = false
   private let speaksHTTP2: Bool
   let timeout: TimeSpan
   let address: SocketAddress
@@ -90,6 +95,9 @@ struct HealthProbe {
     kind = check.kind
     steps = check.laterSteps ?? []
     tls = pool.tlsOfCheck(server)
+    var withoutHost = pool
+    withoutHost.check.kind = .none
+    defaultTLS = withoutHost.tlsOfCheck(server)
     speaksHTTP2 = if case .grpc = check.kind { true } else { pool.protocol == .h2 && endpoint == server.endpoint }
     timeout = check.timeout
     address = SocketAddress(endpoint)
@@ -124,7 +132,7 @@ struct HealthProbe {
   /// Whether both say the same, of the same server.
   func asks(as other: HealthProbe) -> Bool {
     message == other.message && steps == other.steps && proxyHeader == other.proxyHeader && tls == other.tls
-      && speaksHTTP2 == other.speaksHTTP2
+      && defaultTLS == other.defaultTLS && speaksHTTP2 == other.speaksHTTP2
   }
 
   var isRunning: Bool { place >= 0 || run != nil }
@@ -140,7 +148,7 @@ struct HealthProbe {
     }
     let message = stream?.frames() ?? message
     request = tls == nil ? message : []
-    if let tls {
+    if let tls = usesDefaultName ? defaultTLS : tls {
       session = CheckSession(SecureServer(tls, speaksHTTP2: speaksHTTP2), saying: message, sockets, records: &request)
       if session == nil { return .failure("TLS: cannot load the tls.ca or tls.certificate file") }
     }
@@ -216,7 +224,10 @@ struct HealthProbe {
   }
 
   /// This one checks the same server from now on, with no run of its own yet: what is left of `other`'s is still the only one.
-  mutating func succeed(_ other: HealthProbe) { killed = other.killed }
+  mutating func succeed(_ other: HealthProbe) {
+    killed = other.killed
+    if tls == other.tls && defaultTLS == other.defaultTLS { usesDefaultName = other.usesDefaultName }
+  }
 
   mutating func putOff(_ span: TimeSpan) { deadline = deadline + span }
 
@@ -266,9 +277,12 @@ struct HealthProbe {
       }
     case .http, .grpc:
       let judge = AnswerJudge(kind: kind, pattern: pattern, memory: memory)
-      return receive(readiness, memory) { probe, ended in
+      let outcome = receive(readiness, memory) { probe, ended in
         judge.outcome(of: probe.received, ended: ended, took: Self.words(now - probe.started))
       }
+      if case .success? = outcome { hasPassed = true }
+      if outcome != nil && !hasPassed { usesDefaultName.toggle() }
+      return outcome
     }
   }
 

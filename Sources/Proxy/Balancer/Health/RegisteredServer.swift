@@ -16,6 +16,8 @@ struct RegisteredServer {
   var isSilent = false
   /// When its last check passed; nil after one that did not.
   var passedAt: Instant?
+  /// Its host name has changed, and the new name is not known to have the address in use.
+  var hasBorrowedAddress = false
   var generation: UInt32 = 0
   /// Nil: live traffic has no say.
   var passive: PassiveHealth?
@@ -23,6 +25,8 @@ struct RegisteredServer {
   var failuresSeen: UInt32 = 0
   /// Why it was ejected.
   var ejectionCause = ""
+  /// The latest failure that would have ejected it, had its pool been able to spare it.
+  var sparedFailure: (cause: String, at: Instant)?
   /// Ordinal of its pool in the configuration.
   var poolPlace = 0
   /// Of its name, see `NameBook.Entry`.
@@ -100,6 +104,21 @@ struct RegisteredServer {
 }
 
 extension RegisteredServer {
+  /// The time reported for a pass under earlier settings: the server still serves, but satisfies nobody's wait for a fresh check.
+  private static let outdatedPass = Instant(nanoseconds: 0)
+
+  var dnsName: String? { configuration.hostName ?? pool.discovery?.name }
+
+  func reportedPass(now: Instant) -> Instant? {
+    (pool.check.kind.isNone ? now : passedAt).map { hasBorrowedAddress ? Self.outdatedPass : $0 }
+  }
+
+  mutating func follow(_ entry: NameBook.Entry?) {
+    let isListed = entry?.all.contains(configuration.endpoint.address) ?? true
+    hasBorrowedAddress = entry?.isBorrowed == true || hasBorrowedAddress && !isListed
+    lookUpFailure = configuration.hostName != nil || hasBorrowedAddress ? entry?.failure ?? "" : ""
+  }
+
   var exclusion: ServerExclusion? {
     if isSilent { return .agentUnreachable }
     return configuration.hasAddress && passive?.ejectedUntil != nil ? .ejected : nil
@@ -115,6 +134,8 @@ extension RegisteredServer {
       health.lastCheck + (lookUpFailure.isEmpty ? "" : " (\(lookUpFailure); the last known address is kept)")
     if !succession.isEmpty {
       lastCheck += " (\(succession); the old address is used until the new one passes its check)"
+    } else if hasBorrowedAddress, lookUpFailure.isEmpty, let dnsName {
+      lastCheck += " (the old address is used until an address of \(dnsName) passes its check)"
     }
     guard let until = passive?.ejectedUntil else { return lastCheck }
     let left = max(1, (until - now).nanoseconds / 1_000_000_000)
@@ -133,9 +154,12 @@ extension RegisteredServer {
     let next =
       isSame && !isNamedOtherwise ? probe : HealthProbe(server, pool, pattern, scripts: scripts, sockets: sockets)
     if pool.passive != self.pool.passive { passive = PassiveHealth(pool.passive) }
+    let earlierName = dnsName
     self.pool = pool
     configuration = server
+    if dnsName != earlierName { (hasBorrowedAddress, lookUpFailure) = (dnsName != nil, "") }
     if isSame && next.asks(as: probe) { return }
+    if passedAt != nil { passedAt = Self.outdatedPass }
     probe.close()
     let before = probe
     probe = next

@@ -148,6 +148,7 @@ struct ServerRegistry {
       pool: pool, configuration: server, health: health,
       probe: HealthProbe(server, pool, pattern(of: pool), scripts: scripts, sockets: sockets),
       passive: PassiveHealth(pool.passive))
+    if !pool.check.kind.isNone, health.verdict == .up { registered.passedAt = health.since }
     (registered.administration, registered.isSilent) = wanted(registered)
     return registered
   }
@@ -271,6 +272,7 @@ struct ServerRegistry {
     }
     // Checks that have seen it go down and come back know more than the failures before that.
     if change.verdict == .up { _ = servers[index]?.passive?.recover() }
+    servers[index]?.sparedFailure = nil
     defer { servers[index]?.isOneOfMany = false }
     let isTold = change.verdict != .up || servers[index]?.isOneOfMany != true
     return ServerChange(index: index, cause: change.cause, isTold: isTold)
@@ -283,9 +285,9 @@ struct ServerRegistry {
   mutating func apply(_ entries: [String: NameBook.Entry], news: [String: String]) -> [ServerChange] {
     var changes: [ServerChange] = []
     for index in servers.indices {
-      guard let name = servers[index]?.configuration.hostName else { continue }
-      servers[index]?.lookUpFailure = entries[name]?.failure ?? ""
-      guard var words = news[name] else { continue }
+      guard let name = servers[index]?.dnsName else { continue }
+      servers[index]?.follow(entries[name])
+      guard servers[index]?.configuration.hostName != nil, var words = news[name] else { continue }
       if let server = servers[index], !server.succession.isEmpty {
         words += "; \(server.configuration.endpoint.address) is used until the new address passes its health check"
       }

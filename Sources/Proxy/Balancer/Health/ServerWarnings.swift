@@ -1,6 +1,7 @@
 // What the registry has to say about all checks together: that they are late, that this node lacks something for them, and that
 // addresses are kept for long because the new ones do not work.
 
+internal import Balancing
 internal import Control
 internal import Health
 internal import Kernel
@@ -21,10 +22,25 @@ extension ServerRegistry {
     if case .notMade(let words?) = outcome { shortage = (words, now) }
   }
 
-  /// The way to another site has no check and is never ejected, so only a warning tells of its failures.
-  mutating func noteForwarding(_ server: RegisteredServer, _ failure: String, _ now: Instant) {
-    guard server.pool.isDetour else { return }
+  /// The way to another site is never ejected, and has no row among the servers. So a warning tells of its failures.
+  mutating func noteSpared(_ index: Int, _ failure: String, _ now: Instant) {
+    guard let server = servers[index], server.pool.isDetour else {
+      servers[index]?.sparedFailure = (failure, now)
+      return
+    }
     brokenWay = ("forwarding to site \(server.configuration.name) fails (pool \(server.pool.name)): \(failure)", now)
+  }
+
+  /// See `BalancerStatus.failingServers`.
+  func failingServers(now: Instant) -> [String: String]? {
+    var all: [String: String] = [:]
+    for index in servers.indices {
+      guard let failure = servers[index]?.sparedFailure, now - failure.at < Self.shortageSpan,
+        let server = servers[index], server.availability == .up
+      else { continue }
+      all["\(server.pool.name)/\(server.configuration.name)"] = failure.cause
+    }
+    return all.isEmpty ? nil : all
   }
 
   /// Pools that keep addresses which their names have no more.

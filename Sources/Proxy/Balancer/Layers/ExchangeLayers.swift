@@ -28,6 +28,8 @@ struct ExchangeLayers {
   /// The connection's `lastServer` during that time.
   var lastServer = ServerSlot.nobody
   var user = Buffer()
+  /// All header lines of `copy`, also those that the route removes.
+  var copiedLines = Buffer()
   /// Header lines from the authentication server. Once the route is final, the route's lines follow them.
   var requestLines = Buffer()
   var responseLines = Buffer()

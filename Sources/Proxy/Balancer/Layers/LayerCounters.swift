@@ -5,6 +5,8 @@ internal import Control
 
 struct LayerCounters: ~Copyable {
   let unknownClients = Counter()
+  /// Of those, since the last request that named its client.
+  let unknownInARow = Counter()
   let admitted = Counter()
   let denied = Counter()
   let authFailed = Counter()
@@ -14,6 +16,12 @@ struct LayerCounters: ~Copyable {
   let skippedForMemory = Counter()
   let plainBytes = Counter()
   let compressedBytes = Counter()
+
+  func noteClient(isKnown: Bool) {
+    if isKnown { return unknownInARow.clear() }
+    unknownClients.increase()
+    unknownInARow.increase()
+  }
 
   /// Adds the counts of the features that the listener has.
   func add(to figures: inout ListenerFigures, of listener: ListenerConfiguration) {

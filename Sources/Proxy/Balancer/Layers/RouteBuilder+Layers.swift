@@ -143,11 +143,18 @@ extension RouteConfiguration.Match {
   /// With paths in lower case, and both with and without a trailing slash. Servers answer HEAD by their code for GET.
   fileprivate var lenient: Self {
     func spellings(_ path: String) -> [String] {
-      let lower = String(decoding: path.utf8.map { $0 &- 65 < 26 ? $0 | 0x20 : $0 }, as: UTF8.self)
+      let lower = String(decoding: UnicodeCase.folding(path).utf8.map { $0 &- 65 < 26 ? $0 | 0x20 : $0 }, as: UTF8.self)
       return lower == "/" ? [lower] : [lower, lower.last == "/" ? String(lower.dropLast()) : lower + "/"]
     }
     var match = self
     (match.paths, match.pathPrefixes) = (paths.flatMap(spellings), pathPrefixes.flatMap(spellings))
+    match.pathPatterns = pathPatterns.map { text in
+      // Folding can reverse a range of letters.
+      let folded = UnicodeCase.folding(text)
+      guard folded != text, let pattern = try? Pattern(folded) else { return text }
+      pattern.deallocate()
+      return folded
+    }
     if methods.contains("GET") { match.methods.append("HEAD") }
     return match
   }

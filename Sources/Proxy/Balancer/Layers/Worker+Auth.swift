@@ -4,6 +4,7 @@
 internal import HTTP1
 internal import Primitives
 internal import Routing
+internal import Templates
 
 extension Worker {
   /// True: the request has been answered, or waits for admission.
@@ -12,10 +13,18 @@ extension Worker {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
       return true
     }
+    // Some servers decode a host, or take the first name of a list.
+    if listenerLayers(client)?.pointee.lenientMatches.isEmpty == false,
+      request.head.host.text(of: receiveStart).contains(where: Text("%,;").contains)
+    {
+      refuse(index, client, request.head, count, status: 400, "the host is ambiguous")
+      return true
+    }
     guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return false }
     let layers = layers(of: client)
     if layers.pointee.auth == .admitted(auth.identity) { return false }
     buffers.give(&layers.pointee.user)
+    buffers.give(&layers.pointee.copiedLines)
     buffers.give(&layers.pointee.requestLines)
     buffers.give(&layers.pointee.responseLines)
     guard case .forward(let pool, let target, _) = auth.method else {
@@ -39,6 +48,9 @@ extension Worker {
       (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? .empty)
       // Other open routes would not get this request, so they exempt nothing.
       for place in routes.indices where place == own || routes[place].protects {
+        // npm asks for /@scope%2fname, which a route for /@scope is meant to take from a catch-all.
+        if reading == .encodedSlashes, place != own, !routes[place].match.looksAtPath { continue }
+        if place != own, own >= 0, routes[own].isAsStrict(as: routes[place]) { continue }
         if matches[place].verdict(on: whole, patternMatcher) != .differs {
           if place == own { break }
           return true
@@ -49,6 +61,17 @@ extension Worker {
       }
     }
     return false
+  }
+
+  /// Whether the route protects this path on a server that keeps "%2F" within a name, where `[^/]+` matches it.
+  @inline(never)
+  func protectsAsSent(_ route: UnsafePointer<RouteRecord>, _ request: RouteRequest) -> Bool {
+    // The balancer itself finds files by the decoded path.
+    if case .files = route.pointee.action { return false }
+    guard route.pointee.protects else { return false }
+    var sent = request
+    sent.path = request.path.withEncodedSlashes(of: receiveStart, area: targetArea)
+    return route.pointee.match.verdict(on: sent, patternMatcher) != .differs
   }
 
   /// Whether any path could lead this request to a route that protects it.
@@ -112,10 +135,20 @@ extension Worker {
 }
 
 extension RouteRecord {
-  /// It has `auth`, or responds with 4xx.
-  fileprivate var protects: Bool {
-    if layers?.pointee.auth != nil { return true }
-    guard case .respond(let head, _) = action else { return false }
-    return head.starts(with: Text("HTTP/1.1 4"))
+  /// Whether a client gains nothing by this route: it has the other's passwords, rate limit and request headers.
+  /// An authentication server may judge by the path, so the same one proves nothing.
+  fileprivate func isAsStrict(as other: RouteRecord) -> Bool {
+    guard let own = layers?.pointee, let others = other.layers?.pointee, case .basic = own.auth?.pointee.method,
+      own.auth?.pointee.identity == others.auth?.pointee.identity
+    else { return false }
+    if let limit = other.rate, rate?.rule != limit.rule || rate?.field.elementsEqual(limit.field) != true {
+      return false
+    }
+    guard request.lines.elementsEqual(other.request.lines),
+      request.cut.elementsEqual(other.request.cut, by: { $0.elementsEqual($1) })
+    else { return false }
+    return own.requestLines.elementsEqual(others.requestLines) {
+      $0.placeholder == $1.placeholder && $0.text.elementsEqual($1.text)
+    }
   }
 }

@@ -4,6 +4,7 @@ internal import Compression
 internal import HTTP1
 internal import Kernel
 internal import Primitives
+internal import Routing
 internal import Templates
 
 extension Worker {
@@ -124,7 +125,9 @@ extension Worker {
   }
 
   /// Opens `PATH.zst`, `PATH.br` or `PATH.gz` in place of a file. The path lies in the target area.
-  func openPrecompressed(_ client: Client, root: Text, path: Text, _ original: FileVersion) -> (Int32, FileVersion)? {
+  func openPrecompressed(_ client: Client, _ request: RouteRequest, root: Text, path: Text, _ original: FileVersion)
+    -> (Int32, FileVersion)?
+  {
     guard let layers = client.pointee.exchange.layers, let rule = compressionRule(client) else { return nil }
     var accepted = layers.pointee.accepted
     while let coding = accepted.best(of: rule.codings) {
@@ -135,7 +138,7 @@ extension Worker {
       let raw = ServedFile.open(root.baseAddress!, path.baseAddress!)
       if raw < 0 { continue }
       if case .file(let byteCount, let second, let nanosecond) = ServedFile.kind(raw), byteCount > 0,
-        second >= original.modifiedSecond &- Self.largestCopyLag
+        second >= original.modifiedSecond &- Self.largestCopyLag, !isCopyProtected(coding, request, client)
       {
         layers.pointee.fileCoding = coding
         return (

@@ -91,12 +91,25 @@ extension Worker {
     return copy
   }
 
+  func copiedFields(_ client: Client) -> HeadFields? {
+    client.pointee.exchange.layers.flatMap { HeadFields(lines: $0.pointee.copiedLines.text) }
+  }
+
+  /// Whether the route's authentication server supplies this header.
+  func isCopied(_ name: Text, _ client: Client) -> Bool {
+    guard case .forward(_, _, let copy) = route(of: client)?.pointee.layers?.pointee.auth?.pointee.method else {
+      return false
+    }
+    return !name.spells("authorization") && copy.contains { name.spells($0) }
+  }
+
   private mutating func keepHeaders(of head: ResponseHead, _ client: Client, copy: UnsafeBufferPointer<Text>?) {
     let layers = layers(of: client)
     for field in HeadFields(Text(start: receiveStart, count: Int(head.byteCount))) {
       // Such servers renew a session by a cookie on their admission.
       if field.name.spells("set-cookie") { buffers.append(field.line, to: &layers.pointee.responseLines) }
       guard let place = copy?.firstIndex(where: { field.name.spells($0) }) else { continue }
+      buffers.append(field.line, to: &layers.pointee.copiedLines)
       if place == 0 && layers.pointee.user.isEmpty && !field.name.spells("authorization") {
         buffers.append(field.value, to: &layers.pointee.user)
       }

@@ -1,6 +1,5 @@
 // The places where a request enters the optional features: its beginning, its route, the head of its response, and its end.
 
-internal import Balancing
 internal import Compression
 internal import HTTP1
 internal import Primitives
@@ -32,7 +31,7 @@ extension Worker {
       let slot = Int(client.pointee.listener)
       let source = ForwardedClient.find(
         in: HeadFields(head, of: receiveStart), named: name, trusted: snapshot.listeners[slot].trusted)
-      if source == nil { counters.listeners[slot].layers.unknownClients.increase() }
+      counters.listeners[slot].layers.noteClient(isKnown: source != nil)
       layers(of: client).pointee.source = source
     }
     if listener.pointee.compresses { layers(of: client).pointee.accepted = AcceptedCodings(head, of: receiveStart) }
@@ -64,20 +63,8 @@ extension Worker {
   mutating func stoppedByLayers(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
     if stoppedByAuth(index, client, request, count) { return true }
     guard let route = route(of: client), let own = route.pointee.layers else { return false }
-    client.pointee.exchange.pool = pool(of: route.pointee, for: request.source)
+    client.pointee.exchange.pool = stickySide(client, request) ?? pool(of: route.pointee, for: request.source)
     return refusedByTemplates(index, client, request, count, own)
-  }
-
-  /// A side of a split without a healthy server loses its clients to the others.
-  func pool(of route: RouteRecord, for source: IPAddress) -> PoolSlot {
-    guard let (unmanaged, pools) = route.layers?.pointee.split else { return route.pool }
-    let plan = unmanaged.takeUnretainedValue()
-    func hasFallback(_ place: Int) -> Bool {
-      snapshot.pools[pools[place]].terms.standIn.exists || !snapshot.pools[pools[place]].terms.sorry.isNone
-    }
-    let usable =
-      plan.choose(for: source) { tables[pools[$0]].hasHealthyServer } ?? plan.choose(for: source, isUsable: hasFallback)
-    return pools[usable ?? plan.choose(for: source) ?? 0]
   }
 
   /// Adds the layers' part to the head for the server, after the route's fixed edits.
@@ -99,7 +86,15 @@ extension Worker {
   mutating func editResponse(_ client: Client, _ layers: Layers, _ count: Int, isOfRoute: Bool) -> HeadEditor {
     var head = HeadEditor(scratch, count: count, capacity: scratchByteCount)
     if isOfRoute, let route = route(of: client)?.pointee.layers { applyTemplates(client, route, to: &head) }
-    head.append(layers.pointee.responseLines.text)
+    // The last cookie wins, and a renewed session must not undo the application's sign-out.
+    let lines = layers.pointee.responseLines.text
+    if !lines.isEmpty, let cookie = head.first("set-cookie") {
+      head.replace(Text(start: cookie.line.baseAddress, count: 0), with: lines)
+    } else {
+      head.append(lines)
+    }
+    // The application does not know of the session cookie, and a shared cache must not pass it to other users.
+    if isOfRoute && !lines.isEmpty { head.forbidSharedCaching() }
     return head
   }
 
@@ -119,11 +114,29 @@ extension Worker {
     if let encoder = ended.encoder { compressor.end(encoder) }
     buffers.give(&ended.head)
     buffers.give(&ended.user)
+    buffers.give(&ended.copiedLines)
     buffers.give(&ended.requestLines)
     buffers.give(&ended.responseLines)
     buffers.give(&ended.target)
     buffers.give(&ended.responseValues)
     buffers.give(&ended.logValues)
     buffers.give(&ended.block)
+  }
+}
+
+extension HeadEditor {
+  /// Caches prefer their own headers, such as CDN-Cache-Control (RFC 9213), to Cache-Control.
+  fileprivate mutating func forbidSharedCaching() {
+    func overrides(_ name: Text) -> Bool {
+      let ending = Text("-cache-control")
+      return Text(rebasing: name.suffix(ending.count)).spells(ending) || name.spells("edge-control")
+        || name.spells("x-accel-expires")
+    }
+    while let field = fields.first(where: { overrides($0.name) }) { replace(field.line, with: .empty) }
+    // This header stays, because it may also switch on edge-side includes.
+    if first("surrogate-control") != nil {
+      add("no-store", toList: "surrogate-control", orLine: "Surrogate-Control: no-store\r\n")
+    }
+    add("private", toList: "cache-control", orLine: "Cache-Control: private\r\n")
   }
 }

@@ -24,11 +24,24 @@ extension Worker {
   private static let largestLogValue = 4096
   private static let largestLogValues = 16 * 1024
 
-  /// `path` is the one that the route has matched.
-  func values(of head: RequestHead, _ client: Client, path: Text) -> TemplateSource {
+  /// `path` is the one that the route has matched. The result may point into the scratch memory.
+  func values(of head: RequestHead, _ client: Client, path: TargetPath) -> TemplateSource {
     var values = HeadValues(head, of: receiveStart, scratch: headScratch, isSecure: cameByHTTPS(client, head))
-    values.groups = route(of: client)?.pointee.layers.map { ($0.pointee.groups, path, patternMatcher) }
+    values.groups = route(of: client)?.pointee.layers.map { ($0.pointee.groups, path.text, patternMatcher) }
+    if path.hasEncodedSlash, !path.hasDots, values.groups?.patterns.isEmpty == false {
+      let kept = routeRequest(head, client, path: path.withEncodedSlashes(of: receiveStart, area: scratch))
+      if route(of: client)?.pointee.match.verdict(on: kept, patternMatcher) == .matches {
+        values.takeGroups(withEncodedSlashes: kept.path.text)
+      }
+    }
+    values.copied = copiedFields(client)
     return .request(values)
+  }
+
+  /// Earlier rules have read every "%2F" alike. They would miss a path with one inside a group, and one that the server decodes.
+  private func mayEvadePattern(_ request: RouteRequest, _ client: Client) -> Bool {
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes[..<Int(client.pointee.exchange.route)]
+    return routes.contains { $0.protects && $0.match.hasPathPattern && $0.match.mayMatch(request, patternMatcher) }
   }
 
   mutating func render(_ parts: some Sequence<TemplatePart>, _ client: Client, _ source: TemplateSource, limit: Int)
@@ -107,10 +120,13 @@ extension Worker {
   mutating func refusedByTemplates(
     _ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int, _ route: UnsafePointer<RouteLayers>
   ) -> Bool {
-    let (layers, source) = (layers(of: client), values(of: request.head, client, path: request.path.text))
+    let (layers, source) = (layers(of: client), values(of: request.head, client, path: request.path))
     func refused(_ status: Int, _ reason: StaticString) -> Bool {
       refuse(index, client, request.head, count, status: status, reason)
       return true
+    }
+    if case .request(let values) = source, values.mixesSlashes, mayEvadePattern(request, client) {
+      return refused(400, "the path is ambiguous")
     }
     for part in route.pointee.savedValues where layers.pointee.responseValues.count <= Self.largestRequestText {
       save(

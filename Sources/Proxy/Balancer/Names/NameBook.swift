@@ -24,6 +24,8 @@ struct NameBook {
     var since = Instant(nanoseconds: 0)
     var interval = NameBook.interval
     var due = Instant.distantFuture
+    /// The addresses come from an earlier name or literal address, and no look-up of this name has succeeded yet.
+    var isBorrowed = false
   }
 
   private(set) var entries: [String: Entry] = [:]
@@ -42,7 +44,8 @@ struct NameBook {
         guard let name = server.hostName, entries[name] == nil,
           let old = before.servers.first(where: { $0.name == server.name && $0.hasAddress })
         else { continue }
-        entries[name] = Entry(address: old.endpoint.address, all: [old.endpoint.address])
+        entries[name] = Entry(
+          address: old.endpoint.address, all: [old.endpoint.address], isBorrowed: old.hostName != name)
         isNew.insert(name)
       }
     }
@@ -52,7 +55,9 @@ struct NameBook {
       let all = before.servers.map(\.endpoint.address)
       let known = entries[name] ?? Entry(address: all[0])
       // Another pool of that name may have known fewer.
-      if all.count >= known.all.count { entries[name] = Entry(address: known.address, all: all) }
+      if all.count >= known.all.count {
+        entries[name] = Entry(address: known.address, all: all, isBorrowed: before.discovery?.name != name)
+      }
     }
   }
 
@@ -95,6 +100,7 @@ struct NameBook {
       entries[name]?.address = address
       entries[name]?.all = addresses
       entries[name]?.failure = ""
+      entries[name]?.isBorrowed = false
       if address == before.address { return nil }
       return "\(name) resolves to \(address)" + (before.address.map { " now, instead of \($0)" } ?? "")
     case .failure(let fault):

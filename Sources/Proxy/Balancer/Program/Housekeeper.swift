@@ -313,7 +313,8 @@ struct Housekeeper: ~Copyable {
     let counters = plane.counters
     note(
       registry.takeFailures(
-        plane.shared, requests: { slot in counters.reduce(0) { $0 + $1.servers[slot].requests.current } }, now: now),
+        plane.shared, listeners: plane.configuration.listeners,
+        requests: { slot in counters.reduce(0) { $0 + $1.servers[slot].requests.current } }, now: now),
       now)
   }
 
@@ -385,6 +386,8 @@ struct Housekeeper: ~Copyable {
       var status = StatusAssembly(plane).status(
         registry, unknownPools: names.unknownPools(now), now: now, warnings: warnings, rates: &rates)
       status.dns = plane.base.dns?.port == nil ? nil : sites.server?.figures
+      status.hostOutages = plane.shared.nameFailures.outages(now: now)
+      status.failingServers = registry.failingServers(now: now)
       report(.status(status))
     }
     // Those of thousands of servers take their time.
@@ -397,7 +400,7 @@ struct Housekeeper: ~Copyable {
   private mutating func allWarnings(_ now: Instant) -> [String] {
     let lost = logLosses.warning(dropped: plane.accessLog.figures.dropped, now: now)
     let recent = [plane.accessLog.failure, lost, plane.shared.nameFailures.warning(now: now)].compactMap { $0 }
-    return warnings + names.warnings + recent + registry.warnings(now: now)
+    return [warnings, names.warnings, recent, plane.unknownClientWarnings, registry.warnings(now: now)].flatMap(\.self)
   }
 
   mutating func report(_ report: BalancerReport) {

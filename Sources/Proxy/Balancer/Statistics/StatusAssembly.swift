@@ -37,7 +37,7 @@ struct StatusAssembly {
             requestsPerSecond: rates.rate(index, count: requests, now: now)))
         servers[servers.count - 1].exclusion = known.exclusion
         if known.health.verdict == .up, !known.isSilent {
-          servers[servers.count - 1].passedAt = pool.check.kind.isNone ? now : known.passedAt
+          servers[servers.count - 1].passedAt = known.reportedPass(now: now)
         }
       }
       pools.append(

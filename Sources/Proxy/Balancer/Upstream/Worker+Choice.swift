@@ -90,8 +90,14 @@ extension Worker {
   }
 
   /// As `chooseServer`, in pools that stand in where no server is up. The settings let no chain of them be a ring.
-  mutating func chooseWithStandIns(_ client: Client) -> (server: ServerSlot, cause: ChoiceCause) {
+  /// `staysOnSide`: the tried servers may be healthy, so they are no reason to leave a side of a split.
+  mutating func chooseWithStandIns(_ client: Client, staysOnSide: Bool = false) -> (
+    server: ServerSlot, cause: ChoiceCause
+  ) {
     var (server, cause) = chooseServer(client)
+    if cause.isNoneUp || !staysOnSide && isExhausted(server, cause), let other = chooseOtherSide(client) {
+      return other
+    }
     while !server.exists, cause.isNoneUp, standIn(client) {
       readHeld(client)
       (server, cause) = chooseServer(client)
@@ -152,7 +158,7 @@ extension Worker {
   }
 
   @inline(never)
-  private mutating func findCookieServer(
+  mutating func findCookieServer(
     _ client: Client, _ head: RequestHead, of bytes: UnsafePointer<UInt8>, _ name: CookieName, _ pool: PoolSlot
   ) {
     var occurrence = 0

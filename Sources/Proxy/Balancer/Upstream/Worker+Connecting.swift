@@ -52,6 +52,8 @@ extension Worker {
     }
     let client = upstream.pointee.client
     noteConnected(clients[client])
+    // A stream opens once the server's settings have arrived.
+    if upstream.pointee.stream.http2 != nil && !upstream.pointee.isReused { noteNameServed(by: upstream) }
     if clients[client].pointee.phase == .tunnel {
       upstream.pointee.phase = .tunnel
       StreamSocket.keepUrgentData(upstream.pointee.stream.descriptor)

@@ -262,7 +262,7 @@ extension Worker {
     var (server, cause) = chooseServer(client, isWaiting: true)
     if cause == .cookieFull || (cause == .allFull && !wasForCookie) { return false }
     leaveForAnother(client)
-    if cause == .noneUp { (server, cause) = chooseWithStandIns(client) }
+    if cause == .noneUp || cause == .noneLeft { (server, cause) = chooseWithStandIns(client) }
     let generation = client.pointee.generation
     if cause.isFull {
       // Another server than the one that it waited for, or a pool that stands in.

@@ -65,24 +65,48 @@ extension Worker {
     return snapshot.servers[server].limit > 0 ? takeShared(server, reuse, named: name) : .nobody
   }
 
-  /// In TLS 1.3 a server's refusal arrives after our half of the handshake.
-  func excuseLateAlert(_ upstream: Upstream) {
+  /// In TLS 1.3 a server's refusal arrives after our half of the handshake. Returns the refused name.
+  @discardableResult
+  func excuseLateAlert(_ upstream: Upstream) -> NameFailures.Key? {
     guard followsHost(upstream.pointee.server), !upstream.pointee.isReused,
-      upstream.pointee.stream.tls?.status == .failed
-    else { return }
+      let session = upstream.pointee.stream.tls, session.status == .failed
+    else { return nil }
     excuseHandshake(upstream)
+    return failureKey(session.name, upstream.pointee.server)
   }
 
   /// The client has chosen the name, so a failed handshake must not get the server ejected.
   func excuseHandshake(_ upstream: Upstream) {
     upstream.pointee.isExcused = true
     if let session = upstream.pointee.stream.tls {
-      shared.nameFailures.note(now: now) {
-        "a TLS handshake with a server failed for the host \(session.name): \(session.failure)"
-      }
+      // Any malformed Host leads to the default name, which is a matter for the checks.
+      let isHost = session.name != snapshot.servers[upstream.pointee.server].tls?.takeUnretainedValue().name
+      let key = failureKey(session.name, upstream.pointee.server)
+      // OpenSSL checks dates last, so an outdated certificate has a trusted issuer and covers the name.
+      let isConfirmed = isHost && (session.refusal == .outOfDate || shared.nameFailures.isConfigured(key, shared.vault))
+      shared.nameFailures.noteFailure(
+        key, cause: session.failure, isRefusal: session.status == .failed,
+        isConfirmed: isConfirmed, now: now)
     }
     for owner in upstream.pointee.session?.owners ?? [] {
       upstreams[EventToken(rawValue: owner).upstream].pointee.isExcused = true
     }
+  }
+
+  /// Only the server's first data shows that it has accepted the handshake.
+  @inline(never)
+  func noteNameServed(by upstream: Upstream) {
+    guard let name = tlsName(of: upstream) else { return }
+    shared.nameFailures.noteSuccess(failureKey(name, upstream.pointee.server), now: now)
+  }
+
+  /// The handshake of the request's last try has failed.
+  func noteNameUnserved(for client: Client, at server: ServerSlot) {
+    guard let name = tlsName(for: client, at: server) else { return }
+    shared.nameFailures.noteLostRequest(failureKey(name, server))
+  }
+
+  private func failureKey(_ host: String, _ server: ServerSlot) -> NameFailures.Key {
+    .init(pool: String(decoding: snapshot.pools[snapshot.servers[server].pool].name, as: UTF8.self), host: host)
   }
 }
