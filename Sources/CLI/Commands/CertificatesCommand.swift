@@ -20,9 +20,22 @@ struct CertificatesCommand: ParsableCommand {
   @Flag(help: "Print the CA certificate of the API (with `api.tls: auto`), for use with `curl --cacert` or Prometheus.")
   var ca = false
 
+  @Option(help: ArgumentHelp("Order a new certificate for this entry of `acme.names` now.", valueName: "name"))
+  var renew: String?
+
   @OptionGroup var connection: ConnectionOptions
 
+  func validate() throws {
+    if renew != nil, name != nil || all || ca { throw ValidationError("--renew takes one name, without --all or --ca") }
+  }
+
   func run() throws {
+    if let renew {
+      _ = try connection.client().ask(Endpoints.renewCertificate, APIRenewalRequest(name: renew, by: Operator.name))
+      let text = "requested a new certificate for \(renew); `afloat certificates` shows the progress\n"
+      Terminal.write(connection.json ? try JSONLine.text(NoBody()) : text)
+      return
+    }
     if ca { return try connection.show(Endpoints.authority) { $1.pem } }
     guard let name else {
       return try connection.show(Endpoints.certificates) { $0.certificates($1, all: all) }

@@ -109,6 +109,11 @@ struct DrainCommand: ParsableCommand {
       do { return try connection.client(timeout: .seconds(30)).ask(Endpoints.drain, request) } catch let fault
         as ClientFault
       {
+        // The agent may restart while this command waits.
+        if case .unreachable = fault, !told.isEmpty, Clock.monotonic < deadline {
+          Terminal.pause(.seconds(1))
+          continue
+        }
         guard case .refused(let status, let error) = fault, status == 503 || error.override != nil,
           Clock.monotonic < deadline
         else {

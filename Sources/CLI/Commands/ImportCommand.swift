@@ -13,7 +13,9 @@ struct ImportCommand: ParsableCommand {
     commandName: "import", abstract: "Translate haproxy.cfg and keepalived.conf into an Afloat configuration.",
     discussion: """
       Prints the configuration. A report on standard error lists each untranslated directive with its nearest equivalent. \
-      An access rule that Afloat cannot express becomes stricter, never looser, unless the report lists it as OPEN.
+      An access rule that Afloat cannot express becomes stricter, or the report lists it as OPEN. \
+      Rules test the decoded and normalised path, so a rule that allows /a also allows /%61 and //a, without an OPEN note. \
+      docs/reference/import.md lists these differences.
 
       Exits 0 if it is safe to switch, 3 if notes marked OPEN, CLOSED or INCOMPLETE need your decision first, \
       and 2 if the input cannot be translated.

@@ -35,7 +35,7 @@ extension Views {
         rows.map { ($0.state == .ending ? "expiring" : $0.state.rawValue, 1) }, uniquingKeysWith: +)
       let states = counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }.joined(separator: ", ")
       text +=
-        "\(shown.count) of \(rows.count) are shown (\(states)); pass a host name to filter the list, or use --all\n"
+        "\(rows.count) certificates (\(states)), of which \(shown.count) are shown; pass a host name, or use --all\n"
     }
     return text + (notes.isEmpty ? "" : "\n" + notes)
   }

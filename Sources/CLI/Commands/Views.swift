@@ -192,9 +192,10 @@ package struct Views {
   /// `app`; `app (web/default: green)` where operators sent a route elsewhere.
   private func pools(_ listener: APIListener) -> String {
     let pool = listener.pool.isEmpty ? "-" : listener.pool
-    if listener.switched.isEmpty { return pool }
-    let switched = listener.switched.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }
-    return "\(pool) (\(switched.joined(separator: ", ")))"
+    let switched =
+      listener.switched.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }
+      + (listener.splits ?? []).filter(\.switched).map { "\($0.route): \($0.shares.words)" }
+    return switched.isEmpty ? pool : "\(pool) (\(switched.joined(separator: ", ")))"
   }
 
   package func drains(_ drains: [APIDrain]) -> String {

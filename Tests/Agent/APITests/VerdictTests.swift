@@ -212,6 +212,11 @@ import Testing
     sources.configuration.pools.append(spare)
     sources.configuration.pools[0].whenAllDown = .pool("spare")
     sources.view.balancer!.pools.append(PoolStatus(name: "spare", servers: [server]))
+    var standby = sources
+    standby.network.deadPools = [.init(name: "app", holder: sources.node)]
+    #expect(standby.status.verdict == .degraded)
+    standby.network.deadPools.insert(.init(name: "spare", holder: sources.node))
+    #expect(standby.status.verdict == .critical)
     for index in 0...1 { sources.view.balancer!.pools[0].servers[index].state = .down }
     #expect(sources.status.verdict == .degraded)
     #expect(sources.status.reasons.first == "pool app has no server that is up; its clients go to fallback pool spare")

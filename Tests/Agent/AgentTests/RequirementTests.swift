@@ -31,6 +31,16 @@ private func changes(_ book: inout RequirementBook) -> [VIPStanding] { book.chan
 private func result(_ tally: inout RiseAndFall, _ good: Bool) -> String { tally.take(good) }
 
 @Suite("The book of requirements") struct RequirementBookTests {
+  @Test func `a strict requirement keeps the VIP while another side of a split serves`() {
+    var book = RequirementBook()
+    book.configure([vip("web", [Requirement(.pool("app", atLeast: 1), strict: true)])])
+    for state in [ServerState.up, .down] {
+      let isNews = book.note(pools: [pool("app", [.down]), pool("canary", [state])], sides: { _ in ["canary"] })
+      let standing = book.changes().first
+      #expect(isNews && standing?.eligible == false && standing?.strict == (state == .down))
+    }
+  }
+
   @Test("nobody is eligible before everything is known, and each change is told once")
   func story() {
     var book = RequirementBook()

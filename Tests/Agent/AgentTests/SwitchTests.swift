@@ -34,6 +34,29 @@ struct SwitchTests {
     RouteSwitch(route: route, pool: pool, identity: configuration.listeners[0].identity(of: route))
   }
 
+  @Test(arguments: [
+    ("match: {path: /a}, split: {app: 80, green: 20}", false, 1),
+    ("match: {path: /a}, split: {app: 20, green: 80}", false, 1),
+    ("match: {path: /a}, pool: green", false, 1), ("match: {path: /a}, pool: app", true, 1),
+    ("match: {path: /a}, pool: app", false, 0), ("match: {host: a.example}, split: {app: 80, green: 20}", false, 0),
+  ])
+  func `a cookie clash is reported once if a client reaches both pools`(route: String, isSwitched: Bool, count: Int)
+    throws
+  {
+    let text = """
+      listeners:
+        web: {bind: ["*:80"], pool: app, routes: [{name: shop, \(route)}]}
+      pools:
+        app: {affinity: cookie, servers: {s1: "192.0.2.1:80"}}
+        green: {affinity: cookie, servers: {s1: "192.0.2.2:80"}}
+      """
+    let file = try Configuration.parse(Array(text.utf8), file: "t.yaml")
+    var change = switched("shop", file, to: "app")
+    change.share = PoolShare(pool: "green", percent: 20)
+    let warnings = file.warnings + CookieClashes.warnings(isSwitched ? [change] : [], file)
+    #expect(warnings.filter { $0.contains("affinity cookie") }.count == count)
+  }
+
   @Test func `a route is called by its name, or by what it matches`() throws {
     let routes = try configuration([
       a("/a"), "{name: x, match: {path_prefix: /a}, pool: app}", "{match: {not: {path_prefix: /a}}, pool: app}",

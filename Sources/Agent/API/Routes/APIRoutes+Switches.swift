@@ -42,6 +42,7 @@ extension APIRoutes {
     }
     try refuseDetour(request.to?.pool ?? request.pool, configuration)
     guard let pool = request.to?.pool ?? request.pool else { return (nil, configured) }
+    if !configuration.pools.contains(where: { $0.name == pool }) { try refuse(.noPool, route, pool, configuration) }
     let listener = configuration.listeners.first { $0.poolsByRoute[route] != nil }
     var change = RouteSwitch(route: route, pool: pool, identity: listener?.identity(of: route))
     if let share = request.to {
@@ -56,9 +57,24 @@ extension APIRoutes {
           "route \(route) already sends all clients to \(pool) (name another pool to give it a share)")
       }
       change = shared
+      if let inForce {
+        try refuseReturn(inForce.shares(in: configuration), change.shares(in: configuration), route, pool)
+      }
     }
     try refuse(change.obstacle(configuration.listeners, configuration.pools), route, pool, configuration)
     return change.isConfigured(in: configuration) ? (nil, configured) : (change, change.shares(in: configuration))
+  }
+
+  /// A switch stores one share, so a second one must not bring back a canary that the first has stopped.
+  private static func refuseReturn(_ before: [PoolShare], _ after: [PoolShare], _ route: String, _ pool: String) throws
+  {
+    // If no other pool has clients, one pool must return to take the rest.
+    let returning = after.pools.filter { $0 != pool && !before.pools.contains($0) }
+    guard returning.count > (before.pools == [pool] ? 1 : 0) else { return }
+    throw Refusal(
+      .conflict,
+      "\(returning.joined(separator: " and ")) would get clients of route \(route) again "
+        + "(change the split in the file, or run afloat switch \(route) --back first)")
   }
 
   private static func shortages(_ shares: [PoolShare], _ sources: APISources) -> [String] {

@@ -9,9 +9,10 @@ internal import Settings
 extension Preflight {
   package init(_ order: APIMoveRequest, _ sources: APISources) throws(Refusal) {
     try Self.checkTarget(of: order, sources)
-    guard let vip = sources.vips.first(where: { $0.name == order.vip }), let target = NodeName(order.to) else {
-      throw Refusal(.notFound, "there is no VIP \(order.vip) or no member \(order.to)")
+    guard let vip = sources.vips.first(where: { $0.name == order.vip }) else {
+      throw Refusal(.notFound, "there is no VIP \(order.vip)")
     }
+    guard let target = NodeName(order.to) else { throw Refusal(.notFound, "there is no member \(order.to)") }
     guard vip.eligible.contains(order.to) else {
       let members = sources.configuration.cluster?.members ?? []
       throw Refusal(

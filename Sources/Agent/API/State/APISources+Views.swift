@@ -184,5 +184,12 @@ extension APIAdoption {
 }
 
 extension [PoolShare] {
-  var shown: [APIShare] { map { APIShare(pool: $0.pool, percent: $0.percent) } }
+  var shown: [APIShare] {
+    // Rounding the running total keeps the sum at 100.
+    var total = 50
+    return map { share in
+      defer { total += share.weight }
+      return APIShare(pool: share.pool, percent: (total + share.weight) / 100 - total / 100)
+    }
+  }
 }

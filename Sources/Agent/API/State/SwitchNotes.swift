@@ -1,6 +1,7 @@
 // What is said of switches, and of orders to servers, that the configuration in force has no place for, and of what a reload
 // does to them: a route must not change its pool, nor a server come back in maintenance, without a word.
 
+package import AgentKit
 package import Control
 package import Settings
 
@@ -19,7 +20,7 @@ package enum SwitchNotes {
     switch obstacle {
     case .noRoute: "the route no longer exists, or no longer uses a pool"
     case .otherRoute: "the route was edited or moved, and now matches different requests"
-    case .noPool: "there is no such pool"
+    case .noPool: change.share == nil ? "there is no such pool" : "one of its pools no longer exists"
     case .misfit(let misfit): "\(misfit.fault) (\(misfit.remedy))"
     }
   }
@@ -48,6 +49,40 @@ package enum SwitchNotes {
       case .misfit(let misfit): return "\(start): \(misfit.fault) (\(misfit.remedy)): \(back)"
       }
     }
+  }
+
+  /// A switch belongs to the names of a route and a pool, so a rename would send its clients back to the configured pool.
+  package static func refusalOfRenames(_ switches: [RouteSwitch], _ before: Configuration, _ after: Configuration)
+    -> Refusal?
+  {
+    func pools(_ shares: [PoolShare]?) -> Set<String> { Set((shares ?? []).filter { $0.weight > 0 }.map(\.pool)) }
+    let newPools = Set(after.pools.map(\.name)).subtracting(before.pools.map(\.name))
+    for change in switches where change.obstacle(in: before) == nil && !change.isConfigured(in: before) {
+      let configured = pools(before.shares(ofRoute: change.route))
+      // Another route without a name of its own may only have changed its place.
+      let others = Set(before.listeners.flatMap(\.routes).filter { $0.name != change.route }.map(\.identity))
+      let newRoutes = after.listeners.flatMap { listener in
+        listener.sharesByRoute.filter { name, _ in
+          guard before.shares(ofRoute: name) == nil else { return false }
+          return listener.identity(of: name).map { $0 == change.identity || !others.contains($0) } ?? true
+        }
+      }
+      // The file may make the switch permanent under the new names, and then leaves no new pool aside.
+      func missesNewPool(_ shares: [PoolShare]?) -> Bool { !newPools.isSubset(of: pools(shares)) }
+      let isRenamed =
+        switch change.obstacle(in: after) {
+        case .noPool?: missesNewPool(after.shares(ofRoute: change.route))
+        case .noRoute?: newRoutes.contains { pools($0.value) == configured || missesNewPool($0.value) }
+        default: false
+        }
+      guard isRenamed else { continue }
+      return Refusal(
+        .conflict,
+        "route \(change.route) is switched to pool \(change.target), and a new name for its listener, route or pool would end that switch",
+        advice: "make that pool the route's configured one first, or override with \(Reload.override)",
+        override: Reload.override)
+    }
+    return nil
   }
 
   /// What a reload changes, and does not, by what operators asked before: switches that come into force or end, or hide

@@ -16,12 +16,16 @@ extension Verdict {
       } else {
         // Clients meet the holder's view of the servers, not this node's.
         for holder in sources.network.deadPools.filter({ $0.name == pool.name }).map(\.holder).sorted() {
+          let isCovered = Self.standIns(for: pool, sources).contains { standIn in
+            !sources.network.deadPools.contains { $0.name == standIn && $0.holder == holder }
+          }
           add(
-            .critical, .poolUnreachable, .pool(pool.name),
+            isCovered ? .degraded : .critical, .poolUnreachable, .pool(pool.name),
             "\(holder) holds a VIP but reaches no server of pool \(pool.name)",
-            remedy: "drain that node, and check its network", nodes: [holder.text])
+            remedy: "run afloat pools on that node, and drain it if its network is at fault", nodes: [holder.text])
         }
       }
+      judgeFailingServers(of: pool)
       let down = pool.servers.filter { $0.state == .down }
       if pool.label != nil, down.count > APIZoneSummary.maximumNamedCount {
         add(
@@ -35,6 +39,17 @@ extension Verdict {
           .degraded, .serverDown, .server(server.name, of: pool.name),
           "server \(pool.name)/\(server.name) is down\(why)")
       }
+    }
+  }
+
+  private mutating func judgeFailingServers(of pool: APIPool) {
+    guard let causes = sources.view.balancer?.failingServers else { return }
+    let failing = pool.servers.compactMap { server in causes["\(pool.name)/\(server.name)"].map { (server.name, $0) } }
+    for (name, cause) in failing.prefix(APIZoneSummary.maximumNamedCount) {
+      add(
+        .degraded, .serverFailing, .server(name, of: pool.name),
+        "server \(pool.name)/\(name) fails requests (\(cause)), but stays in use because its pool has too few other servers"
+      )
     }
   }
 
@@ -67,12 +82,15 @@ extension Verdict {
     if let site = site(standingInFor: pool.name, sources) {
       return condition(.poolOnFallback, "\(words); its clients go to site \(site)")
     }
+    guard let standIn = standIns(for: pool, sources).first else { return condition(.poolOutage, words) }
+    return condition(.poolOnFallback, "\(words); its clients go to fallback pool \(standIn)")
+  }
+
+  private static func standIns(for pool: APIPool, _ sources: APISources) -> [String] {
     let listeners = sources.switches.applied(to: sources.configuration.listeners, sources.configuration.pools)
-    let standIn = listeners.fallbacks(of: pool.name, among: sources.configuration.pools).first { standIn in
-      sources.pools.contains { $0.name == standIn.name && $0.servers.contains(where: \.takesNewClients) }
+    return listeners.fallbacks(of: pool.name, among: sources.configuration.pools).map(\.name).filter { standIn in
+      sources.pools.contains { $0.name == standIn && $0.servers.contains(where: \.takesNewClients) }
     }
-    return standIn.map { condition(.poolOnFallback, "\(words); its clients go to fallback pool \($0.name)") }
-      ?? condition(.poolOutage, words)
   }
 
   /// The site that gets the clients of a pool instead of its servers.

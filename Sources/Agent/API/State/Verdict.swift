@@ -87,7 +87,8 @@ struct Verdict {
     if let other = vip.claimedBy, vip.holders.count < 2 {
       add(
         .degraded, .vipDuplicateAddress, subject, "VIP \(vip.name) is claimed by \(other) too",
-        remedy: "remove the duplicate address from that machine")
+        remedy: "remove the duplicate address from that machine; if it or \(holder) is a removed member, stop its agent"
+      )
     }
     if vip.follows == nil, voters.count > 1, allAreHere, !vip.eligible.contains(where: { $0 != holder }) {
       add(.degraded, .vipNoStandby, subject, "no other node is eligible for VIP \(vip.name)")
@@ -120,6 +121,7 @@ struct Verdict {
     let groups: [(Condition.Code, Condition.Subject, [String])] = [
       (.multicastBlocked, .cluster, sources.network.multicast.map { [$0] } ?? []),
       (.configurationWarning, .agent, configuration.warnings(besides: sources.poolsInUse)),
+      (.configurationWarning, .agent, CookieClashes.warnings(sources.switches, configuration)),
       (.agentWarning, .agent, view.warnings),
       (.switchNotInForce, .cluster, SwitchNotes.warnings(sources.switches, configuration)),
       (.gateWarning, .agent, view.gate?.warnings ?? []),

@@ -14,7 +14,8 @@ const CAUSES = [
   "member_refused", "member_dead", "link_broken", "host_problem", "process_down", "member_starting", "member_drained",
   "core_unreachable", "servers_unreachable", "site_unreachable",
   "voters_not_agreed", "no_majority", "no_elector", "split_brain",
-  "certificate_unusable", "service_member_problem", "service_no_leader", "servers_down", "server_down", "pool_outage",
+  "certificate_unusable", "service_member_problem", "service_no_leader", "servers_down", "server_down", "server_failing",
+  "pool_outage",
 ];
 
 // The margin is a consequence of the other reasons, so it belongs to the summary.

@@ -40,7 +40,8 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
         "the earlier drain by \(Self.author(of: intent)) stays, also after a reboot, until you run afloat undrain")
     }
     if existing != nil, intent.endsByItself, !request.endsAfterReboot {
-      steps.append("this drain ends by itself after a reboot (to keep \(node) drained, repeat it with a new --reason)")
+      let when = intent.untilReboot ? "after a reboot" : "once the node is healthy"
+      steps.append("this drain ends by itself \(when) (to keep \(node) drained, repeat it with a new --reason)")
     }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }
@@ -77,15 +78,33 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       let prefer = plan.cluster.vips.first { $0.name == vip.name }?.prefer
       func rank(_ name: NodeName) -> UInt16 { Preference.priority(vip: vip.name, node: name, prefer: prefer) }
       let eligible = vip.eligible.filter { $0 != node }
+      if eligible.isEmpty, plan.strictVIPs.contains(vip.name) {
+        return Refusal(
+          ofDrain: node, "no other node is eligible for VIP \(vip.name), which has a strict requirement",
+          advice: "run afloat explain vip \(vip.name) for the cause, or override with \(Refusal.drainOverride)")
+      }
       let others = eligible.isEmpty ? closedPorts.keys.filter { $0 != node } : eligible
       guard let next = others.max(by: { rank($0) < rank($1) }),
-        let words = closedPorts[next]
+        let words = closedPorts[next] ?? unreachedPool(of: next, unlike: node)
       else { continue }
       return Refusal(
         ofDrain: node, "VIP \(vip.name) would go to \(next), but \(words)",
         advice: "fix that or move the VIP first, or override with \(Refusal.drainOverride)")
     }
     return nil
+  }
+
+  /// Counts at once, whereas a fault in the status has to last first.
+  private func unreachedPool(of next: NodeName, unlike holder: NodeName) -> String? {
+    guard let balancer = plan.balancer, let live = freshReports[holder]?.network?.serving?.livePools else { return nil }
+    let used = DrainOrders.switches(intents).applied(to: balancer.listeners, balancer.pools).flatMap(\.pools)
+    let dead = freshReports[next]?.network?.serving?.deadPools ?? []
+    // Servers at a loopback address may run on the holder alone.
+    let shared = balancer.pools.filter {
+      $0.ofService == nil && !$0.servers.contains { $0.endpoint.address.isLoopback }
+    }
+    return shared.first { used.contains($0.name) && live.contains($0.name) && dead.contains($0.name) }
+      .map { "\(next) cannot reach any server of pool \($0.name)" }
   }
 
   package func undrain(_ request: APIUndrainRequest, from origin: NodeName) async throws -> APIUndrainAnswer {
@@ -160,10 +179,14 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
         reason: "", sinceUnixNanoseconds: now, deadlineUnixNanoseconds: now + plan.drainTimeout.nanoseconds,
         by: plan.node.text)
     // A rolling run lifts its own drains, so an operator who asks for one of them takes it over. A new deadline only hurries the run.
-    let takesOver =
+    let takesFromRun =
       intent.by.hasPrefix(DrainIntent.rollingAuthorPrefix)
       && request.by?.hasPrefix(DrainIntent.rollingAuthorPrefix) == false
       && request.deadlineMilliseconds == nil && request.onDeadline != .force
+    // A new reason makes a drain last, also on the server itself.
+    let makesLasting =
+      intent.endsByItself && !request.endsAfterReboot && request.reason ?? intent.reason != intent.reason
+    let takesOver = takesFromRun || makesLasting && isForeign(intent, to: origin) && request.by?.isEmpty == false
     // A server must not put its words or terms under an operator's name.
     if let existing, !takesOver, isForeign(existing, to: origin) { return existing }
     // An unattended reboot must not return a node that an operator has taken out, whichever of the two came first.

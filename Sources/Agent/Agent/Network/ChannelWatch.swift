@@ -18,7 +18,9 @@ struct ChannelWatch {
       Condition(
         .degraded, .channelBroken, .node($0.text),
         "\($0) sends heartbeats, but its agent is not connected to this node, so commands cannot reach it",
-        remedy: "open TCP port \(port) between the members, and check that its agent responds")
+        remedy:
+          "restart its agent if its address has changed; otherwise open TCP port \(port) between the members, and check that its agent responds"
+      )
     }
   }
 }

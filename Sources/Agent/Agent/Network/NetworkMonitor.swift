@@ -92,12 +92,18 @@ actor NetworkMonitor: AgentPart, ClusterReading {
     let wasOpen = closed[plan.node]?.isSubset(of: networkBook.reachedPorts[plan.node] ?? []) ?? true
     let unproven = vips.filter { $0.holder != plan.node || !wasOpen }.map(\.name)
     closedAsStandby = closed[plan.node] == nil ? [] : closedAsStandby.union(unproven)
+    let (gaps, state) = (networkBook.gaps, cluster.state)
+    let told = freshReports.compactMapValues(\.network?.serving)
+    let severe = gaps.filter { told[$0.key]?.isGapPartial != true }
     let next: [String: ServingObstacle] = vips.reduce(into: [:]) { all, vip in
       let isProbed = probed.contains(vip.name)
       let ports = isProbed && closedAsStandby.contains(vip.name) ? closed[plan.node] : nil
-      let gap = networkBook.gaps[plan.node]
+      // A deployment may replace a holder's files for a moment, so that gap has to last first.
+      let gap = gaps[plan.node] ?? state.versionGap ?? (vip.holder == plan.node ? nil : state.filesGap)
+      let isSevere = ports != nil || severe[plan.node] != nil
+      let better = vip.eligible.filter { $0 != plan.node && (isSevere ? severe[$0] : told[$0]?.gap) == nil }
       guard ports != nil || gap != nil, !plan.services.contains(where: { $0.vip == vip.name }),
-        vip.eligible.contains(where: { (!isProbed || closed[$0] == nil) && networkBook.gaps[$0] == nil })
+        better.contains(where: { !isProbed || closed[$0] == nil })
       else { return }
       all[vip.name] = ServingObstacle(closedPorts: ports ?? [], gap: gap)
     }
@@ -120,7 +126,11 @@ actor NetworkMonitor: AgentPart, ClusterReading {
       vip.role == .holder && !plan.services.contains { $0.vip == vip.name }
     }
     var state = ServingState(holdsVIP: holdsVIP, binds: binds, pools: view.balancer?.pools ?? [])
-    state.gap = servingJudge.gap
+    let routes = (plan.balancer?.listeners ?? []).filter { $0.bind.contains(where: binds.contains) }.flatMap(\.routes)
+    let unread = routes.compactMap(\.auth?.passwords).first { $0.isRead != true }
+    state.gap = servingJudge.gap ?? unread.map { "it has not loaded the password file \($0.path)" }
+    let partial = cluster.state.versionGap ?? cluster.state.filesGap
+    if state.gap == nil, let partial { (state.gap, state.isGapPartial) = (partial, true) }
     return state
   }
 

@@ -67,10 +67,10 @@ package struct ConfigurationHistory: Sendable {
   }
 
   /// Keeps `bytes` unless they are what was accepted last; drops what is beyond the limit. On the disk on return.
-  package func keep(_ bytes: [UInt8], mode: UInt32, unixNanoseconds: Int64) throws {
+  package func keep(_ bytes: [UInt8], mode: UInt32, unixNanoseconds: Int64, evenIfSame: Bool = false) throws {
     try Files.makeDirectories(directory, mode: 0o700)
     let entries = try entries()
-    if let last = entries.last, let newest = try? self.bytes(of: last), newest == bytes { return }
+    if !evenIfSame, let last = entries.last, let newest = try? self.bytes(of: last), newest == bytes { return }
     let number = (entries.last?.number ?? 0) + 1
     try Files.replace("\(directory)/\(number)-\(unixNanoseconds / 1_000_000_000).yaml", with: bytes, mode: mode)
     for old in entries.dropLast(Self.maximumCount - 1) { try Files.remove("\(directory)/\(old.name)") }

@@ -2,6 +2,8 @@
 
 internal import APIModel
 internal import AgentKit
+internal import Control
+internal import Kernel
 internal import Primitives
 internal import Settings
 
@@ -29,6 +31,15 @@ extension Reloader {
     sources.conditions += LoadedConfiguration.faultsOfSecrets(
       of: sources.configuration, file: options.configurationFile, read: ConfigurationFiles.read
     ).map { Condition(.degraded, .startWouldFail, node, "the agent would fail at its next start: \($0)") }
+    if sources.configuration.cluster?.members.contains(where: { $0.name == sources.node }) == true,
+      (try? sources.configuration.nodeName(option: options.node, hostname: Host.name)) != sources.node
+    {
+      sources.conditions.append(
+        Condition(
+          .degraded, .startWouldFail, node,
+          "the host's name is now \(Host.name), so the agent would not start as \(sources.node)",
+          remedy: "restore the host's name"))
+    }
     sources.conditions += sources.configuration.outdatedPasswords(read: ConfigurationFiles.read)
       .map { Condition(.degraded, .passwordsOutdated, node, $0) }
   }

@@ -54,10 +54,11 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
 
   /// Returns a warning where the disk does not take it.
   @discardableResult
-  func keep(_ file: FileContents) -> String? {
+  func keep(_ file: FileContents, evenIfSame: Bool = false) -> String? {
     fileInForce = file
     do {
-      try history.keep(file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds)
+      try history.keep(
+        file.bytes, mode: file.mode & 0o777, unixNanoseconds: Clock.unixNanoseconds, evenIfSame: evenIfSame)
       return nil
     } catch {
       let words = "cannot save the accepted configuration for later rollbacks: \(error)"
@@ -125,10 +126,12 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     (reload.isCheck, reload.isForced) = (terms.mode == .check || restart != nil, terms.isForced)
     if let restart = restart.take() {
       _ = try await prepareParts(&reload)
+      try terms.examine?(reload)
       return .needsRestart(restart)
     }
     try await compare(&reload)
     let prepared = try await prepareParts(&reload)
+    try terms.examine?(reload)
     let (configuration, next) = (reload.configuration, reload.plan)
     var answer = APIReloadAnswer(
       applied: false, changes: reload.changes, warnings: reload.warnings,
@@ -146,9 +149,12 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     board.accept(configuration)
     for part in prepared { await part.commit() }
     await follow(next, configuration)
-    if terms.mode == .keep, let warning = keep(file) { answer.warnings.append(warning) }
+    if terms.mode == .keep, let warning = keep(file, evenIfSame: terms.needsOwnNumber) {
+      answer.warnings.append(warning)
+    }
     let who = terms.by.map { ", asked by \($0)" } ?? ""
-    let what = answer.changes.isEmpty ? "nothing changes" : answer.changes.joined(separator: "; ")
+    let what =
+      answer.changes.isEmpty ? "nothing changes" : answer.changes.map(Self.withoutMatchedValues).joined(separator: "; ")
     events.record("reloaded", subject: plan.node.text, cause: String((what + who).prefix(2_000)))
     if let complaint {
       events.record("warning", subject: plan.node.text, cause: complaint.description, level: .warning)
@@ -156,6 +162,16 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
     answer.applied = true
     return .taken(answer)
+  }
+
+  /// A route without a name is described by its conditions. Those may hold secrets, and a read-only token reads the events.
+  private static func withoutMatchedValues(_ change: String) -> String {
+    let words = change.split(separator: " ")
+    let conditions = words.drop { $0 != "for" }
+    guard
+      let last = conditions.firstIndex(where: { word in ["header", "cookie", "query"].contains { word.hasPrefix($0) } })
+    else { return change }
+    return words[...last].joined(separator: " ") + " …"
   }
 
   /// Throws `Refusal` with every error of the file. The result's refusal names everything that needs a restart.
@@ -195,7 +211,9 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     let obstacles = SwitchNotes.obstacles(switches, before, after)
     guard obstacles.isEmpty else { throw Refusal(.conflict, obstacles.joined(separator: "; ")) }
     let emptied = EmptiedPools(from: before, to: after, switches: switches, orders: orders)
-    if !reload.isForced, let outage = emptied.refusal { throw outage }
+    let renamed = RenamedServers(from: before, to: after, orders: orders)
+    if !reload.isForced, let outage = emptied.refusal ?? renamed.refusal { throw outage }
+    if !reload.isForced, let refusal = SwitchNotes.refusalOfRenames(switches, before, after) { throw refusal }
     var asWritten = before
     asWritten.pools = written
     reload.changes = asWritten.changes(to: reload.loaded.configuration)
@@ -207,7 +225,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     let inUse = Set(switches.applied(to: after.listeners, after.pools).flatMap(\.pools))
     reload.warnings = after.warnings(besides: inUse) + after.bindWarnings(NetlinkConnection.ownAddresses())
     reload.warnings += after.networkWarnings(NetlinkConnection.ownNetworks())
-    reload.warnings += SwitchNotes.warnings(switches, after) + emptied.warnings
+    reload.warnings += SwitchNotes.warnings(switches, after) + emptied.warnings + renamed.warnings
   }
 
   private func prepareParts(_ reload: inout Reload) async throws -> [PreparedReload] {
@@ -285,8 +303,10 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   func rollBack(_ request: APIRollbackRequest) async throws -> APIReloadAnswer {
     try await begin()
     defer { isBusy = false }
+    // A refusal by `afloat apply` leaves no trace here.
+    let fixesFile = board.refusal != nil || board.configuration.cluster?.apply == true
     let rollback = try Rollback(
-      to: request.number, of: options.configurationFile, history, fixesFile: board.refusal != nil)
+      to: request.number, of: options.configurationFile, history, fixesFile: fixesFile)
     if case .needsRestart(let restart) = try await take(rollback.text, ReloadTerms(.check)) {
       // The restart reads the file.
       throw Refusal(
@@ -301,6 +321,10 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     }
     var answer = try outcome.answer()
     answer.warnings += warnings
+    if let members = board.configuration.cluster, members.apply, members.members.count > 1 {
+      answer.warnings.append(
+        "only this member's configuration file was rolled back (--all covers all members, and the files that it names)")
+    }
     return answer
   }
 

@@ -14,6 +14,7 @@ struct Rollback {
   private let before: FileContents?
   /// An edit that was never accepted is nowhere else, so it goes there.
   private let copy: String?
+  private let keepsTokens: Bool
 
   /// - Parameter fixesFile: the file is not in force, so the default is the last accepted one if the file differs from that.
   init(to number: Int?, of file: String, _ history: ConfigurationHistory, fixesFile: Bool) throws {
@@ -26,10 +27,38 @@ struct Rollback {
     }
     self.number = number
     self.before = before
-    text = try history.contents(of: history.entry(number), mode: before?.mode)
+    let earlier = try history.contents(of: history.entry(number), mode: before?.mode)
+    let present = try entries.last.map { try history.bytes(of: $0) } ?? earlier.bytes
+    let edited = try Self.replacingTokens(in: earlier.bytes, byThoseOf: present, file: file)
+    keepsTokens = edited != nil
+    text = FileContents(bytes: edited ?? earlier.bytes, mode: earlier.mode)
     path = before == nil ? file : try Files.resolved(file)
     let isKept = try before == nil || entries.contains { try history.bytes(of: $0) == before?.bytes }
     copy = isKept ? nil : "\(path).before-rollback-\(Clock.unixNanoseconds / 1_000_000_000)"
+  }
+
+  /// An earlier token may have been retired because it leaked. Nil if `text` would bring none back.
+  private static func replacingTokens(in text: [UInt8], byThoseOf present: [UInt8], file: String) throws -> [UInt8]? {
+    func api(_ bytes: [UInt8]) -> Configuration.API? { (try? Configuration.parse(bytes, file: file))?.api }
+    guard let old = api(text), let wanted = api(present), !wanted.listen.isEmpty else { return nil }
+    let all = [("token", \Configuration.API.token), ("read_token", \Configuration.API.readToken)]
+    let retired = all.filter { _, files in
+      !Set(old[keyPath: files].map(\.path)).isSubset(of: wanted[keyPath: files].map(\.path))
+    }
+    guard !retired.isEmpty else { return nil }
+    var editor = ConfigurationEditor(text)
+    for (key, files) in retired {
+      editor.remove(key, from: ["api"])
+      let items = wanted[keyPath: files].map { "\"file:\($0.path)\"" }
+      if !items.isEmpty { editor.append(key, "[\(items.joined(separator: ", "))]", to: ["api"]) }
+    }
+    let result = api(editor.bytes)
+    for (_, files) in retired where result?[keyPath: files].map(\.path) != wanted[keyPath: files].map(\.path) {
+      throw Refusal(
+        .conflict, "the earlier configuration is incompatible with the current API tokens",
+        advice: "compare with `afloat config diff`, and edit the file yourself")
+    }
+    return editor.bytes
   }
 
   /// Returns the warnings.
@@ -38,7 +67,9 @@ struct Rollback {
       if let copy, let before { try Files.replace(copy, with: before.bytes, mode: before.mode & 0o777) }
       try Files.replaceKeepingOwner(path, with: text.bytes, mode: text.mode & 0o777)
     } catch { throw Refusal(.unavailable, Sandbox.explained("\(error)")) }
-    return copy.map { ["\(path) had changes that were never applied; they are saved in \($0)"] } ?? []
+    var warnings = copy.map { ["\(path) had changes that were never applied; they are saved in \($0)"] } ?? []
+    if keepsTokens { warnings.append("the rollback keeps the current API tokens (edit the file to change them)") }
+    return warnings
   }
 
   func undo() throws {

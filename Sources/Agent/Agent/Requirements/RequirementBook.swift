@@ -11,6 +11,8 @@ package struct RequirementBook: Sendable {
   private var listeners: [ListenerConfiguration] = []
   /// Nothing for what has not been looked at.
   private var answers: [Requirement.Kind: RequirementAnswer] = [:]
+  /// Requirements on pools whose clients another side of a split can take. Unmet, they move a VIP but never withdraw it.
+  private var covered: Set<Requirement.Kind> = []
   private var told: [String: VIPStanding] = [:]
   /// VIPs for which this node was eligible before the configuration changed: what they require anew counts from its first
   /// answer on, so that a reload moves nothing.
@@ -51,15 +53,22 @@ package struct RequirementBook: Sendable {
   /// The pools as the balancer reports them; nil while it does not serve, because of `why`. `destinations`: the pools that
   /// clients of one are sent to, by switches; each of them has to have the servers. True if that is news.
   package mutating func note(
-    pools: [PoolStatus]?, why: String = "", destinations: (String) -> Set<String> = { [$0] }
+    pools: [PoolStatus]?, why: String = "", destinations: (String) -> Set<String> = { [$0] },
+    sides: (String) -> [String] = { _ in [] }
   ) -> Bool {
     var isNews = false
+    let wereCovered = covered
+    covered = []
     for case .pool(let name, let atLeast) in Set(vips.flatMap { $0.requires.map(\.kind) }) {
       let answer: RequirementAnswer
       if let pools {
         let names = destinations(name)
         let found = pools.filter { names.contains($0.name) }
         guard found.count == names.count else { continue }
+        func serves(_ name: String) -> Bool { pools.contains { $0.name == name && $0.servingCount >= atLeast } }
+        if !names.allSatisfy(serves), names.allSatisfy({ serves($0) || sides($0).contains(where: serves) }) {
+          covered.insert(.pool(name, atLeast: atLeast))
+        }
         answer = RequirementAnswer(
           met: found.allSatisfy { $0.servingCount >= atLeast },
           cause: found.map { $0.requirementCause(isSwitch: $0.name != name) }.joined(separator: "; "))
@@ -68,7 +77,7 @@ package struct RequirementBook: Sendable {
       }
       if note(.pool(name, atLeast: atLeast), answer) { isNews = true }
     }
-    return isNews
+    return isNews || covered != wereCovered
   }
 
   /// A new elector knows nothing.
@@ -94,7 +103,7 @@ package struct RequirementBook: Sendable {
     let causes =
       missing.map { "\($0.words): \(cause(of: $0))" } + implied(of: vip).map { "\($0.requirement): \($0.cause)" }
     return VIPStanding(
-      vip: vip.name, eligible: causes.isEmpty, strict: missing.contains(where: \.strict),
+      vip: vip.name, eligible: causes.isEmpty, strict: missing.contains { $0.strict && !covered.contains($0.kind) },
       cause: causes.joined(separator: "; "))
   }
 

@@ -1,6 +1,7 @@
 // The configuration that an agent starts with. Under the unit, a file with errors gives way to the last accepted one, so that a
 // typing error on the disk does not turn a reboot or an upgrade into an outage.
 
+internal import API
 internal import AgentKit
 internal import Control
 internal import Kernel
@@ -59,7 +60,7 @@ struct StartingFile {
     (filledBefore.pools, filledAfter.pools) = (
       try accepted.review(for: .pools, options, features).pools, review.pools
     )
-    let emptied = EmptiedPools(from: filledBefore, to: filledAfter, switches: [], orders: [])
+    let emptied = EmptiedPools(from: filledBefore, to: filledAfter, switches: [], orders: [], isStart: true)
     return found + review.errors + [emptied.refusal?.description].compactMap(\.self)
   }
 

@@ -60,6 +60,8 @@ extension SupervisorLoop {
     let isNews = requirements.note(pools: pools) { name in
       guard let balancer = plan.balancer else { return [name] }
       return switches.destinations(of: name, balancer.listeners, balancer.pools)
+    } sides: { name in
+      plan.balancer.map { switches.applied(to: $0.listeners, $0.pools).sides(of: name) } ?? []
     }
     tellStandings(isNews: isNews)
   }

@@ -1,6 +1,6 @@
 // Keeps the voters agreed on whose votes count (room Quorum has the rules). Where some configuration asks for a majority, every
-// agent tells how it stands; the first in the order of names that sees something to agree on leads a round. Its elector hears of
-// each document.
+// agent tells how it stands; the first that sees something to agree on leads a round: lease holders, then in the order of names.
+// Its elector hears of each document.
 
 package import Control
 internal import Dispatch
@@ -40,16 +40,17 @@ package final class VotersKeeper: @unchecked Sendable {
     package var record: @Sendable (_ kind: String, _ cause: String) -> Void
     /// Whether the new voters know what the old ones kept about services. Asked again until it is so.
     package var isHandedOver: @Sendable (AcceptedDocument) -> Bool
+    /// See `VotersStatus.grantors`.
+    package var grantors: @Sendable () -> [Voter]?
 
     package init(
       send: @escaping @Sendable (VotersMessage, NodeName?) -> Void, adopt: @escaping @Sendable (VoterStanding) -> Void,
       record: @escaping @Sendable (_ kind: String, _ cause: String) -> Void,
-      isHandedOver: @escaping @Sendable (AcceptedDocument) -> Bool = { _ in true }
+      isHandedOver: @escaping @Sendable (AcceptedDocument) -> Bool = { _ in true },
+      grantors: @escaping @Sendable () -> [Voter]? = { nil }
     ) {
-      self.isHandedOver = isHandedOver
-      self.send = send
-      self.adopt = adopt
-      self.record = record
+      (self.send, self.adopt, self.record) = (send, adopt, record)
+      (self.isHandedOver, self.grantors) = (isHandedOver, grantors)
     }
   }
 
@@ -59,7 +60,7 @@ package final class VotersKeeper: @unchecked Sendable {
   private static let roundTime = LeaseLimits.longestPromise + .seconds(1)
   /// A node without a document waits so long for others that may have one before it founds one.
   private static let listening = TimeSpan.seconds(1)
-  /// Between the first and the second in the order of names that may lead a round.
+  /// Between the first and the second node that may lead a round.
   private static let turn = TimeSpan.milliseconds(300)
 
   private let queue = DispatchQueue(label: "voters")
@@ -97,6 +98,15 @@ package final class VotersKeeper: @unchecked Sendable {
     queue.sync {
       guard let document = store.state.acceptor.accepted?.document else { return [] }
       return Set((document.old + document.new).map(\.name)).subtracting(settings.wanted).sorted()
+    }
+  }
+
+  /// The loss of another voter's state now could leave the earlier list without a majority for good.
+  var isChanging: Bool {
+    queue.sync {
+      guard settings.lease != nil, let document = store.state.acceptor.accepted?.document else { return false }
+      let present = Set(settings.wanted.filter { $0 == settings.node || standings[$0] != nil })
+      return !document.isSettled || !present.isSubset(of: document.new.map(\.name))
     }
   }
 
@@ -150,8 +160,9 @@ package final class VotersKeeper: @unchecked Sendable {
   }
 
   private var standing: VotersStanding {
-    VotersStanding(answer: answer, promised: store.state.acceptor.promised, lease: settings.lease)
+    .init(answer: answer, promised: store.state.acceptor.promised, lease: settings.lease, grantors: around.grantors())
   }
+  private var grantors: [[Voter]] { ([standing] + standings.values).compactMap(\.grantors) }
   private var answer: DocumentAnswer {
     let state = store.state
     return DocumentAnswer(
@@ -260,7 +271,9 @@ package final class VotersKeeper: @unchecked Sendable {
     }
     let since = wantedSince ?? now
     wantedSince = since
-    let before = standings.keys.count { $0 < settings.node }
+    // Voters refuse a holder whose document is older than theirs. The leader stores it first, so a slow disk costs it no lease.
+    let place = { (one: VotersStanding) in (one.grantors == nil ? 1 : 0, one.answer.voter.name) }
+    let before = standings.values.count { place($0) < place(standing) }
     guard now >= promisedUntil, now >= since + Self.turn * Int64(before) else { return }
     let folder = store.state.folder
     let above = highest
@@ -280,14 +293,14 @@ package final class VotersKeeper: @unchecked Sendable {
     var trial = DocumentRound(ballot: Ballot(era: .max))
     trial.handle(answer)
     for name in standings.keys.sorted() { if let standing = standings[name] { trial.handle(standing.answer) } }
-    switch trial.decide(now: now) {
+    switch trial.decide(now: now, grantors: grantors) {
     case .wait, .settled: return false
     case .waitUntil, .propose: return true
     }
   }
 
   private func decide(_ now: Instant) throws(SystemError) {
-    guard let decision = round?.decide(now: now) else { return }
+    guard let decision = round?.decide(now: now, grantors: grantors) else { return }
     switch decision {
     // The answer of a node that is to be taken in may still come.
     case .wait, .waitUntil, .settled: return

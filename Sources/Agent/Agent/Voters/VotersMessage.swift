@@ -20,10 +20,6 @@ package struct VotersStanding: Codable, Equatable, Sendable {
   package var promised: Ballot
   /// The longest lease that the sender's configuration asks for; nil where no VIP needs a majority.
   package var lease: TimeSpan?
-
-  package init(answer: DocumentAnswer, promised: Ballot, lease: TimeSpan?) {
-    self.answer = answer
-    self.promised = promised
-    self.lease = lease
-  }
+  /// See `VotersStatus.grantors`. Earlier versions do not send it.
+  package var grantors: [Voter]?
 }

@@ -2,6 +2,7 @@
 
 internal import APIModel
 package import AgentKit
+internal import Control
 internal import Primitives
 
 package struct VotersPart: AgentPart {
@@ -24,7 +25,7 @@ package struct VotersPart: AgentPart {
         controls.setVoters($0)
         services?.take($0)
       }, record: { controls.record($0, subject: node.text, cause: $1) },
-      isHandedOver: { services?.isHandedOver($0) ?? true })
+      isHandedOver: { services?.isHandedOver($0) ?? true }, grantors: { controls.view.elector?.voters?.grantors })
     let made = Result { try VotersKeeper(.init(cluster.plan.cluster), directory: directory, surroundings) }
     keeper = try? made.get()
     fault = if case .failure(let error) = made { "this node cannot vote: \(error)" } else { nil }
@@ -44,6 +45,12 @@ package struct VotersPart: AgentPart {
 
   package func contribute(to sources: inout APISources) {
     sources.formerVoters = keeper?.formerVoters ?? []
+    if keeper?.isChanging == true, sources.formerVoters.isEmpty {
+      sources.conditions.append(
+        Condition(
+          .degraded, .voteNotCounted, .voters, "a change of the voters is unfinished",
+          remedy: "stop no member until it has ended"))
+    }
     sources.warn(.stateNotStored, .agent, (keeper?.warnings ?? []) + [fault].compactMap(\.self))
   }
 }

@@ -30,6 +30,9 @@ package final class Cluster: Sendable {
     /// By member: its closed ports, also if they have not lasted yet.
     package var suspicions: [NodeName: String] = [:]
     package var otherAddresses: [NodeName: [IPAddress]] = [:]
+    // The apply feature: what this member lacks and another one has. See `ServingState.gap`.
+    package var versionGap: String?
+    package var filesGap: String?
   }
 
   package let controls: any NodeControls

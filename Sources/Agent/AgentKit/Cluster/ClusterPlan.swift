@@ -14,6 +14,8 @@ package struct ClusterPlan: Equatable, Sendable {
   package var services: [ServiceConfiguration]
   package var version: String
   package var drainShares: [String: DrainShare] = [:]
+  /// The VIPs that an ineligible node may not hold even as the last resort.
+  package var strictVIPs: Set<String> = []
   package var zonePort = ZoneTerms.usualPort
 
   /// The file's listeners while another proxy still serves on their ports, during an adoption.
@@ -42,6 +44,7 @@ package struct ClusterPlan: Equatable, Sendable {
       maximumDraining: configuration.cluster?.maximumDraining ?? 1, services: configuration.services,
       version: Software.version)
     if plan.balancer == nil { waitingListeners = configuration.listeners }
+    strictVIPs = Set(configuration.vips.filter { $0.requires.contains(where: \.strict) }.map(\.name))
     drainShares = configuration.cluster?.drainShares ?? [:]
     zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort
   }

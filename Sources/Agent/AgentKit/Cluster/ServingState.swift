@@ -14,6 +14,8 @@ package struct ServingState: Codable, Equatable, Sendable {
   package var livePools: [String]
   /// The reason why it could not serve what another member serves.
   package var gap: String?
+  /// The gap is only a missed version or a missing static root, so the member still beats one with any other obstacle.
+  package var isGapPartial: Bool?
 
   package init(holdsVIP: Bool, binds: [Endpoint], pools: [PoolStatus]) {
     self.holdsVIP = holdsVIP

@@ -26,6 +26,10 @@ package struct ReloadTerms: Sendable {
   package var by: String?
   /// Keys, tokens and error pages that are not on the disk yet, by path.
   package var files: [String: FileContents] = [:]
+  /// The history gets a new entry even for the same text, because the named files have changed.
+  package var needsOwnNumber = false
+  /// May throw `Refusal` after all parts have accepted the file.
+  package var examine: (@Sendable (Reload) throws -> Void)?
 
   package init(_ mode: Mode, isForced: Bool = true, by: String? = nil) {
     (self.mode, self.isForced, self.by) = (mode, isForced, by)

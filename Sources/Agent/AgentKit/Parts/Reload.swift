@@ -1,5 +1,6 @@
 // Another configuration on its way through the parts of the agent.
 
+package import APIModel
 package import Settings
 
 package struct Reload: Sendable {
@@ -17,6 +18,8 @@ package struct Reload: Sendable {
   package var isForced = false
   /// The file waits for the next start, so ports and the present state say nothing about it.
   package var needsRestart = false
+  /// The files for TLS, as they are on the disk now.
+  package var certificates: [APICertificate] = []
   /// Lines for the operator.
   package var changes: [String] = []
   package var warnings: [String] = []

@@ -43,7 +43,7 @@ struct ApplyOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "How long the trial lasts on all members, up to 10m (default: 10s). With 0 there is no trial and no automatic undo.",
+      "How long the trial lasts on all members, up to 10m (default: 10s, or more after a change of a script). With 0 there is no trial and no automatic undo.",
       valueName: "duration"))
   var watch: String?
 

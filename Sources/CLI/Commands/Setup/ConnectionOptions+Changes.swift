@@ -57,7 +57,9 @@ extension ConnectionOptions {
     try conclude(checked)
     guard request.check != true else { return }
     Terminal.onInterrupt(
-      say: "\nstopped watching; the apply continues in the background (`afloat config list` shows the outcome)\n")
+      say:
+        "\nstopped watching; the apply continues (see `afloat config list`; `afloat config rollback --all` aborts a trial)\n"
+    )
     try conclude(try change(endpoint, request), after: checked)
   }
 }

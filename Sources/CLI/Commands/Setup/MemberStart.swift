@@ -17,6 +17,7 @@ struct MemberStart {
   /// These end by themselves while an agent starts.
   private static let passing: Set<Condition.Code> = [
     .memberStarting, .processStarting, .poolStarting, .agentUnreachable, .votersNotAgreed, .vipUnheld, .vipNoStandby,
+    .voteNotCounted,
   ]
 
   private let order: JoinOrder

@@ -169,12 +169,20 @@ package struct AlertSurvey {
     if lacksBalancer { return [.unknown(.serverDown)] }
     let drained = Set(status.drains.map(\.node))
     return usedPools.flatMap { pool in
-      let facts = pool.servers.filter { $0.state != .up && $0.state != .backup }.map { server -> Fact in
+      var facts = pool.servers.filter { $0.state != .up && $0.state != .backup }.map { server -> Fact in
         let name = "\(pool.name)/\(server.name)"
         guard server.state == .down, !drained.contains(server.member ?? "") else { return .unknown(.serverDown, name) }
         return Fact(
           .serverDown, name, text: "server \(name) is down: \(server.lastCheck)",
           recovery: "server \(name) is no longer down")
+      }
+      for server in pool.servers where server.state == .up {
+        let name = "\(pool.name)/\(server.name)"
+        guard let cause = sources.view.balancer?.failingServers?[name] else { continue }
+        facts.append(
+          Fact(
+            .serverDown, name, text: "server \(name) fails requests: \(cause)",
+            recovery: "server \(name) no longer fails requests"))
       }
       return Fact.folding(facts, .serverDown, group: pool.name, noun: "servers of pool \(pool.name)", are: "down")
     }

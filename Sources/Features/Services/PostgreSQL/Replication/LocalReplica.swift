@@ -82,7 +82,8 @@ struct LocalReplica: Sendable {
       let shared = history.applied <= other.end ? sample : WALSample(before: other.end, in: wal)
       if try shared?.matches(remote) == false {
         throw .tryAgain(
-          "the WAL on \(peer.name) differs from this node's; waiting for \(peer.name) to become the leader")
+          "the WAL on \(peer.name) differs from this node's; waiting for \(peer.name) to become the leader, to compare again"
+        )
       }
       return .canFollow
     }

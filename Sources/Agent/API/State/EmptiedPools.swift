@@ -1,19 +1,22 @@
 // Pools that a reload would leave without a server while clients use them. More often than not a label is mistyped,
 // or the file is cut short.
 
-internal import AgentKit
-internal import Control
+package import AgentKit
+package import Control
 internal import Primitives
-internal import Settings
+package import Settings
 
-struct EmptiedPools {
+package struct EmptiedPools {
   /// These had a server, and clients were sent there.
   private var emptied: [String] = []
   private var remedy = "add servers first"
-  private(set) var warnings: [String] = []
+  package private(set) var warnings: [String] = []
 
   /// The pools of both configurations have the zone's servers.
-  init(from before: Configuration, to after: Configuration, switches: [RouteSwitch], orders: [ServerOrder]) {
+  package init(
+    from before: Configuration, to after: Configuration, switches: [RouteSwitch], orders: [ServerOrder],
+    isStart: Bool = false
+  ) {
     func used(_ one: Configuration) -> Set<String> {
       Set(switches.applied(to: one.listeners, one.pools).flatMap(\.pools))
     }
@@ -42,12 +45,28 @@ struct EmptiedPools {
       warnings.append(words)
       if wasUsed.contains(pool.name), !isEmpty(pool.name, in: before) { emptied.append(words) }
     }
+    // A start has no --force.
+    if isStart { return }
+    // With `core: yes` or a fallback, a mistyped label leaves a few servers with the load of all.
+    for pool in after.pools where isUsed.contains(pool.name) && !isEmpty(pool.name, in: after) {
+      guard let label = pool.labelled?.label, !pool.hasJoinedServers,
+        before.pools.contains(where: { $0.name == pool.name && $0.labelled?.label != label && $0.hasJoinedServers })
+      else { continue }
+      let words = "pool \(pool.name) would lose all its joined servers: no server has the label \(label)"
+      warnings.append(words)
+      if emptied.isEmpty { remedy = "correct the label" }
+      emptied.append(words)
+    }
   }
 
-  var refusal: Refusal? {
+  package var refusal: Refusal? {
     emptied.isEmpty
       ? nil
       : Refusal(
         .conflict, "\(emptied.shortList) (\(remedy), or override with \(Reload.override))", override: Reload.override)
   }
+}
+
+extension PoolConfiguration {
+  fileprivate var hasJoinedServers: Bool { servers.compactMap(\.member).contains { labelled?.isMember($0) == false } }
 }
