@@ -58,6 +58,11 @@ def test_one_order_serves_all_nodes_and_a_node_without_it_is_unfit(stage, author
     wait_until(lambda: late.name in early[0].query("vips")[0]["eligible"], 20, "the node's fitness")
     assert authority.ordered() == [NAME]
 
+    assert "is not in acme.names" in late.afloat("certificates", "--renew", "typo.example.org").stderr
+    assert late.afloat("certificates", "--renew", NAME).returncode == 0
+    certificate = served_by_all(authority, cluster.agents, other_than=certificate)
+    assert authority.ordered() == [NAME, NAME]
+
     # The name gives way to a wildcard whose order fails.
     tls = json.loads(authority.tls("*.example.org"))
     tls["acme"]["dns"] = {"run": "/bin/false"}
@@ -118,14 +123,15 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
         bought.write(Path(agent.directory, "bought.pem"))
     configure(cluster, json.dumps(json.loads(authority.tls(NAME)) | {"certificates": ["acme", "bought.pem"]}))
     cluster.start()
-    served_by_all(authority, cluster.agents)
     first, _, last = cluster.agents
-    wait_until(lambda: f"{NAME} is served instead of a trusted wildcard" in first.afloat("status").stdout, 20, "the warning")
+    wait_until(lambda: all("this system does not trust" in one.afloat("status").stdout for one in cluster.agents), 60, "the warning")
+    authority.trust.load_verify_locations(tmp_path / "system.crt")
+    assert served_by_all(authority, cluster.agents).serial_number == bought.serial
 
     last.stop()
     Path(last.directory, "bought.pem").unlink()
     last.start()
-    served_by_all(authority, cluster.agents)
+    assert served_by_all(authority, [last]).serial_number != bought.serial
     wait_until(lambda: "lacks the certificate of listener" in last.afloat("vips").stdout, 20, "the cause")
     assert last.name not in first.query("vips")[0]["eligible"]
     wait_until(lambda: "DEGRADED" in last.afloat("status").stdout, 20, "the verdict")

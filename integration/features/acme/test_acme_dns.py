@@ -101,6 +101,12 @@ def test_bind_proves_a_wildcard_and_its_domain_beside_a_bought_certificate(world
     shown = Path(agent.log).read_text() + agent.afloat("status", "--json").stdout + agent.afloat("certificates", "--json").stdout
     assert EAB_KEY not in shown and world.primary.secret not in shown
 
+    # The account exists, so an order needs no binding.
+    first = world.served()
+    Path(agent.directory, "eab.key").unlink()
+    assert agent.afloat("certificates", "--renew", WILDCARD).returncode == 0
+    wait_until(lambda: world.served() != first, 60, "the renewal", every=0.2)
+
     before = world.served()
     agent.stop()
     Path(agent.directory, "bought.pem").unlink()
@@ -210,7 +216,8 @@ def test_every_node_of_every_site_has_the_record_before_the_authority_is_asked(w
     load(lab.berlin)
     deaf.host.run("nft", "delete table inet wall")
     assert len({world.served(agent=agent) for agent in lab.berlin.agents}) == 1
-    assert lab.helsinki.holder() is deaf and seen[0] & seen[1]
+    assert seen[0] & seen[1]
+    wait_until(lambda: lab.helsinki.holder() is deaf, 20, "the former holder's release of the address")
     load(lab.helsinki)
     assert len({world.served(agent=agent) for agent in lab.helsinki.agents}) == 1
     assert {world.served(BOUGHT, agent).serial_number for agent in world.agents} == {world.bought.serial}

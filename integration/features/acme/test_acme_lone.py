@@ -11,7 +11,7 @@ from cryptography import x509
 
 from lab import pki, wait_until
 from lab.agent import Agent
-from support.acme_authority import problem
+from support.acme_authority import FRONT, PEBBLE, problem
 
 NAME = "www.example.org"
 
@@ -61,7 +61,8 @@ def test_wrong_dns_and_a_closed_port_are_explained_and_cost_no_order(site):
     says(agent, "ACME has issued no certificate", "status")
     site.host.run("nft", "delete table inet wall")
     served(agent, authority)
-    wait_until(lambda: "ACME has issued" not in agent.afloat("status").stdout, 10, "a better verdict")
+    says(agent, "ACME has issued no certificate for typo.example.org", "status")
+    assert agent.afloat("status").returncode == 1
     file = Path(agent.directory, f"state/acme/certificates/{NAME}.pem")
     content = file.read_text()
     file.write_text("damaged")
@@ -148,7 +149,7 @@ def test_the_authority_brings_a_renewal_forward(site):
     assert [order.get("replaces") for order in authority.orders] == [None, asked[0], None]
 
 
-def test_the_child_has_no_powers_and_ends_with_the_agent_whose_attempt_is_remembered(site):
+def test_the_child_has_no_powers_and_ends_with_the_agent_whose_order_is_repeated(site):
     arrived, released = threading.Event(), threading.Event()
 
     def hold(_):
@@ -156,7 +157,7 @@ def test_the_child_has_no_powers_and_ends_with_the_agent_whose_attempt_is_rememb
         released.wait(60)
         return problem(500, "serverInternal")
 
-    agent, _ = site(NAME, prepare=lambda authority: setattr(authority, "on_order", hold))
+    agent, authority = site(NAME, prepare=lambda authority: setattr(authority, "on_order", hold))
     assert arrived.wait(30)
     child = Path(f"/proc/{agent.child('afloat')}")
     for thread in (child / "task").iterdir():
@@ -168,8 +169,10 @@ def test_the_child_has_no_powers_and_ends_with_the_agent_whose_attempt_is_rememb
     agent.kill()
     wait_until(lambda: not (child / "exe").exists(), 10, "the child's end")
     released.set()
+    authority.on_order = lambda _: None
     agent.start()
-    says(agent, "n1 began an order at")
+    served(agent, authority)
+    says(agent, "OK", "status")
 
 
 def test_a_busy_authority_costs_no_attempt_and_a_bad_chain_is_not_kept(site):
@@ -191,3 +194,16 @@ def test_a_busy_authority_costs_no_attempt_and_a_bad_chain_is_not_kept(site):
     attempts = json.loads((folder / "attempts.json").read_text())
     assert [attempts[name]["failures"] for name in (NAME, *answers)] == [1, 0, 0]
     assert 600 <= attempts["busy.example.org"]["retryAt"] - attempts["busy.example.org"]["startedAt"] < 3600
+
+
+def test_a_return_to_the_earlier_directory_needs_no_order(site):
+    agent, authority = site(NAME)
+    first = served(agent, authority)
+    text = Path(agent.directory, "afloat.yaml").read_text()
+    agent.write(text.replace(f":{FRONT}/dir", f":{PEBBLE}/dir"))
+    assert agent.afloat("reload").returncode == 0
+    wait_until(lambda: served(agent, authority) != first, 60, "the other directory's certificate", every=0.2)
+    agent.write(text)
+    assert agent.afloat("reload").returncode == 0
+    wait_until(lambda: served(agent, authority) == first, 30, "the first certificate", every=0.2)
+    assert authority.ordered() == [NAME]

@@ -124,3 +124,14 @@ def test_the_vip_goes_to_a_node_with_a_certificate_and_has_a_holder_without_any(
     other = next(agent for agent in reversed(cluster.agents) if agent is not bare)
     MIDDLE.issue(WWW).write(f"{other.directory}/own/www.pem")
     assert cluster.wait_for_holder(other_than=bare) is other
+
+
+def test_an_expired_intermediate_degrades_the_status_and_an_expired_root_of_a_bundle_does_not(start, tmp_path):
+    past = timedelta(hours=-1)
+    path = ROOT.intermediate("Old", end=past).issue(WWW).write(tmp_path / "www.pem")
+    bundle = pki.replace(tmp_path / "ca", ROOT.certificate_pem + pki.authority("Former", end=past).certificate_pem)
+    site = start(configuration(path, f"client_ca: {bundle}").replace('"*:80", ', ""))
+    site.wait_for_warning('the CA "Former"')
+    reasons = str(site.status()["reasons"])
+    assert 'the intermediate "Old"' in reasons and "Former" not in reasons
+    assert [row["state"] for row in site.agent.query("certificates")] == ["expired", "valid"]

@@ -192,7 +192,16 @@ def test_check_finds_an_expired_revocation_list(check, tmp_path):
     assert (status, "crl expired at" in output) == (2, True), output
 
 
+@pytest.mark.parametrize("days, words", [(3, "will be refused"), (-3, "are refused"), (-90, ""), (90, "")])
+def test_check_warns_around_the_expiry_of_one_root_in_a_bundle(check, tmp_path, days, words):
+    old = pki.authority("Old", start=timedelta(days=-900), end=timedelta(days=days))
+    write(tmp_path, {"ca": ROOT.certificate_pem + old.certificate_pem})
+    status, output = check({"a.pem": LEAF.pem}, "client_ca: ca")
+    assert (status, words in output, "warning" in output) == (0, True, bool(words)), output
+
+
 MISFITS = [
+    ("has no revocation list of the CA", pki.authority("Second").certificate_pem, ROOT.revocations()),
     ("was issued by an authority in client_ca", b"", pki.authority("Other").revocations()),
     ("has no revocation list of the intermediate", MIDDLE.certificate_pem, ROOT.revocations()),
     ("ca expired at", (OLD := ROOT.intermediate("Old", end=PAST)).certificate_pem, OLD.revocations()),

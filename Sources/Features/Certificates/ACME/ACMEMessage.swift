@@ -27,6 +27,8 @@ package struct NameReport: Codable, Equatable, Sendable {
   package var probeFault: String?
   /// True while the sender runs a job that changes the name's TXT records, and otherwise absent.
   var isPublishing: Bool?
+  /// True if the node of the unfinished `attempt` has long been unreachable for the sender, and otherwise absent.
+  var missesOrderer: Bool?
 
   var isPlausible: Bool {
     [certificate?.notBefore, certificate?.notAfter, renewAt].allSatisfy { $0?.isPlausibleTime ?? true }

@@ -21,7 +21,7 @@ package struct OrderFailure: Error, Codable, Equatable, Sendable, CustomStringCo
 
 package struct Attempt: Codable, Equatable, Sendable {
   package enum Outcome: Codable, Equatable, Sendable {
-    /// The order is running, or was interrupted.
+    /// The order is running, or no node has noticed its interruption yet.
     case unknown
     case issued
     case failed(String)
@@ -31,6 +31,11 @@ package struct Attempt: Codable, Equatable, Sendable {
   static let longestWait = 7 * Seconds.day
   /// Counters stop or wrap here.
   static let largestCount = 1_000
+  /// The waits from the start of an interrupted order. Further interruptions count as failures, so a crash loop places four
+  /// orders in its first hour. Let's Encrypt allows five failures.
+  private static let waitsAfterInterruption: [Seconds] = [10, .minute, 5 * .minute]
+  /// This text is part of the protocol: older agents pass it on, whereas they would drop a new field.
+  private static let interrupted = Outcome.failed("the order was interrupted")
 
   /// See `NameTerms.digest`.
   package var terms: UInt64
@@ -47,6 +52,13 @@ package struct Attempt: Codable, Equatable, Sendable {
   var turn: Int
   /// A name that fails its probe is not ordered before this time.
   var unprobedRetryAt: Seconds
+  /// Interrupted orders since the last success.
+  var interruptions: Int?
+  /// The fingerprint of a certificate that an operator wants replaced.
+  var unwanted: UInt64?
+
+  /// For a running order: an earlier one since the last success has brought no certificate.
+  package var isRetry: Bool { failures > 1 || misses > 0 || interruptions != nil }
 
   init(after last: Attempt?, terms: UInt64, node: NodeName, now: Seconds) {
     self.terms = terms
@@ -55,6 +67,7 @@ package struct Attempt: Codable, Equatable, Sendable {
     startedAt = max(now, (last?.startedAt ?? 0) + 1)
     failures = min(Self.largestCount, (last?.failures ?? 0) + 1)
     misses = last?.misses ?? 0
+    (interruptions, unwanted) = (last?.interruptions, last?.unwanted)
     // An interrupted order could not pass the turn on.
     turn = ((last?.turn ?? 0) + (last?.outcome == .unknown ? 1 : 0)) % Self.largestCount
     retryAt = now + (failures == 1 ? .hour : failures == 2 ? 4 * .hour : .day)
@@ -64,7 +77,7 @@ package struct Attempt: Codable, Equatable, Sendable {
   /// The pause keeps a wrong clock or a wrong renewal window from causing one order after another.
   mutating func succeed(with certificate: IssuedCertificate, now: Seconds) {
     outcome = .issued
-    (failures, misses, unprobedRetryAt) = (0, 0, 0)
+    (failures, misses, unprobedRetryAt, interruptions) = (0, 0, 0, nil)
     retryAt = now + min(6 * .hour, certificate.lifetime / 10)
   }
 
@@ -84,18 +97,52 @@ package struct Attempt: Codable, Equatable, Sendable {
     retryAt = max(retryAt, now + max(0, min(Self.longestWait, failure.retryAfter ?? 0)))
   }
 
+  /// It uses no clock, so all nodes that notice the interruption arrive at the same attempt.
+  mutating func interrupt() {
+    outcome = Self.interrupted
+    turn = (turn + 1) % Self.largestCount
+    let count = interruptions ?? 0
+    guard count < Self.waitsAfterInterruption.count else { return }
+    (interruptions, failures, unprobedRetryAt) = (count + 1, max(0, failures - 1), 0)
+    retryAt = min(retryAt, startedAt + Self.waitsAfterInterruption[count])
+  }
+
+  /// An orderer that was only cut off knows the outcome better than its peers.
+  private var certainty: Int { outcome == .unknown ? 0 : outcome == Self.interrupted ? 1 : 2 }
+
   func supersedes(_ other: Attempt?) -> Bool {
     guard let other else { return true }
-    return (startedAt, node, outcome == .unknown ? 0 : 1) > (
-      other.startedAt, other.node, other.outcome == .unknown ? 0 : 1
-    )
+    return (startedAt, node, certainty) > (other.startedAt, other.node, other.certainty)
+  }
+
+  /// The later of both attempts, with the fields that an older agent may have dropped from it. A request to replace the
+  /// certificate with the fingerprint `held` always survives.
+  func merged(into known: Attempt?, held: UInt64?) -> Attempt {
+    guard let known else { return self }
+    let isNews = supersedes(known)
+    var result = isNews ? self : known
+    let other = isNews ? known : self
+    if result.unwanted == nil || (held != nil && other.unwanted == held) { result.unwanted = other.unwanted }
+    if result.outcome != .issued, isNews || startedAt == known.startedAt {
+      result.interruptions = [interruptions, known.interruptions].compactMap { $0 }.max()
+    }
+    return result
+  }
+
+  /// A request for renewal outlasts a change of settings, as an attempt that has no wait and precedes all others.
+  func carried(to terms: UInt64) -> Attempt? {
+    if terms == self.terms { return self }
+    guard unwanted != nil else { return nil }
+    var next = Attempt(after: nil, terms: terms, node: node, now: 0)
+    (next.outcome, next.failures, next.unwanted) = (.issued, 0, unwanted)
+    return next
   }
 
   /// An attempt from a clock that was far ahead must not hold up renewals for years.
   func isCredible(now: Seconds) -> Bool {
     (0...now + .day).contains(startedAt)
       && [retryAt, unprobedRetryAt].allSatisfy((0...now + .day + Self.longestWait).contains)
-      && [failures, misses, turn].allSatisfy((0...Self.largestCount).contains)
+      && [failures, misses, turn, interruptions ?? 0].allSatisfy((0...Self.largestCount).contains)
   }
 }
 

@@ -36,10 +36,12 @@ package struct IssuedCertificate: Codable, Equatable, Sendable {
 
   /// With equal lifetimes the later end wins. The start is compared first, because an authority may replace a certificate by a
   /// shorter one. A certificate of a staging directory never displaces a valid one of the configured `directory`.
-  package func isBetter(than other: IssuedCertificate?, directory: UInt64, now: Seconds) -> Bool {
-    func rank(_ one: IssuedCertificate) -> (Int, Int, Seconds, Seconds, UInt64) {
+  /// Some authorities round the start, so the fingerprint `unwanted` loses among equal starts.
+  package func isBetter(than other: IssuedCertificate?, directory: UInt64, unwanted: UInt64?, now: Seconds) -> Bool {
+    func rank(_ one: IssuedCertificate) -> (Int, Int, Seconds, Int, Seconds, UInt64) {
       let standing = one.isCurrent(now: now) ? 2 : one.notAfter > now ? 1 : 0
-      return (standing, one.directory == directory ? 1 : 0, one.notBefore, one.notAfter, one.fingerprint)
+      let wanted = one.fingerprint == unwanted ? 0 : 1
+      return (standing, one.directory == directory ? 1 : 0, one.notBefore, wanted, one.notAfter, one.fingerprint)
     }
     return other.map { rank(self) > rank($0) } ?? true
   }

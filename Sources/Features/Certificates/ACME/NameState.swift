@@ -66,17 +66,21 @@ struct NameState: Sendable {
   /// This node has seen `isDue` without a break since then.
   var dueSince: Seconds?
   var lackingSince: Seconds?
+  /// The node of the unfinished order has been unreachable since then.
+  var abandonedSince: Seconds?
+  /// See `NameReport.missesOrderer`.
+  var missesOrderer = false
 
   /// Nil: a certificate is needed at once.
   var renewAt: Seconds? {
     guard let certificate, certificate.directory == terms.directory else { return nil }
-    return certificate.renewal(in: window)
+    return attempt?.unwanted == certificate.fingerprint ? 0 : certificate.renewal(in: window)
   }
 
   func report(_ name: String) -> NameReport {
     NameReport(
       name: name, terms: terms.digest, certificate: certificate, attempt: attempt, renewAt: renewAt,
-      probeFault: probe?.fault, isPublishing: isPublishing ? true : nil)
+      probeFault: probe?.fault, isPublishing: isPublishing ? true : nil, missesOrderer: missesOrderer ? true : nil)
   }
 
   /// The peer with the best certificate, if that is better than the one here.
@@ -86,7 +90,9 @@ struct NameState: Sendable {
       guard let offer = heard.report.certificate, offer.notAfter > now, offer.fingerprint != rejected[peer] else {
         continue
       }
-      if offer.isBetter(than: best.certificate, directory: terms.directory, now: now) { best = (peer, offer) }
+      if offer.isBetter(than: best.certificate, directory: terms.directory, unwanted: attempt?.unwanted, now: now) {
+        best = (peer, offer)
+      }
     }
     return best.peer
   }
@@ -129,6 +135,16 @@ struct NameState: Sendable {
     return next
   }
 
+  /// The request takes the form of a finished attempt, so it reaches the disk and the orderer like any other.
+  mutating func requestRenewal(on node: NodeName, now: Seconds) {
+    var next = Attempt(after: attempt, terms: terms.digest, node: node, now: now)
+    if let attempt, case .failed = attempt.outcome { next.outcome = attempt.outcome } else { next.outcome = .issued }
+    (next.retryAt, next.unprobedRetryAt, next.failures) = (now, 0, attempt?.failures ?? 0)
+    next.unwanted = certificate?.fingerprint
+    attempt = next
+    probe?.skipsPause = true
+  }
+
   mutating func adopt(_ new: IssuedCertificate) {
     certificate = new
     isStored = false
@@ -143,6 +159,7 @@ struct NameState: Sendable {
     ordererSince? -= span
     dueSince? -= span
     lackingSince? -= span
+    abandonedSince? -= span
     peers = peers.mapValues { ($0.report, $0.at - span) }
   }
 }

@@ -36,6 +36,8 @@ package struct RenewalSchedule: Sendable {
   static let solitude = Seconds.hour
   /// While an order is overdue, one more node of the ranking acts after each such span.
   static let patience = 2 * Seconds.hour
+  /// An order counts as interrupted once its node has been unreachable this long for all voters that report it.
+  static let absence: Seconds = 30
   /// A certificate may take this long from a peer to this node without moving a VIP.
   static let grace: Seconds = 5
   /// All reports are repeated at this interval, and count for three intervals.
@@ -70,7 +72,8 @@ package struct RenewalSchedule: Sendable {
     for (name, terms) in wanted {
       var state = names[name] ?? NameState(terms: terms)
       if state.terms != terms {
-        (state.terms, state.attempt, state.ordererSince, state.dueSince) = (terms, nil, nil, nil)
+        (state.terms, state.ordererSince, state.dueSince) = (terms, nil, nil)
+        state.attempt = state.attempt?.carried(to: terms.digest)
       }
       state.probe = nil
       names[name] = state
@@ -82,7 +85,10 @@ package struct RenewalSchedule: Sendable {
     guard peers != connected else { return }
     for name in Array(names.keys) {
       for gone in connected.subtracting(peers) { names[name]?.peers[gone] = nil }
-      if connected.isEmpty { names[name]?.ordererSince = nil }
+      if connected.isEmpty {
+        names[name]?.ordererSince = nil
+        names[name]?.abandonedSince = nil
+      }
     }
     connected = peers
     aloneSince = peers.isEmpty ? now : nil
@@ -109,9 +115,10 @@ package struct RenewalSchedule: Sendable {
 
   /// Takes an attempt from the disk or from a peer.
   package mutating func merge(_ attempt: Attempt, of name: String, now: Seconds) {
-    guard let state = names[name], attempt.terms == state.terms.digest, attempt.isCredible(now: now) else { return }
+    guard let state = names[name], attempt.isCredible(now: now), let attempt = attempt.carried(to: state.terms.digest)
+    else { return }
+    names[name]?.attempt = attempt.merged(into: state.attempt, held: state.certificate?.fingerprint)
     guard attempt.supersedes(state.attempt) else { return }
-    names[name]?.attempt = attempt
     // The orderer is at work, so no further node has to step in.
     names[name]?.dueSince = nil
   }
@@ -119,9 +126,17 @@ package struct RenewalSchedule: Sendable {
   /// Takes a certificate from the disk or from a peer. True if it replaces the one here; `stored` then follows.
   package mutating func offer(_ certificate: IssuedCertificate, for name: String, now: Seconds) -> Bool {
     guard voters.contains(node), let state = names[name],
-      certificate.isBetter(than: state.certificate, directory: state.terms.directory, now: now)
+      certificate.isBetter(
+        than: state.certificate, directory: state.terms.directory, unwanted: state.attempt?.unwanted, now: now)
     else { return false }
     names[name]?.adopt(certificate)
+    return true
+  }
+
+  /// Makes an order due now, whatever the wait. False if one is running.
+  package mutating func renew(_ name: String, now: Seconds) -> Bool {
+    if let attempt = names[name]?.attempt, attempt.outcome == .unknown, now < attempt.retryAt { return false }
+    names[name]?.requestRenewal(on: node, now: now)
     return true
   }
 
@@ -184,6 +199,7 @@ package struct RenewalSchedule: Sendable {
       state.peers = state.peers.filter { now - $1.at <= 3 * Self.repetition && voters.contains($0) }
       if state.attempt?.isCredible(now: now) == false { state.attempt = nil }
       guard voters.contains(node) else { continue }
+      noticeInterruption(of: name, &state, now: now)
       state.dueSince = state.isDue(now: now) ? state.dueSince ?? now : nil
       let acting = ranking(of: name, state).prefix(1 + Int((now - (state.dueSince ?? now)) / Self.patience))
       state.ordererSince = acting.contains(node) ? state.ordererSince ?? now : nil
@@ -208,6 +224,22 @@ package struct RenewalSchedule: Sendable {
       if let effect = start(next.work, next.name, now: now) { starts.append(effect) }
     }
     return effects + news(now: now) + starts
+  }
+
+  private func noticeInterruption(of name: String, _ state: inout NameState, now: Seconds) {
+    let since = state.abandonedSince.take() ?? now
+    state.missesOrderer = false
+    guard let attempt = state.attempt, attempt.outcome == .unknown else { return }
+    if attempt.node == node {
+      if running[name]?.attempt == nil { state.attempt?.interrupt() }
+    } else if !connected.contains(attempt.node) {
+      state.abandonedSince = since
+      state.missesOrderer = now - since >= Self.absence
+      // A node without peers may itself be cut off, so it judges only once it may order.
+      guard state.missesOrderer, now >= aloneUntil ?? 0 else { return }
+      let informed = state.peers.values.map(\.report).filter { $0.attempt?.startedAt == attempt.startedAt }
+      if informed.allSatisfy({ $0.missesOrderer == true }) { state.attempt?.interrupt() }
+    }
   }
 
   private mutating func followClock(_ now: Seconds) {

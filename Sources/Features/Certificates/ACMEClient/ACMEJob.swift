@@ -74,6 +74,8 @@ package enum ACMEJob: Codable, Sendable {
     /// Nil: the challenge is http-01.
     package var dns: DNS?
     package var binding: Binding?
+    /// Why the binding's key is unusable. An existing account does not need it.
+    package var bindingFault: String?
 
     package init(name: String, contact: String, seed: [UInt8], request: String, replaces: String?) {
       self.name = name

@@ -84,10 +84,13 @@ final class OrderRun {
   private func findAccount(contact: String) throws(OrderFailure) -> HTTPClient.Answer {
     let url = directory.urls.newAccount
     let terms = #""termsOfServiceAgreed":true,"contact":[\#(contact.asJSON)]"#
-    guard let binding = order.binding else { return try post(url, "{\(terms)}") }
+    if order.binding == nil, order.bindingFault == nil { return try post(url, "{\(terms)}") }
     // Some authorities accept a binding only once.
     let known = try post(url, #"{"onlyReturnExisting":true}"#)
     if known.status == 200 { return known }
+    guard let binding = order.binding else {
+      throw OrderFailure(order.bindingFault ?? "", retryAfter: known.retryAfter)
+    }
     return try post(url, #"{\#(terms),"externalAccountBinding":\#(key.proof(of: binding, url: url))}"#)
   }
 

@@ -11,6 +11,10 @@ struct CertificateRivals {
   private var mostTrust: [String: KnownRoots.Trust] = [:]
   /// By kind of key and name: the last expiry among the valid certificates that are not outranked.
   private var lastExpiry: [String?: [String: Int64]] = [:]
+  /// By name: the expiry of its valid ACME certificate with a public root.
+  private var orderedUntil: [String: Int64] = [:]
+  /// The names of valid RSA certificates without a public root, and the wildcards that cover those names.
+  private var lesserRSA: (names: Set<String>, covering: Set<String>) = ([], [])
 
   init(_ credentials: [Credential], roots: KnownRoots, now: Int64) {
     (self.roots, self.now) = (roots, now)
@@ -22,6 +26,13 @@ struct CertificateRivals {
     for one in valid {
       let trust = roots.trust(in: one, at: now)
       for name in one.facts.names { mostTrust[name] = max(trust, mostTrust[name] ?? trust) }
+      for name in one.facts.names where one.facts.isRSA && trust < .publicRoot {
+        lesserRSA.names.insert(name)
+        lesserRSA.covering.formUnion(APICertificate.names(covering: name))
+      }
+      for name in one.facts.names where one.isOrdered && trust == .publicRoot {
+        orderedUntil[name] = one.facts.notAfter
+      }
     }
     for one in valid {
       for name in one.facts.names where !isOutranked(one, for: name) {
@@ -40,10 +51,26 @@ struct CertificateRivals {
     return trust < (trust == .privateRoot ? mostTrust[name] ?? trust : most)
   }
 
-  /// Whether the certificate has a private root, although one with a public root covers this name.
-  func hidesPublicCertificate(_ one: Credential, for name: String) -> Bool {
-    APICertificate.names(covering: name).contains { mostTrust[$0] == .publicRoot }
-      && roots.trust(in: one, at: now) == .privateRoot
+  /// Whether the certificate is about to expire, and an equally trusted one by ACME takes over this name.
+  func isRelieved(_ one: Credential, for name: String) -> Bool {
+    now >= one.reliefTime
+      && APICertificate.names(covering: name).contains { orderedUntil[$0, default: 0] > one.facts.notAfter }
+      && !one.isOrdered && roots.trust(in: one, at: now) == .publicRoot
+      && !(one.facts.isRSA && hasLesserRSA(for: name))
+  }
+
+  /// ACME keys are ECDSA, so after a relief RSA-only clients could get the less trusted certificate.
+  private func hasLesserRSA(for name: String) -> Bool {
+    lesserRSA.covering.contains(name) || !lesserRSA.names.isDisjoint(with: APICertificate.names(covering: name))
+  }
+
+  /// A name of an expired certificate whose clients now get a less trusted one by ACME.
+  func nameLeftUntrusted(by one: Credential) -> String? {
+    guard one.facts.notAfter <= now else { return nil }
+    return one.facts.names.first { name in
+      APICertificate.names(covering: name).compactMap { mostTrust[$0] }.max() == .unknownACME
+        && roots.trust(in: one, at: one.facts.notAfter - 1) > .unknownACME
+    }
   }
 
   /// Whether the balancer prefers another certificate with this name and this kind of key, because it expires later.

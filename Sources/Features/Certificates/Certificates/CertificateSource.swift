@@ -140,7 +140,7 @@ struct CertificateSource: Equatable, Sendable {
     return found + spareKeys.map { CertificateSource(path: $0, stamp: try? FileStamp(path: $0), exclusion: .ending) }
   }
 
-  private static func hasKnownEnding(_ name: String) -> Bool {
+  static func hasKnownEnding(_ name: String) -> Bool {
     name.lastIndex(of: ".").map { extensions.contains(name[$0...].lowercased().dropFirst()) } ?? false
   }
 

@@ -41,6 +41,14 @@ extension CertificateStock {
         host.hasPrefix("*.")
         ? names.contains { $0.hasSuffix(host.dropFirst()) }
         : APICertificate.names(covering: host.filter { $0 != "[" && $0 != "]" }).contains(where: names.contains)
+      // A wildcard certificate also covers a misspelt name, which leaves the intended host unprotected.
+      if isCovered, !host.hasPrefix("*."), !hosts.contains(host), !names.contains(host) {
+        return CertificateFinding(
+          .doubt, use,
+          .init(
+            "no route or certificate lists \(host), which is used in tls.client_names",
+            "check its spelling, since other hosts need no client certificate; if it is right, add a route for it"))
+      }
       let user = hosts.contains(host) ? "a route" : "tls.client_names"
       return isCovered
         ? nil

@@ -17,6 +17,8 @@ package struct CertificateStock: Sendable {
     /// The file was refused for its dates or its chain, and is judged again from this Unix time on.
     var retryAt = Int64.max
     var wasMissed = false
+    /// The names in a refused file, as far as they can be read. Set only without `good`.
+    var refusedNames: [String] = []
     /// Set only without `good` and `fault`.
     var unserved: UnservedFile?
   }
@@ -218,9 +220,16 @@ package struct CertificateStock: Sendable {
       let mayWait = entry.good == nil && (kind == .served || kind == .ordered)
       if !mayWait, let fault = look.check(new, path: source.path) { throw fault }
       entry.good = new
+      entry.good?.isOrdered = kind == .ordered
       entry.isChecked = !mayWait
     } catch {
       entry.fault = error
+      if kind == .served, entry.good == nil {
+        let facts = try? look.reader.serverCertificate(in: PEMFile(path: source.path), path: source.path)
+        if let facts, facts.notAfter > look.now, facts.faultOfUsage(source.path, asClient: false) == nil {
+          entry.refusedNames = facts.names
+        }
+      }
       if error.mayPass { entry.retryAt = look.now }
     }
     return entry
@@ -232,6 +241,7 @@ package struct CertificateStock: Sendable {
       shelf.entries[path]?.isChecked = true
       guard let fault = entry.good.flatMap({ look.check($0, path: path) }) else { continue }
       shelf.entries[path]?.good = nil
+      shelf.entries[path]?.refusedNames = entry.good?.facts.names ?? []
       shelf.entries[path]?.fault = entry.fault ?? fault
       look.news.loaded.removeAll { $0 == path }
       look.news.hasChanges = true

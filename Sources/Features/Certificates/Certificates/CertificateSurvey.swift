@@ -23,6 +23,8 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   package var path: String
   package var fault: CertificateFault
   var purpose: APICertificate.Use
+  /// Clients fail unless they know a newer intermediate, so the file is not refused.
+  var breaksChain = false
 
   init(_ kind: Kind, _ use: CertificateUse, _ fault: CertificateFault) {
     (self.kind, subject, path, self.fault) = (kind, use.subject, use.place.path, fault)
@@ -30,7 +32,7 @@ package struct CertificateFinding: Hashable, Sendable, CustomStringConvertible {
   }
 
   package var isError: Bool { kind == .lacking || kind == .expired || kind == .refused }
-  package var failsClients: Bool { kind <= .expired }
+  package var failsClients: Bool { kind <= .expired || breaksChain }
   package var description: String { "\(subject): \(fault)" }
 }
 
@@ -38,6 +40,8 @@ package struct CertificateSurvey: Sendable {
   private static let day: Int64 = 86_400
   /// A row leaves out further warnings.
   private static let maximumNotes = 3
+  /// A root that expired longer ago counts as unused, like those in the system's bundle.
+  private static let expiredRootNotice = 30 * day
 
   package private(set) var material = TLSMaterial()
   package private(set) var rows: [APICertificate] = []
@@ -47,6 +51,10 @@ package struct CertificateSurvey: Sendable {
   package private(set) var bareListeners: Set<String> = []
   /// Some listener has ACME, and also paths that hold no certificate.
   package private(set) var lacksFilesBesideACME = false
+  /// By listener: the ACME names that no valid certificate covers. A self-signed placeholder does not count.
+  package private(set) var uncoveredNames: [String: [String]] = [:]
+  /// By listener: the names in refused files that no other certificate covers.
+  package private(set) var refusedNames: [String: [String]] = [:]
   private let now: Int64
   private var nextChange = Int64.max
 
@@ -135,6 +143,13 @@ package struct CertificateSurvey: Sendable {
     }
     addInherited(of: name, stock, to: &served)
     material.listeners[name] = TLSMaterial.Listener(certificates: served)
+    uncoveredNames[name] = uncovered(stock.waitingNames(of: name, now: now), by: served, goods)
+    let refused = items.filter { $0.good == nil && $0.use.orderedName == nil }
+      .flatMap { stock.shelves[$0.use.place]?.entries[$0.path]?.refusedNames ?? [] }
+    if !refused.isEmpty, !served.isEmpty {
+      let covered = Set(served.values.flatMap(\.names))
+      refusedNames[name] = Set(refused).filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }.sorted()
+    }
     // Certificates by ACME do not make up for missing files, whose names are unknown.
     let hasFiles = items.contains { $0.use.orderedName == nil && $0.good != nil }
     guard !hasFiles, let use = uses.first(where: { $0.orderedName == nil }) else { return }
@@ -147,21 +162,30 @@ package struct CertificateSurvey: Sendable {
     bareListeners.insert(name)
   }
 
+  private func uncovered(_ names: [String], by served: [String: ServedCertificate], _ goods: [Credential]) -> [String]?
+  {
+    if names.isEmpty { return nil }
+    let useless = Set(goods.filter { $0.facts.isSelfSigned || !$0.facts.isValid(at: now) }.map(\.pem))
+    let covered = Set(served.values.filter { !useless.contains($0.pem) }.flatMap(\.names))
+    return names.filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }
+  }
+
   /// Adds the row and the findings of a listener's certificate, and returns its entries for the balancer.
   private mutating func addCertificate(
     _ good: Credential, of item: Item, _ rivals: CertificateRivals, _ roots: KnownRoots
   ) -> [ServedCertificate] {
     var item = item
     let (facts, isValid) = (good.facts, good.facts.isValid(at: now))
-    let lost = facts.names.filter { rivals.isOutranked(good, for: $0) }
+    let outranked = facts.names.filter { rivals.isOutranked(good, for: $0) }
+    let lost = facts.names.filter { outranked.contains($0) || rivals.isRelieved(good, for: $0) }
+    if good.reliefTime > now { nextChange = min(nextChange, good.reliefTime) }
     let names = facts.names.filter { !lost.contains($0) }
     let isSuperseded = !facts.names.isEmpty && names.allSatisfy { rivals.isOutlived(facts, for: $0) }
     if item.use.place.kind == .served, !isSuperseded, roots.lacksIssuer(good) {
       item.doubts = [good.missingIntermediate(item.path)]
     }
-    // A staging CA looks like a private one, whose exact name is meant to win, so this is only a warning.
-    if let name = item.use.orderedName, names.contains(name), rivals.hidesPublicCertificate(good, for: name) {
-      item.doubts.append(good.hidingWildcard(for: name))
+    if let name = rivals.nameLeftUntrusted(by: good) {
+      findings.append(CertificateFinding(.expired, item.use, good.expiredBeforeUnknownACME(item.path, name: name)))
     }
     add(item, isSuperseded: isSuperseded)
     // Clients without SNI get the first identifier: valid certificates sort first, then by the list, then by path.
@@ -174,8 +198,10 @@ package struct CertificateSurvey: Sendable {
     if lost.isEmpty { return [entry(10_000, names, notAfter: facts.notAfter)] }
     // The balancer takes an expired entry only for clients that can use no other key, so it gets the lost names as one.
     let reserve = entry(17_000, lost, notAfter: 0)
-    let fault = good.outranked(item.path, roots.trust(in: good, at: now), only: names.isEmpty ? nil : lost.first)
-    findings.append(CertificateFinding(.doubt, item.use, fault))
+    if let first = outranked.first {
+      let fault = good.outranked(item.path, roots.trust(in: good, at: now), only: names.isEmpty ? nil : first)
+      findings.append(CertificateFinding(.doubt, item.use, fault))
+    }
     return names.isEmpty ? [reserve] : [entry(10_000, names, notAfter: facts.notAfter), reserve]
   }
 
@@ -223,8 +249,12 @@ package struct CertificateSurvey: Sendable {
       row.state = judgeDates(facts, of: item, isSuperseded: isSuperseded)
     }
     if row.state == .valid || row.state == .ending {
-      let doubts = item.doubts.map { CertificateFinding(.doubt, use, $0) } + judgeParts(of: item)
+      let doubts = item.doubts.map { CertificateFinding(.doubt, use, $0) } + judgeParts(of: item) + judgeRoots(of: item)
       findings += doubts
+      if let issuer = item.good?.limitingIssuer {
+        row.notAfter = APITime(unixSeconds: issuer.notAfter)
+        if warningStart(issuer, use) <= now { row.state = now < issuer.notAfter ? .ending : .expired }
+      }
       if !doubts.isEmpty {
         row.note = doubts.prefix(Self.maximumNotes).map(\.fault.description).joined(separator: "; ")
       }
@@ -248,8 +278,28 @@ package struct CertificateSurvey: Sendable {
             .init(fault.cause + ", so clients with certificates from that CA are refused", fault.remedy)))
       } else if start <= now, part.notAfter < good.facts.notAfter {
         let fault = Credential.ending(of: part.subject, in: item.path, end: part.notAfter, now: now)
-        found.append(CertificateFinding(now < part.notAfter ? .ending : .doubt, item.use, fault))
+        var finding = CertificateFinding(now < part.notAfter ? .ending : .doubt, item.use, fault)
+        finding.breaksChain = part.notAfter <= now && part == good.limitingIssuer
+        found.append(finding)
       }
+    }
+    return found
+  }
+
+  /// Only warns, because the file does not show whether anyone still depends on a root.
+  private mutating func judgeRoots(of item: Item) -> [CertificateFinding] {
+    guard let good = item.good else { return [] }
+    var found: [CertificateFinding] = []
+    for root in good.roots where root.notAfter < good.facts.notAfter {
+      let end = root.notAfter + Self.expiredRootNotice
+      guard warningStart(root, item.use) <= now, now < end else { continue }
+      nextChange = min(nextChange, end)
+      let isValid = now < root.notAfter
+      let when = "\(isValid ? "expires" : "expired") at \(APITime(unixSeconds: root.notAfter).minute)"
+      let fault = CertificateFault(
+        "the CA \"\(root.subject)\" in \(item.path) \(when), so its certificates \(isValid ? "will be" : "are") refused",
+        "replace the certificates that it issued, then remove it from the file")
+      found.append(CertificateFinding(isValid ? .ending : .doubt, item.use, fault))
     }
     return found
   }

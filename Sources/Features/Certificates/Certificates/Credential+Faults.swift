@@ -8,6 +8,14 @@ extension Credential {
   /// The end of the certificate or of its issuer, whichever comes first.
   var end: Int64 { min(facts.notAfter, issuerEnd ?? .max) }
 
+  /// The issuing intermediate, if it expires first. Those above it may be cross-signatures that clients do not need.
+  var limitingIssuer: CertificateFacts? {
+    parts.first { $0.subjectHash == facts.issuerHash && $0.notAfter == issuerEnd && $0.notAfter < facts.notAfter }
+  }
+
+  /// From then on an ACME certificate may take over, since the clocks of some clients are ahead.
+  var reliefTime: Int64 { facts.notAfter - min(86_400, (facts.notAfter - facts.notBefore) / 10) }
+
   /// A file of revocation lists is judged by the current list that ends first, if it has one.
   func leadingFacts(at now: Int64) -> CertificateFacts {
     guard facts.subjectHash == nil else { return facts }
@@ -32,18 +40,20 @@ extension Credential {
       switch trust {
       case .selfSigned: "is self-signed"
       case .brokenChain: "lacks a valid certificate of its issuer \"\(facts.issuer)\""
-      case .privateRoot, .publicRoot: "has a root that this system does not trust"
+      case .unknownACME, .privateRoot, .publicRoot: "has a root that this system does not trust"
       }
     let cause = "\(path) \(flaw), so other certificates are served for \(name ?? "its names")"
+    if isOrdered { return CertificateFault(cause, Self.remedyForUnknownACME) }
     return CertificateFault(cause, "remove this file; to serve it instead, remove the other certificates").unserved
   }
 
-  func hidingWildcard(for name: String) -> CertificateFault {
+  private static let remedyForUnknownACME =
+    "use a production CA in acme.directory; for a private CA, add its root to the system's trust store and reload"
+
+  func expiredBeforeUnknownACME(_ path: String, name: String) -> CertificateFault {
     .init(
-      "the ACME certificate for \(name) is served instead of a trusted wildcard certificate, "
-        + "but this system does not trust its issuer \"\(facts.issuer)\"",
-      "use a production CA in acme.directory, or remove the name from acme.names; "
-        + "for a private CA, add its root to the system's trust store and reload")
+      "\(path) has expired, so \(name) gets an ACME certificate that this system does not trust",
+      "renew the expired certificate, or " + Self.remedyForUnknownACME)
   }
 
   func faultOfChain(_ path: String, replacing old: Credential, at now: Int64) -> CertificateFault? {
@@ -83,6 +93,12 @@ extension Credential {
     }
     for one in authorities.parts where !parts.contains(where: { $0.issuerHash == one.subjectHash }) {
       faults.append(.init("\(path) has no revocation list of the intermediate \"\(one.subject)\" in client_ca", remedy))
+    }
+    // A list of an unknown issuer may belong to an intermediate that only the clients send.
+    guard parts.allSatisfy({ byName[$0.issuerHash] != nil }) else { return faults }
+    let issuers = Set((parts + authorities.parts).map(\.issuerHash))
+    for root in authorities.roots where !issuers.contains(root.issuerHash) {
+      faults.append(.init("\(path) has no revocation list of the CA \"\(root.subject)\" in client_ca", remedy))
     }
     return faults
   }

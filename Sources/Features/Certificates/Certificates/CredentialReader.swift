@@ -14,6 +14,10 @@ struct Credential: Sendable {
   var issuerEnd: Int64?
   /// The intermediates, or the revocation lists: for each authority the one that ends last, in the order of their ends.
   var parts: [CertificateFacts] = []
+  /// The self-signed certificates of a file of authorities: for each name the one that expires last.
+  var roots: [CertificateFacts] = []
+  /// Afloat has obtained it by ACME.
+  var isOrdered = false
 }
 
 /// Lives for one look at the files.
@@ -88,8 +92,10 @@ final class CredentialReader {
       throw .init("\(path) holds no certificate", "it must contain the CA certificates")
     }
     facts.notBefore = all.reduce(facts.notBefore) { min($0, $1.facts.notBefore) }
+    let latest = Self.latest(all.map(\.facts))
     return Credential(
-      facts: facts, pem: all.map(\.text).joined(), parts: Self.latest(all.map(\.facts)).filter { !$0.isSelfSigned })
+      facts: facts, pem: all.map(\.text).joined(), parts: latest.filter { !$0.isSelfSigned },
+      roots: latest.filter(\.isSelfSigned))
   }
 
   func revocations(_ path: String) throws(CertificateFault) -> Credential {

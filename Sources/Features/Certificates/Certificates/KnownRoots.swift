@@ -5,8 +5,8 @@ internal import Glibc
 
 /// Reads its files at the first question that needs them.
 final class KnownRoots {
-  /// The least trusted comes first.
-  enum Trust: Comparable { case selfSigned, brokenChain, privateRoot, publicRoot }
+  /// The least trusted comes first. An unknown ACME CA may be a staging CA, which no client trusts.
+  enum Trust: Comparable { case selfSigned, brokenChain, unknownACME, privateRoot, publicRoot }
 
   private let stock: CertificateStock
   private lazy var reader = CredentialReader()
@@ -33,6 +33,6 @@ final class KnownRoots {
     if credential.facts.isSelfSigned { return .selfSigned }
     if lacksIssuer(credential) || credential.issuerEnd ?? .max <= now { return .brokenChain }
     let isPublic = ([credential.facts] + credential.parts).contains { system.contains($0.issuerHash) }
-    return isPublic ? .publicRoot : .privateRoot
+    return isPublic ? .publicRoot : credential.isOrdered ? .unknownACME : .privateRoot
   }
 }

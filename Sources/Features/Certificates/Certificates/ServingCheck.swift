@@ -2,6 +2,7 @@
 
 package struct ServingCheck {
   private let reader = CredentialReader()
+  private let roots = KnownRoots(CertificateStock(uses: []))
 
   package init() {}
 
@@ -14,5 +15,13 @@ package struct ServingCheck {
       }
       return credential.facts.faultOfUsage(title, asClient: false) ?? reader.keyCheck.fault(of: credential, path: title)
     } catch { return error }
+  }
+
+  /// Whether the chain in the PEM text leads to a root in the system's trust store.
+  package func isTrusted(_ text: String, now: Int64) -> Bool {
+    guard let file = try? PEMFile(Array(text.utf8), path: ""),
+      let credential = try? reader.served(CertificateSource(path: "", stamp: nil), file: file)
+    else { return false }
+    return roots.trust(in: credential, at: now) == .publicRoot
   }
 }

@@ -2,29 +2,38 @@
 // It compares counts, because each member's certificate may also have that member's own name.
 
 internal import APIModel
-internal import AgentKit
-internal import Control
-internal import Kernel
-internal import Primitives
+package import Primitives
 
-struct CertificateComparison: Sendable {
+package struct CertificateComparison: Sendable {
   /// Covers the stages of `apply`, and files that are copied to one member after the other.
   private static let gracePeriod: TimeSpan = .seconds(20)
 
   private var counts: [NodeName: Int] = [:]
+  /// A late report must not start the grace period again, so these outlast it.
+  private var recent: [NodeName: (count: Int?, at: Instant)] = [:]
   private var differingSince: Instant?
 
-  mutating func note(_ cluster: Cluster, now: Instant) {
-    let voters = cluster.plan.cluster.members.filter { $0.role == .voter }.map(\.name)
-    counts = cluster.freshReports.filter { voters.contains($0.key) }.compactMapValues(\.certificateNameCount)
-    differingSince = Set(counts.values).count > 1 ? differingSince ?? now : nil
+  package init() {}
+
+  /// `reported` has an entry for each voter with a fresh report.
+  package mutating func note(_ reported: [NodeName: Int?], now: Instant) {
+    counts = reported.compactMapValues { $0 }
+    recent = recent.filter { now - $0.value.at < Self.gracePeriod }
+    for (member, count) in reported { recent[member] = (count, now) }
+    differingSince = Set(recent.values.compactMap(\.count)).count > 1 ? differingSince ?? now : nil
   }
 
-  var condition: Condition? {
-    guard let differingSince, Clock.monotonic - differingSince >= Self.gracePeriod,
+  package func lacking(now: Instant) -> [String] {
+    guard let differingSince, now - differingSince >= Self.gracePeriod, let most = counts.values.max() else {
+      return []
+    }
+    return counts.filter { $0.value < most }.keys.map(\.text).sorted()
+  }
+
+  func condition(now: Instant) -> Condition? {
+    guard case let lacking = lacking(now: now), !lacking.isEmpty,
       let best = counts.max(by: { ($0.value, $1.key) < ($1.value, $0.key) })
     else { return nil }
-    let lacking = counts.filter { $0.value < best.value }.keys.map(\.text).sorted()
     return Condition(
       .degraded, .certificatesDiffer, .certificates,
       "\(best.key) has certificates for more names than \(lacking.shortList), so HTTPS can fail when a VIP moves",

@@ -44,6 +44,9 @@ final class CertificateKeeper: AgentPart {
   private let shown = Mutex(CertificateView())
   private let lostNames = Mutex(LostNames())
   private let comparison = Mutex(CertificateComparison())
+  private let gaps = Mutex(CertificateGaps())
+  /// By VIP: the certificates that make this node ineligible.
+  private let lacking = Mutex<(files: [String: [String]], acme: [String: [String]])>(([:], [:]))
   private let renewals = Mutex<[String: Renewal]>([:])
   private let context: FeatureContext
 
@@ -72,14 +75,56 @@ final class CertificateKeeper: AgentPart {
   func step(_ step: inout ClusterStep) {
     guard let cluster = context.cluster else { return }
     step.report.certificateNameCount = shown.withLock { $0.nameCount }
-    comparison.withLock { [now = step.now] in $0.note(cluster, now: now) }
+    let voters = cluster.plan.cluster.members.filter { $0.role == .voter }.map(\.name)
+    let counts = cluster.freshReports.filter { voters.contains($0.key) }.mapValues(\.certificateNameCount)
+    comparison.withLock { [now = step.now] in $0.note(counts, now: now) }
+    compareGaps(in: cluster, isDraining: step.report.draining.contains(step.report.node), now: step.now)
+  }
+
+  private func compareGaps(in cluster: Cluster, isDraining: Bool, now: Instant) {
+    let (plan, view) = (cluster.plan, context.controls.view)
+    // A member that tries another configuration must not attract the VIPs by that configuration's certificates.
+    let digest = plan.cluster.digest
+    let apart = (view.elector?.members ?? []).filter {
+      $0.name != plan.node && ($0.state == .dead || $0.configurationDigest ?? digest != digest)
+    }.map(\.name)
+    let voters = Set(plan.cluster.members.filter { $0.role == .voter }.map(\.name)).subtracting(apart)
+    let vips = isDraining || view.elector == nil ? [] : plan.cluster.vips.map(\.name)
+    let eligible = vips.filter { view.requirements[$0]?.allSatisfy(\.met) ?? true }
+    if let report = gaps.withLock({ $0.step(voters: voters, eligibleVIPs: eligible, now: now) }),
+      voters.contains(plan.node)
+    {
+      cluster.peers.send(CertificateGaps.Message.certificateGaps(report), to: nil)
+    }
+    setLacking(files: gaps.withLock { $0.lacking(plan.cluster.vips, listeners: plan.balancer?.listeners ?? []) })
+  }
+
+  func receive(_ event: PeerEvent) {
+    guard case .certificateGaps(let report)? = event.message(CertificateGaps.Message.self) else { return }
+    gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
+  }
+
+  /// The supervisor has one table for both sources.
+  func setLacking(files: [String: [String]]? = nil, acme: [String: [String]]? = nil) {
+    lacking.withLock { lacking in
+      let next = (files: files ?? lacking.files, acme: acme ?? lacking.acme)
+      guard next != lacking else { return }
+      lacking = next
+      context.controls.setLackingCertificates(next.acme.merging(next.files, uniquingKeysWith: +))
+    }
   }
 
   func contribute(to sources: inout APISources) {
-    if let condition = comparison.withLock({ $0.condition }) { sources.conditions.append(condition) }
+    let gap = gaps.withLock { $0.condition(node: context.plan.node) }
+    if let condition = gap ?? comparison.withLock({ $0.condition(now: Clock.monotonic) }) {
+      sources.conditions.append(condition)
+    }
     let view = view
     (sources.certificates, sources.certificateSummaries) = (view.rows, view.summaries)
     sources.conditions += view.reasons.map { Condition(.degraded, .certificateUnusable, .certificates, $0) }
+    for (pool, outage) in (sources.view.balancer?.hostOutages ?? [:]).sorted(by: { $0.key < $1.key }) {
+      sources.conditions.append(Condition(.degraded, .certificateUnusable, .pool(pool), "pool \(pool): \(outage)"))
+    }
     sources.warn(.certificateWarning, .certificates, view.warnings)
     sources.lostCertificateNames = lostNames.withLock { $0.messages(now: Clock.monotonic) }
     sources.warn(
@@ -139,6 +184,7 @@ final class CertificateKeeper: AgentPart {
     prepared.automatic = .init(loaded, node: context.plan.node)
     let next = prepared
     reload.warnings += next.warnings
+    reload.certificates = next.survey.rows
     return PreparedReload {
       await self.perform { work in
         work.staged = next
@@ -247,7 +293,10 @@ final class CertificateKeeper: AgentPart {
     }
     let view = CertificateView(survey)
     shown.withLock { $0 = view }
-    let served = view.rows.filter { $0.use == .listener }.map { ($0.file, $0.names) }
+    let coverage = CertificateCoverage(view.rows, listeners: work.plan.listeners, refusedNames: survey.refusedNames)
+    gaps.withLock { $0.coverage = coverage }
+    // An expired certificate has no name to lose.
+    let served = view.rows.filter { $0.use == .listener }.map { ($0.file, $0.state == .expired ? [] : $0.names) }
     lostNames.withLock { $0.note(Dictionary(served, uniquingKeysWith: { $1 }), now: Clock.monotonic) }
   }
 
@@ -258,5 +307,14 @@ final class CertificateKeeper: AgentPart {
     guard events.count > Self.maximumEvents else { return }
     context.events.record(
       kind, subject: "\(events.count - Self.maximumEvents) more", cause: "see afloat certificates", level: level)
+  }
+}
+
+extension CertificateKeeper: TLSFileReader {
+  func facts(of bytes: [UInt8], entry: String?) -> TLSFileFacts {
+    let summary = PEMSummary(bytes, entry: entry, now: CertificatePlan.now)
+    var facts = TLSFileFacts()
+    (facts.names, facts.hasExpired, facts.revocations) = (summary.validNames, summary.hasExpired, summary.revocations)
+    return facts
   }
 }

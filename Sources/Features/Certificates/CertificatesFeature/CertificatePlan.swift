@@ -22,6 +22,7 @@ struct CertificatePlan: Sendable {
   var survey: CertificateSurvey
   /// The cluster's keys; none for a lone balancer.
   let secrets: [[UInt8]]
+  let listeners: [ListenerConfiguration]
   /// With `api.tls: auto`.
   var automatic: AutomaticCertificate.Terms?
   /// For the answer to a reload.
@@ -31,6 +32,7 @@ struct CertificatePlan: Sendable {
   init(starting loaded: LoadedConfiguration, file: String, stateDirectory: String) throws(TrustFault) {
     let configuration = loaded.configuration
     secrets = loaded.keys
+    listeners = configuration.listeners
     stock = CertificateStock(
       uses: CertificateUse.all(configuration.listenersAndAPI, configuration.pools, stateDirectory: stateDirectory))
     stock.look(now: Self.now, budget: Self.startBudget)
@@ -46,6 +48,7 @@ struct CertificatePlan: Sendable {
   {
     let configuration = loaded.configuration
     secrets = loaded.keys
+    listeners = configuration.listeners
     stock = present.stock
     stock.change(
       to: CertificateUse.all(configuration.listenersAndAPI, configuration.pools, stateDirectory: stateDirectory))

@@ -14,7 +14,7 @@ package enum CertificatesFeature: Feature {
     return { context in
       let keeper = CertificateKeeper(plan: first, context)
       let outlets = ACMEKeeper.Outlets(
-        peers: context.cluster?.peers, certificates: keeper, controls: context.controls, events: context.events)
+        peers: context.cluster?.peers, certificates: keeper, events: context.events)
       return [keeper, ACMEKeeper(context.plan, stateDirectory: context.stateDirectory, outlets)]
     }
   }

@@ -15,6 +15,8 @@ struct Nodes {
   var names = [site]
   /// These nodes reach only each other.
   var apart: Set<NodeName> = []
+  /// The link between these two nodes is down.
+  var cut: Set<NodeName> = []
   /// These nodes are connected and say nothing, as older versions do.
   var mute: Set<NodeName> = []
   /// The clocks of these nodes are ahead by so much.
@@ -80,7 +82,7 @@ struct Nodes {
   private func peers(of node: NodeName) -> [NodeName] {
     all.filter {
       $0 != node && (schedules[$0] != nil || mute.contains($0)) && apart.contains($0) == apart.contains(node)
-    }
+    }.filter { cut != [$0, node] }
   }
 
   private mutating func connect() {

@@ -41,14 +41,21 @@ import Testing
     #expect(nodes.held == [2, 2])
   }
 
-  @Test("an order that dies with its node is repeated after an hour") func interrupted() {
+  @Test("an order that dies with its node is repeated within a minute") func interrupted() {
     var nodes = Nodes(3)
     nodes.ordersHang = true
     nodes.run(5)
     nodes.schedules[nodes.orders[0].node] = nil
     nodes.ordersHang = false
-    nodes.run(2 * hour)
-    #expect(nodes.gaps(in: hour) == [1])
+    nodes.run(60)
+    #expect(nodes.held == [2, 2])
+  }
+
+  @Test("a slow order is not repeated while its node is reachable") func slowOrder() {
+    var nodes = Nodes(3)
+    nodes.ordersHang = true
+    nodes.run(600)
+    #expect(nodes.orders.count == 1)
   }
 
   @Test("a node that cannot reach the authority passes the turn on") func passesOn() {
@@ -196,5 +203,26 @@ import Testing
       nodes.run(30)
       #expect(nodes.orders.count == 1)
     }
+  }
+
+  @Test("a slow order is not repeated while some voter reaches its node", arguments: 0..<3) func cutLink(index: Int) {
+    var nodes = Nodes(3)
+    nodes.ordersHang = true
+    nodes.run(5)
+    nodes.cut = [nodes.orders[0].node, nodes.all[index]]
+    nodes.run(300)
+    #expect(nodes.orders.count == 1)
+  }
+
+  @Test("the survivor of two repeats an interrupted retry after its hour alone") func survivor() {
+    var nodes = Nodes(2)
+    nodes.failure = { _ in OrderFailure("caa") }
+    nodes.run(60)
+    nodes.ordersHang = true
+    nodes.run(hour)
+    nodes.schedules[nodes.orders[1].node] = nil
+    (nodes.ordersHang, nodes.failure) = (false, { _ in nil })
+    nodes.run(hour + 600)
+    #expect(nodes.held == [3])
   }
 }

@@ -1,6 +1,7 @@
 // When orders are made: renewal, the authority's window, and the waits after failures.
 
 import ACME
+import FoundationEssentials
 import Primitives
 import Testing
 
@@ -58,16 +59,18 @@ import Testing
     #expect(nodes.gaps(in: hour).first == hours)
   }
 
-  @Test("an attempt on the disk counts after a crash") func crash() throws {
+  @Test("an order is repeated soon after a crash, and a crash loop backs off") func crash() throws {
     var nodes = Nodes(1)
     let node = nodes.all[0]
     nodes.ordersHang = true
-    nodes.run(2)
-    let attempt = try #require(nodes.schedules[node]?.attempts[site])
-    nodes.boot(node)
-    nodes.schedules[node]?.merge(attempt, of: site, now: begin + 2)
-    nodes.run(2 * hour)
-    #expect(nodes.gaps(in: hour) == [1])
+    while nodes.now < begin + 6 * hour {
+      nodes.run(2)
+      nodes.now += 8
+      let (attempt, now) = (try #require(nodes.schedules[node]?.attempts[site]), nodes.now)
+      nodes.boot(node)
+      nodes.schedules[node]?.merge(attempt, of: site, now: now)
+    }
+    #expect(nodes.gaps(in: 1) == [10, 60, 300, hour, 4 * hour])
   }
 
   @Test("a name that fails its probe is ordered daily, and within five minutes of its repair") func probeFails() {
@@ -117,5 +120,69 @@ import Testing
     nodes.startsAfter = 20 * day
     nodes.run(2 * hour)
     #expect(nodes.orders.count == 3 && nodes.held == [1, 1, 1])
+  }
+
+  @Test("a renewal that is requested on any node outlasts a failure, and happens once", arguments: 0..<3)
+  func requested(index: Int) {
+    var nodes = Nodes(3)
+    nodes.run(5)
+    let (node, now) = (nodes.all[index], nodes.now)
+    _ = nodes.schedules[node]?.renew(site, now: now)
+    nodes.failure = { _ in OrderFailure("caa") }
+    nodes.run(60)
+    #expect(nodes.orders.count == 2 && nodes.held == [1, 1, 1])
+    nodes.failure = { _ in nil }
+    nodes.run(9 * hour)
+    #expect(nodes.held == [3, 3, 3])
+  }
+
+  @Test("a requested renewal outlasts a change of settings") func requestedBeforeReload() {
+    var nodes = Nodes(1)
+    nodes.run(5)
+    let (node, now) = (nodes.all[0], nodes.now)
+    _ = nodes.schedules[node]?.renew(site, now: now)
+    nodes.terms.digest = 2
+    nodes.reload(node)
+    nodes.run(60)
+    #expect(nodes.held == [2])
+  }
+
+  @Test("an older agent's copy of an attempt erases nothing", arguments: [false, true])
+  func olderEcho(comesFirst: Bool) throws {
+    struct Older: Codable {
+      var terms: UInt64
+      var node: NodeName
+      var outcome: Attempt.Outcome
+      var startedAt, retryAt, unprobedRetryAt, failures, misses, turn: Int64
+    }
+    var nodes = Nodes(1)
+    nodes.run(5)
+    let (node, now) = (nodes.all[0], nodes.now)
+    _ = nodes.schedules[node]?.renew(site, now: now)
+    nodes.ordersHang = true
+    nodes.run(2)
+    let running = try #require(nodes.schedules[node]?.attempts[site])
+    nodes.boot(node)
+    nodes.schedules[node]?.merge(running, of: site, now: now)
+    nodes.run(1)
+    let whole = try #require(nodes.schedules[node]?.attempts[site])
+    let older = try JSONDecoder().decode(Older.self, from: JSONEncoder().encode(whole))
+    let echo = try JSONDecoder().decode(Attempt.self, from: JSONEncoder().encode(older))
+    nodes.boot(node)
+    for one in comesFirst ? [echo, whole] : [whole, echo] { nodes.schedules[node]?.merge(one, of: site, now: now) }
+    #expect(echo != whole && nodes.schedules[node]?.attempts[site] == whole)
+  }
+
+  @Test("a requested renewal replaces a certificate with the same dates") func equalDates() {
+    var nodes = Nodes(3)
+    let old = IssuedCertificate(notBefore: begin, notAfter: begin + nodes.lifetime, fingerprint: 99, directory: 1)
+    for node in nodes.all { _ = nodes.schedules[node]?.offer(old, for: site, now: begin) }
+    let node = nodes.all[0]
+    _ = nodes.schedules[node]?.renew(site, now: begin)
+    for _ in 0..<30 {
+      nodes.startsAfter = begin - nodes.now
+      nodes.run(1)
+    }
+    #expect(nodes.held == [1, 1, 1])
   }
 }

@@ -5,6 +5,7 @@ internal import ACME
 internal import APIModel
 internal import AgentKit
 internal import Dispatch
+internal import Logging
 internal import Primitives
 internal import Synchronization
 
@@ -19,7 +20,6 @@ final class ACMEKeeper: AgentPart {
     /// Nil for a lone balancer.
     var peers: PeerChannel?
     var certificates: CertificateKeeper
-    var controls: any ChildControls
     var events: EventLog
   }
 
@@ -34,6 +34,7 @@ final class ACMEKeeper: AgentPart {
   private let isActive = Atomic(false)
   private let waiting = Atomic(0)
   private let troubles = Mutex<[String]>([])
+  private let downgraded = Mutex<[String]>([])
   private let orders = Mutex((issued: 0, failed: 0))
 
   /// Call before the supervisor runs, so that the node takes no VIP whose certificates it lacks.
@@ -48,14 +49,49 @@ final class ACMEKeeper: AgentPart {
     publisher.start(sites: agent.parts.first(offering: (any ChallengeHosting).self))
   }
 
+  func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
+    table.post(Endpoints.renewCertificate) { request, _ in
+      let refusal: Refusal? = await withCheckedContinuation { continuation in
+        self.queue.async { continuation.resume(returning: self.renew(request.name.lowercased(), by: request.by)) }
+      }
+      if let refusal { throw refusal }
+      return NoBody()
+    }
+  }
+
+  private func renew(_ name: String, by caller: String?) -> Refusal? {
+    loop.withLock { loop -> Refusal? in
+      guard let plan = loop?.plan, plan.names[name] != nil else {
+        return Refusal(.notFound, "\(name.asCause) is not in acme.names (run `afloat certificates` to list the names)")
+      }
+      guard plan.voters.contains(plan.node) else {
+        return Refusal(.conflict, "this node orders no certificates (run the command on a voter)")
+      }
+      guard loop?.schedule.renew(name, now: ACMELoop.now) == true else {
+        return Refusal(.conflict, "an order for \(name) is already running")
+      }
+      outlets.events.record("certificate_renewal_requested", subject: name, cause: "by \(caller ?? "an operator")")
+      loop?.step()
+      return nil
+    }
+  }
+
   /// For `status`.
   var warnings: [String] {
     get { troubles.withLock { $0 } }
     set { troubles.withLock { $0 = newValue } }
   }
 
+  func setDowngraded(_ names: [String]) { downgraded.withLock { $0 = names } }
+
   func contribute(to sources: inout APISources) {
     sources.warn(.acmeFailing, .certificates, warnings + publisher.warnings)
+    let names = downgraded.withLock { $0 }
+    if names.isEmpty { return }
+    let message =
+      "ACME has replaced the trusted certificate of \(names.shortList) with one that this system does not trust "
+      + "(use a production CA in acme.directory; for a private CA, add its root to the system's trust store and reload)"
+    sources.conditions.append(Condition(.degraded, .certificateUnusable, .certificates, message))
   }
 
   func countOrder(isIssued: Bool) { orders.withLock { if isIssued { $0.issued += 1 } else { $0.failed += 1 } } }

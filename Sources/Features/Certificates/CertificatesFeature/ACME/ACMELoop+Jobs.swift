@@ -55,7 +55,11 @@ extension ACMELoop {
       var order = ACMEJob.Order(
         name: name, contact: entry.settings.contact, seed: account.seed, request: request.request, replaces: replaces)
       order.dns = dns
-      order.binding = try entry.settings.binding.map { .init(id: $0.id, key: try BindingKey.read($0.keyFile)) }
+      if let binding = entry.settings.binding {
+        do { order.binding = .init(id: binding.id, key: try BindingKey.read(binding.keyFile)) } catch {
+          order.bindingFault = "\(error)"
+        }
+      }
       return (.order(try authority(entry.settings), order), request.key)
     }
   }

@@ -28,6 +28,9 @@ struct ACMELoop: Sendable {
   private(set) var files: [String: IssuedFile] = [:]
   private var unwritten: Set<String> = []
   private var writtenAttempts: [String: Attempt] = [:]
+  /// The names whose trusted certificate has given way to an untrusted one of another directory.
+  private var downgraded: Set<String> = []
+  private var writtenDowngraded: Set<String> = []
   private var diskFault: String?
   private var notes: [String: RenewalNote] = [:]
   private var lacking: [String: [String]] = [:]
@@ -39,6 +42,9 @@ struct ACMELoop: Sendable {
     self.store = store
     self.outlets = outlets
     schedule = RenewalSchedule(node: plan.node, isStarting: isStarting, now: Self.now)
+    let names = try? store.downgraded.read()
+    downgraded = Set(names?.value ?? [])
+    writtenDowngraded = downgraded
     let stored = try? store.attempts.read()
     writtenAttempts = stored?.value ?? [:]
     if stored?.damage != nil {
@@ -68,8 +74,21 @@ struct ACMELoop: Sendable {
         schedule.stored(name)
       } catch { warn("warning", name, "\(store.path(of: name)) will be replaced: \(error)") }
     }
+    restoreReplaced(check)
+    downgraded = downgraded.filter { next.names[$0] != nil && !check.isTrusted(files[$0]?.text ?? "", now: Self.now) }
     carryOut(effects)
     step()
+  }
+
+  /// A return to an earlier directory must not depend on a new order, which the CA may refuse.
+  private mutating func restoreReplaced(_ check: ServingCheck) {
+    for (name, present) in files {
+      guard let directory = plan.names[name]?.terms.directory, directory != present.certificate.directory,
+        let file = try? store.replaced(of: name, directory: directory)?.checked(by: check),
+        schedule.offer(file.certificate, for: name, now: Self.now)
+      else { continue }
+      keep(file, of: name, "certificate_received", from: "this node's state directory")
+    }
   }
 
   mutating func receive(_ message: ACMEMessage, from peer: NodeName) {
@@ -96,10 +115,27 @@ struct ACMELoop: Sendable {
 
   /// The next step writes the file.
   mutating func keep(_ file: IssuedFile, of name: String, _ event: String, from source: String) {
+    if let old = files[name], old.certificate.directory != file.certificate.directory {
+      do { try store.write(replaced: old, of: name) } catch {
+        warn("warning", name, "cannot keep the certificate of the previous acme.directory: \(error)")
+      }
+    }
+    followTrust(in: file, of: name)
     files[name] = file
     unwritten.insert(name)
     outlets.events.record(
       event, subject: name, cause: "from \(source), valid until \(RenewalNote.time(file.certificate.notAfter))")
+  }
+
+  private mutating func followTrust(in file: IssuedFile, of name: String) {
+    let old = files[name].flatMap { $0.certificate.directory == file.certificate.directory ? nil : $0 }
+    guard old != nil || downgraded.contains(name) else { return }
+    let check = ServingCheck()
+    if check.isTrusted(file.text, now: Self.now) {
+      downgraded.remove(name)
+    } else if let old, check.isTrusted(old.text, now: Self.now) {
+      downgraded.insert(name)
+    }
   }
 
   func warn(_ event: String, _ subject: String, _ cause: String) {
@@ -120,6 +156,7 @@ struct ACMELoop: Sendable {
     nextStep = .distantFuture
     var fault: String?
     do { try makeAccounts() } catch { fault = "\(error)" }
+    do { try writeDowngraded() } catch { fault = "\(error)" }
     do { try writeCertificates() } catch { fault = "\(error)" }
     schedule.setConnected(outlets.peers?.connected ?? [], now: Self.now)
     let effects = schedule.step(now: Self.now)
@@ -177,7 +214,14 @@ struct ACMELoop: Sendable {
     writtenAttempts = attempts
   }
 
+  private mutating func writeDowngraded() throws {
+    guard downgraded != writtenDowngraded else { return }
+    try store.downgraded.write(downgraded.sorted(), makesDirectory: true)
+    writtenDowngraded = downgraded
+  }
+
   private mutating func publish() {
+    keeper.setDowngraded(downgraded.sorted())
     let now = Self.now
     var notes: [String: RenewalNote] = [:]
     for name in plan.names.keys {
@@ -191,7 +235,7 @@ struct ACMELoop: Sendable {
     }
     self.notes = notes
     let lacking = plan.byVIP(schedule.lacking(now: now))
-    if lacking != self.lacking { outlets.controls.setLackingCertificates(lacking) }
+    if lacking != self.lacking { outlets.certificates.setLacking(acme: lacking) }
     self.lacking = lacking
   }
 }

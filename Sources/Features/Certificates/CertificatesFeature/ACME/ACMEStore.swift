@@ -14,12 +14,30 @@ struct ACMEStore: Sendable {
 
   var attempts: StateFile<[String: Attempt]> { StateFile(folder + "/attempts.json", onDamage: .reset) }
 
+  var downgraded: StateFile<[String]> { StateFile(folder + "/downgraded.json", onDamage: .reset) }
+
   var challenges: StateFile<[ChallengePublisher.Entry]> { StateFile(folder + "/challenges.json", onDamage: .reset) }
 
   func path(of name: String) -> String { "\(folder)/certificates/\(name).pem" }
 
-  func certificate(of name: String) throws -> IssuedFile? {
-    try Files.readIfThere(path(of: name), limit: IssuedFile.maximumByteCount).map {
+  func certificate(of name: String) throws -> IssuedFile? { try read(path(of: name), name: name) }
+
+  /// The last certificate of an ACME directory that was configured earlier.
+  func replaced(of name: String, directory: UInt64) throws -> IssuedFile? {
+    try read(path(ofReplaced: name, directory: directory), name: name)
+  }
+
+  func write(replaced file: IssuedFile, of name: String) throws {
+    try Files.makeDirectories("\(folder)/replaced/\(file.certificate.directory)", mode: 0o700)
+    try write(Array(file.text.utf8), to: path(ofReplaced: name, directory: file.certificate.directory))
+  }
+
+  private func path(ofReplaced name: String, directory: UInt64) -> String {
+    "\(folder)/replaced/\(directory)/\(name).pem"
+  }
+
+  private func read(_ path: String, name: String) throws -> IssuedFile? {
+    try Files.readIfThere(path, limit: IssuedFile.maximumByteCount).map {
       try IssuedFile(name: name, text: String(decoding: $0, as: UTF8.self))
     }
   }

@@ -33,10 +33,9 @@ struct RenewalNote: Equatable, Sendable {
     } else if let attempt = report.attempt, case .failed(let cause) = attempt.outcome {
       text = "\(attempt.node): \(cause); next attempt at \(Self.time(attempt.retryAt))"
     } else if let attempt = report.attempt, attempt.outcome == .unknown {
-      text = "\(attempt.node) began an order at \(Self.time(attempt.startedAt)); "
-      text += "if it does not complete, the next attempt is at \(Self.time(attempt.retryAt))"
+      text = "\(attempt.node) began an order at \(Self.time(attempt.startedAt))"
       // Meanwhile, the clients of a new name get no valid certificate.
-      isTrouble = schedule.certificate(of: name) == nil && now - attempt.startedAt > 60
+      isTrouble = schedule.certificate(of: name) == nil && (attempt.isRetry || now - attempt.startedAt > 60)
     } else {
       (text, isTrouble) = ("an ACME order is due", false)
     }
