@@ -12,6 +12,7 @@ import pytest
 from lab import pki, wait_until
 from lab.agent import keygen
 from lab.name_servers import status
+from lab.signals import pause
 
 
 @contextlib.contextmanager
@@ -89,7 +90,7 @@ def test_a_reload_that_adds_a_slow_requirement_moves_nothing(sites, tmp_path):
 
 def test_a_hanging_agent_leaves_no_old_answer_behind(sites):
     lab = sites().start()
-    os.kill(lab.berlin.agent.pid, signal.SIGSTOP)
+    pause(lab.berlin.agent.pid)
     try:
         lab.wait_for("helsinki", at=[lab.helsinki])
         wait_until(lambda: lab.berlin.says(timeout=5) == "SERVFAIL", 10, "SERVFAIL")
@@ -101,7 +102,7 @@ def test_a_hanging_agent_leaves_no_old_answer_behind(sites):
 def test_a_hanging_balancer_loses_the_name_before_it_is_replaced(sites):
     lab = sites().start()
     balancer = lab.berlin.agent.balancer
-    os.kill(balancer, signal.SIGSTOP)
+    pause(balancer)
     try:
         lab.wait_for("helsinki", at=[lab.helsinki])
         assert lab.berlin.agent.balancer == balancer

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from lab import wait_until
+from lab.signals import pause
 from lab.site_watch import ActiveWatch
 from lab.site_web import PORT
 from lab.sites import CHECK, SiteLab
@@ -131,7 +132,7 @@ def test_a_failed_application_moves_the_name_also_across_a_cut(lab):
 
 def test_the_balancer_of_a_frozen_agent_gives_up_in_time(lab):
     with never_two(lab) as watch:
-        os.kill(lab.berlin.agent.pid, signal.SIGSTOP)
+        pause(lab.berlin.agent.pid)
         try:
             wait_for_only(watch, "helsinki")
             assert lab.berlin.health() == 503 and lab.berlin.fetch().site != "berlin"
@@ -156,7 +157,7 @@ def test_a_stalled_balancer_serves_no_request_of_its_backlog_after_the_lease(lab
         connection.sock = lab.client.connect(lab.berlin.address, 80)
         connection.request("GET", "/")
         assert b"berlin" in connection.getresponse().read()
-    os.kill(balancer, signal.SIGSTOP)
+    pause(balancer)
     try:
         lab.cut_between("berlin", "helsinki", "witness")
         lab.wait_for("helsinki", at=[lab.helsinki])
@@ -192,7 +193,7 @@ def test_a_request_is_not_sent_again_after_the_lease(sites):
 def test_clients_that_wait_for_a_new_balancer_are_served_under_the_lease(sites):
     lab = sites(when_split="majority", changes={"dns": {"dead_after": "4s"}}).start()
     victim = lab.berlin.agent.balancer
-    os.kill(victim, signal.SIGSTOP)
+    pause(victim)
     with contextlib.closing(http.client.HTTPConnection("www.example.com")) as waiting:
         waiting.sock = lab.client.connect(lab.berlin.address, 80, 10)
         waiting.request("GET", "/")

@@ -63,11 +63,12 @@ def test_a_server_queues_for_its_reboot_and_returns_when_it_is_healthy(zone):
     first, second, _ = zone.add(3)
     succeeded(first.afloat("drain"))
     assert second.afloat("drain", "--queue", "--queue-timeout", "0s").returncode == 3
-    with ThreadPoolExecutor() as threads:
-        draining = threads.submit(second.afloat, "drain", "--queue", "--until-healthy")
-        time.sleep(1)
-        succeeded(first.afloat("undrain"))
-        assert "waiting: " in draining.result().stderr and draining.result().returncode == 0
+    draining = second.host.start(f"{second.programs}/afloat", "drain", "--queue", "--until-healthy", "--socket", second.socket,
+                                 log="drain.log")
+    output = Path(second.directory, "drain.log")
+    wait_until(lambda: "waiting: " in output.read_text(), 20, "the queued drain")
+    succeeded(first.afloat("undrain"))
+    assert draining.wait(60) == 0, output.read_text()
     second.stop()
     second.application.stop()
     boot = Path(second.directory, "boot_id")

@@ -15,6 +15,8 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     case zone(RegisterPart)
     /// Each report concerns the drain of the one server in its `draining`.
     case serverReports([NodeReport])
+    /// Repeated while the sender has given up on every server.
+    case noServerHeard
   }
 
   enum Command: Codable, Sendable {
@@ -22,10 +24,17 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     case recordZone(RegisterPart)
   }
 
+  private static let deafnessInterval = TimeSpan.seconds(2)
+
   let cluster: Cluster
   let zone: ZoneKeeper
   let serverReports = Mutex(ServerReports())
+  private let deafUntil = Mutex<[NodeName: Instant]>([:])
+  private let nextDeafnessCheck = Mutex(Clock.monotonic)
+  private let wasDeaf = Atomic(false)
   private let repairs = Mutex(RepairSchedule())
+  /// A member that reaches no majority admits servers after this time.
+  private let catchUpDeadline = Clock.monotonic + .seconds(10)
 
   init(_ cluster: Cluster, store: ZoneStore) throws {
     let (peers, controls) = (cluster.peers, cluster.controls)
@@ -119,6 +128,11 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
       switch event.message(Message.self) {
       case .zone(let part): zone.merge(part)
       case .serverReports(let reports): receive(serverReports: reports, from: peer)
+      case .noServerHeard:
+        // Otherwise the servers are down, and their return must not look like the peer's fault.
+        let desk = zone.desk
+        guard desk.register.servers.contains(where: { desk.roster[$0.serial]?.state == .heard }) else { return }
+        deafUntil.withLock { $0[peer] = Clock.monotonic + Self.deafnessInterval * 2 }
       case nil: break
       }
     case .command:
@@ -128,7 +142,7 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
         await cluster.steps.perform()
         return await zone.write().map { .refusal(Refusal(.notStored, $0)) } ?? .recorded(digest: zone.register.digest)
       })
-    case .disconnected: break
+    case .disconnected: deafUntil.withLock { $0[peer] = nil }
     }
   }
 
@@ -136,7 +150,28 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
 
   func stop() async { await zone.stop() }
   func follow(_ plan: SupervisorPlan) { zone.take(ZonePlan(self.plan)) }
-  func step(_ step: inout ClusterStep) { step.report.zoneDigest = zone.register.digest }
+
+  func step(_ step: inout ClusterStep) {
+    let digest = zone.register.digest
+    step.report.zoneDigest = digest
+    tellOfDeafness(now: step.now)
+    guard zone.isCatchingUp.load(ordering: .relaxed) else { return }
+    let others = freshReports.filter { $0.key != plan.node }.values
+    let isAgreed =
+      2 * (others.count + 1) > plan.cluster.members.count && others.allSatisfy { $0.zoneDigest ?? digest == digest }
+    if isAgreed || step.now >= catchUpDeadline { zone.isCatchingUp.store(false, ordering: .relaxed) }
+  }
+
+  private func tellOfDeafness(now: Instant) {
+    guard nextDeafnessCheck.withLock({ now >= $0 }), hasServers else { return }
+    nextDeafnessCheck.withLock { $0 = now + Self.deafnessInterval }
+    let desk = zone.desk
+    let isDeaf = desk.register.servers.allSatisfy {
+      let state = desk.roster[$0.serial]?.state
+      return state == .silent || state == .out
+    }
+    if wasDeaf.exchange(isDeaf, ordering: .relaxed), isDeaf { peers.send(Message.noServerHeard, to: nil) }
+  }
 
   func prepare(_ reload: inout Reload) throws -> PreparedReload? {
     // Servers store the port that they are told, and would not find back from one where nobody listens.
@@ -152,6 +187,12 @@ final class ZoneCore: AgentPart, ServerRegistry, ClusterReading {
     guard hasServers else { return }
     let summary = zoneView().summary
     sources.zone = summary
+    for member in deafUntil.withLock({ $0 }).filter({ $0.value > Clock.monotonic }).keys.sorted() {
+      sources.conditions.append(
+        Condition(
+          .degraded, .hostProblem, .node(member.text), "no joined server reaches \(member)",
+          remedy: "open TCP port \(zone.plan.endpoint?.port ?? ZoneTerms.usualPort) on \(member)"))
+    }
     guard summary.silent > 0 else { return }
     let names = summary.someSilent.map(\.name)
     let list = (names + (summary.silent > names.count ? ["…"] : [])).joined(separator: ", ")

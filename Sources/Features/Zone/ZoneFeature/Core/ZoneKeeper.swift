@@ -63,12 +63,15 @@ final class ZoneKeeper: Sendable {
   private static let twinMemory = TimeSpan.seconds(30)
 
   let wake: WakeUp
+  /// The stored registry may lack a revocation, so no server may join yet.
+  let isCatchingUp: Atomic<Bool>
   private let store: ZoneStore
   private let ports: Ports
   private let shared: Mutex<Shared>
 
   init(_ plan: ZonePlan, store: ZoneStore, wake: consuming WakeUp, _ ports: Ports) {
     self.wake = wake
+    isCatchingUp = Atomic(store.first.register.round > 0)
     self.store = store
     self.ports = ports
     let desk = ZoneDesk(

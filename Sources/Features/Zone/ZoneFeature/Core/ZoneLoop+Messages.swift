@@ -4,6 +4,7 @@ internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Synchronization
 internal import Zone
 
 extension ZoneLoop {
@@ -40,6 +41,8 @@ extension ZoneLoop {
   }
 
   private func join(_ join: JoinMessage, by invitation: Invitation, on line: ServerLine, _ now: Instant) throws {
+    // After a temporary dismissal, the machine would not try the next member.
+    guard !keeper.isCatchingUp.load(ordering: .relaxed) else { return close(line) }
     let serial = ZoneKeys.serial(of: join)
     let known = try keeper.withDesk {
       try $0.join(

@@ -74,6 +74,8 @@ struct RollingProgram: Codable, Equatable, Sendable {
       output: { bytes, _ in lines.take(bytes, line) },
       while: { !interruption.isWanted.load(ordering: .relaxed) })
     if case .ended(let ending) = outcome {
+      // A unit's output passes a relay, which may lag behind the command.
+      if unit != nil { run.readRest(within: .seconds(1)) { bytes, _ in lines.take(bytes, line) } }
       return ending == .exited(0) ? nil : "the command ended with \(ending.words)"
     }
     unit?.kill()

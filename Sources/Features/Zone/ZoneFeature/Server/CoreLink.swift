@@ -139,7 +139,7 @@ final class CoreLink: Sendable {
     wake.signal()
   }
 
-  private func post(_ call: Call) {
+  func post(_ call: Call) {
     shared.withLock { $0.calls.append(call) }
     wake.signal()
   }

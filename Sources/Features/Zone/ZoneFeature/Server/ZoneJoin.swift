@@ -25,6 +25,8 @@ enum ZoneJoin {
       Set(known.labels) == Set(invitation.labels),
       known.keys.contains(where: { $0.id == identity.keyID })
     {
+      try CoreHints(directory: order.stateDirectory).leave(
+        order.core.filter { !known.core.map(\.endpoint).contains($0) })
       return known.cluster
     }
     Host.ignoreBrokenPipes()

@@ -26,6 +26,9 @@ actor ZoneMembership: AgentPart, DrainControl {
 
   /// Takes up the key in the state folder, if there is one.
   func begin() {
+    defer {
+      if let link, case let hints = CoreHints(directory: directory).take(), !hints.isEmpty { link.post(.found(hints)) }
+    }
     guard link == nil else { return }
     do {
       guard let credentials = try ServerCredentials.load(from: directory) else { return }
