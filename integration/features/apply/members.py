@@ -18,7 +18,7 @@ class Members:
 
     def __init__(self, stage: Any, count: int = 3, spare: int = 0, settings: dict[str, str] | None = None, **options: Any) -> None:
         self.cluster = stage.cluster(nodes=count + spare, backends=2, start=False, cluster={"apply": "yes", **(settings or {})},
-                                     vip_options={"prefer": "[n1]"}, **options)
+                                     **{"vip_options": {"prefer": "[n1]"}, **options})
         self.lan = self.cluster.lan
         text = "".join(line for line in self.cluster.configuration().splitlines(keepends=True)
                        if not any(line.startswith(f"    {agent.name}:") for agent in self.cluster.agents[count:]))

@@ -37,6 +37,10 @@ def test_a_rollback_revives_no_retired_token(members):
     succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
     written = cluster.file("n1").read_text()
     assert "stop_timeout: 7s" in written and "new.token" in written and "old.token" not in written
+    succeeded(cluster.apply(text("second", 9), "--watch", "0"))
+    succeeded(cluster["n1"].afloat("config", "rollback"))
+    assert cluster.have(written.replace("new.token", "second.token"))
+    succeeded(cluster.apply(written, "--watch", "0"))
     succeeded(cluster.apply(text("third", 7), "--watch", "0"))
     assert "only API tokens" in refused(cluster["n1"].afloat("config", "rollback", "--all"))
     mistyped = text("third", 7).replace("127.0.0.1:7780", "192.0.2.111:7780, tls: auto")

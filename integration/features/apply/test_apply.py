@@ -3,6 +3,7 @@
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 from lab import pki, wait_until
 from lab.agent import keygen
@@ -46,14 +47,17 @@ def test_a_good_file_and_a_new_key_fail_no_request(members):
 def test_a_file_that_breaks_a_pool_is_undone_before_it_reaches_the_holder(members):
     cluster = members()
     broken = cluster.text.replace(":8080", ":8081")
-    cluster.file("n1").write_text(broken)
+    for name in ("n1", "n3"):
+        cluster.file(name).write_text(broken)
     with cluster.traffic() as load:
         done = cluster["n1"].afloat("apply")
         lap = load.lap()
     assert done.returncode == 4 and "pool app has no" in done.stderr, done.stderr
     assert lap["requests"] and not lap["failed"], lap
     assert cluster.have(cluster.text)
-    assert [path.read_text() for path in cluster.file("n1").parent.glob("afloat.yaml.undone-*")] == [broken]
+    for name in ("n1", "n3"):
+        assert [path.read_text() for path in cluster.file(name).parent.glob("afloat.yaml.undone-*")] == [broken]
+    assert "n3 had the same edits" in done.stderr and "n2 had" not in done.stderr
     assert len(cluster["n2"].query("config", "list")) == 1
     cluster.wait_until_calm()
 
@@ -78,20 +82,29 @@ def test_a_new_vip_passes_on_two_members(members):
     cluster = members(count=2)
     succeeded(cluster.apply(cluster.text.replace("listeners:", "  mail: {addresses: [192.0.2.101/24]}\nlisteners:"), "--watch", "6s"))
     cluster.wait_until_calm()
+    assert "instead of 192.0.2.101:80" in refused(cluster.apply(cluster.file("n1").read_text().replace(".101/", ".111/")))
+    assert "stops serving 192.0.2.101:80" in cluster.apply(cluster.text, "--check").stderr
 
 
-def test_a_broken_certificate_stays_with_its_author_and_rides_along_with_nothing(members):
+def test_a_broken_certificate_is_refused_or_undone_and_rides_along_with_nothing(members):
     cluster = members(count=2)
     certificate = cluster.file("n1", "site.pem")
     pki.self_signed("example.org").write(certificate)
     good = certificate.read_text()
     succeeded(cluster.apply(cluster.text.replace("pools:", '  safe: {bind: ["*:443"], pool: app, tls: {certificates: site.pem}}\npools:')))
+    pki.self_signed("example.org", start=timedelta(days=-9), end=timedelta(days=-2)).write(certificate)
+    for options in (["--check"], ["--watch", "0"]):
+        assert "site.pem expired at" in refused(cluster["n1"].afloat("apply", *options))
     certificate.write_text(good[:200])
+    assert cluster["n1"].afloat("apply", "--check").returncode == 3
     assert "has changed since the last apply" in refused(cluster["n1"].afloat("key", "rotate"))
-    done = cluster["n1"].afloat("apply", "--watch", "4s")
+    done = cluster["n1"].afloat("apply", "--watch", "4s", "--force")
     assert done.returncode == 4, done.stdout + done.stderr
-    assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good[:200], good]
-    assert "certificate files were not reverted on this member" in done.stderr
+    assert [cluster.file(name, "site.pem").read_text() for name in ("n1", "n2")] == [good, good]
+    assert [path.read_text() for path in cluster.file("n1", "edited").glob("*/site.pem")] == [good[:200]]
+    pki.self_signed("example.org").write(certificate)
+    done = cluster.apply(cluster.file("n1").read_text().replace(":8080", ":8081"))
+    assert "not reverted on this member: site.pem" in done.stderr and certificate.read_text() != good, "a renewal stays"
 
 
 def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
@@ -104,6 +117,12 @@ def test_a_page_that_was_edited_in_place_goes_back_with_a_failed_trial(members):
     assert cluster.apply(text.replace(":8080", ":8081")).returncode == 4
     assert [cluster.file(name, "503.html").read_text() for name in ("n1", "n2")] == ["first", "first"]
     assert [path.read_text() for path in cluster.file("n1", "edited").glob("*/503.html")] == ["second"]
+    for content in ("third", "fourth"):
+        page.write_text(content)
+        succeeded(cluster.apply(text, "--watch", "0"))
+    (number,) = [one["number"] for one in cluster["n2"].query("config", "list") if one.get("serial") == 1]
+    succeeded(cluster["n2"].afloat("config", "rollback", str(number), "--all", "--watch", "0"))
+    assert page.read_text() == "first"
 
 
 def test_refusals_change_nothing(members):
@@ -114,6 +133,7 @@ def test_refusals_change_nothing(members):
              (cluster.text.replace("    n3: 192.0.2.13\n", ""), 3, "afloat members remove n3"),
              (cluster.text.replace("192.0.2.100/24", f"{cluster.lan.client.address}/24"), 3, "is already in use by"),
              (cluster.text.replace("pool: app}", "routes: [{static: {root: /nonexistent}}]}"), 3, "cannot serve files from"),
+             (cluster.text.replace("*:80", "192.0.2.11:80"), 3, "no longer listen on any VIP"),
              (cluster.text.replace("*:80", "*:81"), 3, "n3: ")]
     with cluster["n3"].host.socket() as taken:
         taken.bind(("0.0.0.0", 81))
@@ -236,9 +256,10 @@ def test_a_trial_runs_without_the_files_that_the_version_removes(members):
         pki.self_signed(f"{name}.example").write(cluster.file("n1", f"certs/{name}.pem"))
     succeeded(cluster.apply(with_https(cluster.text), "--watch", "0"))
     cluster.file("n1", "certs/b.pem").unlink()
-    done = cluster.apply(with_https(cluster.text).replace(":8080", ":8081"), "--watch", "10s")
+    done = cluster.apply(with_https(cluster.text).replace(":8080", ":8081"), "--watch", "10s", "--force")
     assert done.returncode == 4 and cluster.file("n2", "certs/b.pem").exists(), done.stderr
-    assert "file certs/b.pem is removed" in succeeded(cluster.apply(with_https(cluster.text)))
+    assert "loses its certificate for b.example" in refused(cluster.apply(with_https(cluster.text)))
+    assert "file certs/b.pem is removed" in succeeded(cluster.apply(with_https(cluster.text), "--force"))
     assert not cluster.file("n2", "certs/b.pem").exists()
 
 
@@ -257,8 +278,10 @@ def test_the_same_file_again_restores_what_a_member_has_lost(members):
 
 def test_a_file_that_turns_all_clients_away_is_undone(members):
     cluster = members(count=2)
+    wrong_pool = f"\n  app: {{servers: {{b1: {{address: {cluster.cluster.backends[0].address}, proxy_protocol: v1}}}}}}\n"
     cases = [("pool: app}", "routes: [{match: {host: wwww.example.org}, pool: app}]}", "has refused"),
              ('"*:80"', '{address: "*:80", proxy_protocol: yes}', "has refused"),
+             (cluster.text.split("pools:")[1], wrong_pool, "4xx or 5xx"),
              ("*:80", "*:81", "has stopped receiving traffic"),
              ("192.0.2.100/24", "192.0.2.110/24", "has stopped receiving traffic")]
     for old, new, words in cases:
@@ -284,6 +307,9 @@ def test_changes_that_need_a_restart_are_checked_and_explained(members):
     assert "restart the agent of n1 first" in refused(cluster["n1"].afloat("key", "rotate"))
     succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
     assert cluster.have(cluster.text)
+    cluster["n2"].host.run("ip", "address", "add", "192.0.2.77/24", "dev", "eth0")
+    done = cluster.apply(cluster.text.replace("n2: 192.0.2.12", "n2: 192.0.2.77"), "--watch", "0")
+    assert done.returncode == 0 and "until you restart its agent" in done.stderr, done.stderr
 
 
 def test_every_member_reports_a_missing_root_and_an_address_that_none_has(members):

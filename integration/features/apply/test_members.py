@@ -1,7 +1,7 @@
 """Members come by invitation and go by one command, and the cluster's key changes only when all can follow."""
 
 import pytest
-from lab import wait_until
+from lab import Backend, wait_until
 from lab.agent import keygen
 from lab.pki import replace
 from lab.zone import refused, succeeded
@@ -75,6 +75,7 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     done = cluster["n1"].afloat("key", "rotate")
     assert done.returncode == 5 and "n3: " in done.stderr, done.stderr
     assert "key rotation is unfinished" in cluster["n2"].afloat("status").stdout
+    assert "may lock out n3" in refused(cluster.apply(cluster.text, "--watch", "0"))
     new_key = cluster.file("n2", "cluster.key").read_text()
     cluster["n3"].start()
     succeeded(cluster["n2"].afloat("key", "rotate"))
@@ -165,6 +166,23 @@ def test_a_removed_member_brings_nothing_into_its_next_cluster(members):
     assert {"apply", "configurations"} <= {path.name for path in cluster.file("n2", "state").glob("former-cluster-*/*")}
     assert "version 1 " in succeeded(cluster["n2"].afloat("apply", "--watch", "0"))
 
+    # A link in the place of the key interrupts a join after it has replaced the former cluster's versions.
+    succeeded(cluster["n2"].afloat("invite"))
+    cluster["n2"].stop()
+    cluster["n1"].start()
+    cluster.wait_until_calm()
+    cluster.file("n2").unlink()
+    key, invitation = cluster.file("n2", "cluster.key"), cluster.invite()
+    key.symlink_to(key.rename(key.with_name("former.key")))
+    assert "symbolic link" in refused(cluster.join("n2", invitation)) and not cluster.file("n2").exists()
+    for name in ("cluster.key", "apply.key", "apply.pub"):
+        cluster.file("n2", name).unlink()
+    succeeded(cluster.join("n2", invitation))
+    cluster["n2"].start()
+    cluster.wait_until_calm()
+    assert len(list(cluster.file("n2", "state").glob("former-cluster-*/zone.json"))) >= 2
+    assert cluster.have(cluster.file("n1").read_text())
+
 
 def test_a_member_without_a_version_keeps_its_state_when_it_joins_again(members):
     cluster = members(count=2)
@@ -173,3 +191,16 @@ def test_a_member_without_a_version_keeps_its_state_when_it_joins_again(members)
     cluster.file("n2").unlink()
     succeeded(cluster.join("n2", cluster.invite()))
     assert not cluster.file("n2", "state/left-cluster").exists()
+
+
+def test_a_member_that_clients_depend_on_is_not_removed(members):
+    cluster = members()
+    Backend(cluster["n3"].host).start()
+    pools = "pools:\n  app: {servers: {members: yes, port: 8080}, check: {http: /, every: 500ms, timeout: 300ms}}\n"
+    succeeded(cluster.apply(cluster.text.split("pools:")[0] + pools, "--watch", "0"))
+    cluster["n3"].stop()
+    wait_until(lambda: cluster["n1"].server_states() == {"n1": "down", "n2": "down", "n3": "up"}, 20, "the checks")
+    assert "pool app has no other working server" in refused(cluster["n1"].afloat("members", "remove", "n3"))
+    cluster["n3"].host.run("nft", "table inet wall { chain input { type filter hook input priority 0; ip saddr 192.0.2.12 reject; }; }")
+    wait_until(lambda: "of pool app" in cluster["n2"].afloat("drain", "n1", "--check").stderr, 30, "the drain's refusal", every=0.2)
+    assert "no other member reaches a server" in refused(cluster["n2"].afloat("members", "remove", "n1"))

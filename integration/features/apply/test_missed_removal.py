@@ -4,7 +4,8 @@ import json
 from pathlib import Path
 
 from lab import wait_until
-from lab.zone import refused, succeeded
+from lab.agent import keygen
+from lab.zone import ask, refused, succeeded
 
 UNICAST = {"transport": "unicast"}
 
@@ -16,7 +17,10 @@ def remove(cluster, name):
 def test_it_does_not_start_even_after_a_rotation_and_restarts_of_the_others(members):
     cluster = members(settings=UNICAST)
     succeeded(cluster.apply(cluster.text + "api: {listen: 127.0.0.1:7780, token: file:api.token}\n", "--watch", "0"))
-    assert cluster.file("n3", "api.token").exists()
+    token = cluster.file("n3", "api.token").read_text()
+    cluster.file("n3", "api.token").write_text(keygen())
+    wait_until(lambda: "n3 and n1 have different API tokens" in cluster["n1"].afloat("status").stdout, 20, "the condition", every=0.3)
+    cluster.file("n3", "api.token").write_text(token)
     cluster["n3"].stop()
     remove(cluster, "n3")
     succeeded(cluster["n1"].afloat("key", "rotate"))
@@ -59,3 +63,35 @@ def test_a_member_that_was_added_again_by_hand_stays(members):
     succeeded(cluster["n2"].afloat("reload"))
     cluster.wait_until_calm()
     assert cluster["n3"].running() and cluster.have(cluster.text)
+
+
+def test_it_does_not_pass_for_the_new_member_that_has_its_name(members):
+    cluster = members(spare=1)
+    old, new = cluster["n3"], cluster["n4"]
+    old.stop()
+    remove(cluster, "n3")
+    succeeded(new.afloat("join", *cluster.invite(), "--node", "n3", "--config", str(cluster.file("n4")),
+                         "--state-dir", str(cluster.file("n4", "state"))))
+    new.name = "n3"
+    new.start()
+    wait_until(lambda: not cluster.codes("n1"), 20, "the new member", every=0.2)
+    old.start()
+    assert old.process.wait(20) == 2
+    assert "its name now belongs to another address" in Path(old.log).read_text()
+
+    # Without the notice it runs, but it does not hide the end of the real member.
+    def own_view():
+        return {one["name"]: one["state"] for one in ask(cluster["n1"], "members")}
+
+    def returns():
+        return cluster["n1"].afloat("events").stdout.count("member_alive")
+
+    before = returns()
+    old.host.run("nft", "table ip wall { chain output { type filter hook output priority 0; tcp dport 7076 drop; }; }")
+    old.start()
+    wait_until(lambda: returns() >= before + 2, 20, "heartbeats of both machines", every=0.2)
+    new.stop()
+    wait_until(lambda: own_view()["n3"] == "dead", 20, "the end of the real member", every=0.2)
+    assert all(own_view()["n3"] == "dead" for _ in range(100))
+    old.host.run("nft", "delete table ip wall")
+    assert old.process.wait(60) == 0

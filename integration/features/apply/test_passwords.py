@@ -39,6 +39,11 @@ def test_a_removed_user_stays_removed(members):
     assert "joe" in cluster.file("n1", "users").read_text()
     succeeded(cluster["n2"].afloat("apply", "--watch", "0", "--force"))
     assert "joe" not in cluster.file("n1", "users").read_text()
+    cluster["n1"].stop()
+    cluster.file("n1", "users").unlink()
+    cluster["n1"].start()
+    wait_until(lambda: "n1 cannot serve clients: it has not loaded" in cluster["n2"].afloat("status").stdout, 40, "the gap", every=0.5)
+
 
 
 def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
@@ -55,7 +60,6 @@ def test_a_new_sign_in_passes_its_trial_unless_its_server_is_dead(members):
     succeeded(cluster.apply(text.replace("static:", auth + "static:").replace("pool: app}", auth + "pool: app}"), "--watch", "2s"))
     for client in clients:
         client.terminate()
-
 
 def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(members):
     cluster = members(count=1)

@@ -45,6 +45,7 @@ def test_the_tutorial_works_as_written(machines):
                 assert json.loads(shell(nodes["n3"], "afloat status --json"))["alerts"]
     assert "exists" in shell(nodes["n1"], "afloat init --vip 192.0.2.100 --app 8080")
     assert nodes["n1"].run("afloat", "init", "--vip", "192.0.2.101", "--app", "8080", check=False).returncode == 3
+    assert "would not start as n2" in shell(nodes["n2"], "hostname other; afloat status || true; hostname n2")
     shell(nodes["n2"], "afloat key rotate && afloat members remove n3")
     wait_until(lambda: nodes["n3"].run("systemctl", "is-active", "afloat", check=False).stdout == "inactive\n", 20, "the end of n3")
     # One join is enough for a server that was forgotten while its agent was stopped.
@@ -81,3 +82,8 @@ def test_init_and_join_enable_the_unit_and_name_a_firewall(machines):
     assert done.returncode == 1 and "allow TCP port 80" in done.stderr, done.stdout + done.stderr
     assert second.run("afloat", "members", "remove", "n1", check=False).returncode == 3
     assert [shell(machine, "systemctl is-enabled afloat") for machine in (first, second)] == ["enabled\n"] * 2
+    # A new cluster starts without the versions of the machine's former one.
+    shell(second, "systemctl stop afloat && rm /etc/afloat/{afloat.yaml,*.key,apply.pub} && nft delete table inet wall")
+    shell(second, "afloat init --vip 192.0.2.101 --app 8080")
+    assert list(second.path("/var/lib/afloat").glob("former-cluster-*/apply"))
+    assert "version 1 " in shell(second, "afloat apply --watch 0")

@@ -55,8 +55,7 @@ def test_a_lone_balancer_goes_on_as_it_was(stage, release):
     leave(release, "lone", agent)
     agent.start()
     try:
-        wait_until(lambda: agent.query("pools"), 10, "an agent")
-        assert agent.server_states("app") == {backend.name: "drain"}
+        wait_until(lambda: agent.server_states("app") == {backend.name: "drain"}, 10, "the stored drain")
         # Clients of before have this cookie, and it names their server still.
         answer = lan.client.run("curl", "-si", f"http://{lan.nodes[0].address}/").stdout
         assert "Set-Cookie: AFLOAT=3a0b5330fd71e10e;" in answer

@@ -63,6 +63,13 @@ package struct ApplyNode: Sendable {
     now - participant.obstacleSince >= .seconds(30) ? participant.obstacle : nil
   }
 
+  /// The version that has failed here, and that another member has installed. It no longer counts once both run edited files.
+  package func missedVersion(now: Instant) -> Version? {
+    guard !record.isCurrent, record.failure ?? lastingObstacle(now: now) != nil else { return nil }
+    let ahead = states.values.filter { $0.installed == record.committed?.id }
+    return ahead.contains { !$0.isEdited || !surroundings.isEdited } ? record.committed : nil
+  }
+
   /// Of the reachable members.
   package var states: [NodeName: ApplyState] { lastStates.filter { surroundings.reachable.contains($0.key) } }
 

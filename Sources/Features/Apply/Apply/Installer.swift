@@ -33,9 +33,9 @@ package struct Installer<Disk: InstallerDisk> {
 
   package init(_ disk: Disk) { self.disk = disk }
 
-  /// Writes the named files that are missing here, so that a check finds them. `undo` removes them again.
-  package func prepareCheck(_ bundle: Bundle) throws {
-    try write(try bundle.files.filter { try disk.read($0.key) == nil }, of: bundle)
+  /// Writes the named files that are missing here or `unused`, so that a check finds them. `undo` takes that back.
+  package func prepareCheck(_ bundle: Bundle, replacing unused: Set<String> = []) throws {
+    try write(try bundle.files.filter { try disk.read($0.key) == nil || unused.contains($0.key) }, of: bundle)
   }
 
   /// Writes and removes the named files. The configuration file itself is tried in memory.

@@ -25,6 +25,7 @@ package enum ApplyFeature: JoiningFeature {
     return { [path = start.path] context in
       let joint = JointReload(path: path, context)
       guard let cluster = context.cluster else { return [joint, ApplyRoutes(orders: nil, admission: nil)] }
+      try CloneCheck(cluster: cluster.plan.cluster, stateDirectory: context.stateDirectory).refuseStartIfCloned()
       let place = ApplyPlace(path: path, cluster: cluster, context)
       let driver = ApplyDriver(place)
       let orders = ApplyOrders(place, driver)

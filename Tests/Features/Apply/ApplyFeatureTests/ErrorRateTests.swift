@@ -18,7 +18,23 @@ import Testing
     #expect(calm.jump(to: count(2_010, errors: 9)) == nil)
     #expect(calm.jump(to: count(12_000, errors: 100)) == nil)
     #expect(calm.jump(to: count(3_000, errors: 100)) != nil)
+    #expect(calm.doubt(about: count(2_002, errors: 2)) == nil && calm.doubt(about: count(2_004, errors: 3)) == nil)
+    #expect(calm.doubt(about: count(2_003, errors: 3)) != nil)
     let outage = ErrorRate(from: count(1_000, errors: 0), to: count(2_000, errors: 1_000))
     #expect(outage.jump(to: count(9_000, errors: 8_000)) == nil)
+  }
+
+  @Test func `jumps for a tenth of refusals only where refusals were rare`() {
+    func counted(_ requests: UInt64, refused: UInt64) -> ErrorRate.Count {
+      let listener = ListenerFigures(
+        name: "web", connections: 0, accepted: 1, requests: requests, refused: refused, splicedBytes: 0,
+        traffic: TrafficFigures(), endings: [:])
+      return ErrorRate.Count(BalancerFigures(taken: 0, listeners: [listener]))
+    }
+    for usual: UInt64 in [0, 30] {
+      let rate = ErrorRate(from: counted(0, refused: 0), to: counted(1_000, refused: usual), countsRefusals: true)
+      let jumps = rate.jump(to: counted(2_000, refused: usual + 100)) != nil
+      #expect(jumps == (usual == 0))
+    }
   }
 }

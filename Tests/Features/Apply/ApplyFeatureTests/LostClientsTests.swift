@@ -37,4 +37,12 @@ import Testing
     #expect(!isLost(rate: 2) { _ in ["web": 2] })
     #expect(!isLost(moved: []) { _ in ["web": 100] })
   }
+
+  @Test func `are lost although an open connection stays busy`() {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    var clients = LostClients(
+      from: figures(["web": 0]), to: figures(["web": 2], requests: 80), moved: ["web"], now: start)
+    let verdict = clients.judge(figures(["web": 2], requests: 400), now: start + .seconds(4))
+    #expect(verdict != .arriving)
+  }
 }

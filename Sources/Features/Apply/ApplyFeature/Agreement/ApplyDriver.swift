@@ -20,6 +20,13 @@ actor ApplyDriver: AgentPart, ClusterReading {
     /// The response has the findings for the installed version.
     case localFiles
     case reachableMembers
+    /// The response lists the ID of the installed version, if there is one.
+    case installedVersion
+    case runningTrial(aborts: Bool)
+    /// The response names the files that may have failed the trial of the version with this ID.
+    case suspectFiles(version: String)
+    /// The version with this ID was undone. The response has warnings about the member's own copies of its files.
+    case undoCopies(version: String)
   }
 
   /// Further versions replace the oldest, which is then verified again.
@@ -39,6 +46,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
   private var proposer: CheckedContinuation<ApplyOutcome, Never>?
   private var isProposing = false
+  private var agent: (any RunningAgent)?
   private var verified: [Version] = []
   /// Members whose last message had a signature of another key.
   private var strangers: Set<NodeName> = []
@@ -92,7 +100,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
   // MARK: Events
 
   /// The operator's edits in place share the fate of the version. `kept` names their copies after an undo.
-  func propose(_ version: Version, _ terms: ApplyTerms, _ bundle: Bundle, running: FileContents) async throws
+  func propose(
+    _ version: Version, _ terms: ApplyTerms, _ bundle: Bundle, running: FileContents, _ agent: any RunningAgent
+  ) async throws
     -> (outcome: ApplyOutcome, kept: [String])
   {
     guard !isProposing else {
@@ -101,10 +111,21 @@ actor ApplyDriver: AgentPart, ClusterReading {
     isProposing = true
     defer { isProposing = false }
     guard !terms.isCheck, version.watch > .zero else { return (await propose(version, terms), []) }
-    let kept = try await worker.adoptEdits(bundle, version, running: running)
+    var kept = try await worker.adoptEdits(bundle, version, running: running)
     let outcome = await propose(version, terms)
     try await worker.settleEdits(undoing: [.undone, .unknown].contains(outcome.kind))
+    if outcome.kind == .undone { kept += try await worker.restoreCertificates(bundle, version, agent) }
     return (outcome, kept)
+  }
+
+  /// Follows an undo, and returns warnings. An older release does not respond.
+  func undoCopiesOnPeers(of version: Version) async -> [String] {
+    var warnings: [String] = []
+    for peer in place.reachable.sorted() {
+      let response = await peers.request(Command.undoCopies(version: version.id), of: peer, timeout: .seconds(2))
+      warnings += response?.decoded(as: [String].self) ?? []
+    }
+    return warnings
   }
 
   private func propose(_ version: Version, _ terms: ApplyTerms) async -> ApplyOutcome {
@@ -120,6 +141,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
   func step(_ step: inout ClusterStep) {
     if (try? keys?.get()) == nil || place.board.configuration.cluster?.apply != true { loadKeys() }
     if (try? keys?.get()) != nil || proposer != nil || node.isInTrial { tick() }
+    let missed = keys == nil ? nil : node.missedVersion(now: step.now)
+    let gap = missed.map { "it could not install version \($0.serial) of the configuration" }
+    cluster.update { $0.versionGap = gap }
   }
 
   func follow(_ plan: SupervisorPlan) { loadKeys() }
@@ -155,6 +179,25 @@ actor ApplyDriver: AgentPart, ClusterReading {
     }
     if case (.reachableMembers, let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in try ChannelAnswer(encoding: place.reachable.sorted()) })
+    }
+    if case (.installedVersion, let reply)? = event.command(Command.self) {
+      let installed = [node.record.installed].compactMap(\.self)
+      return reply.send(after: { try ChannelAnswer(encoding: installed) })
+    }
+    if case (.suspectFiles(let version), let reply)? = event.command(Command.self) {
+      return reply.send(after: { [worker] in
+        try ChannelAnswer(encoding: await worker.suspects(of: version).fittingFrame)
+      })
+    }
+    if case (.undoCopies(let version), let reply)? = event.command(Command.self), let agent {
+      return reply.send(after: { [worker] in
+        try ChannelAnswer(encoding: try await worker.undoCopies(of: version, agent).fittingFrame)
+      })
+    }
+    if case (.runningTrial(let aborts), let reply)? = event.command(Command.self) {
+      let origin = aborts ? event.peer : nil
+      return reply.send(after: { [worker] in try ChannelAnswer(encoding: [await worker.hasTrial(abortedFrom: origin)]) }
+      )
     }
     guard case .apply(let message)? = event.message(Message.self) else { return }
     for version in message.versions where !verified.contains(version) {
@@ -203,6 +246,8 @@ actor ApplyDriver: AgentPart, ClusterReading {
   }
 
   func run(_ agent: any RunningAgent) async {
+    self.agent = agent
+    defer { self.agent = nil }
     for await job in jobs.stream.cancelOnGracefulShutdown() {
       let result = await worker.perform(job, node.record, agent)
       if !handle(.done(result)) { unstored = result }

@@ -28,6 +28,13 @@ actor ApplyWorker: ClusterReading {
   private var watch: TrialWatch?
   /// The ID of the version that may replace edited secrets. Only a check learns of `--force`.
   private var forcedVersion: String?
+  /// The ID of the version that was last tried here, and `TrialWatch.suspects`.
+  private var lastTrial: (version: String, suspects: [String])?
+  /// The member on which an operator has aborted the running trial.
+  private var abortOrigin: NodeName?
+  private var lastChecked: Version?
+  /// A repeated install must not fill the history.
+  private var numberedVersion: String?
 
   init(_ place: ApplyPlace) { self.place = place }
 
@@ -53,6 +60,63 @@ actor ApplyWorker: ClusterReading {
   /// A holder may never have tried the version that failed, so its edits go back here. After a refusal they stay.
   func settleEdits(undoing: Bool) throws { try undoing ? edits.undo() : place.directory.ofEdits.writeJournal(nil) }
 
+  /// Another tool may have copied the failed files to this member too, where a restart would load them. Returns warnings.
+  func undoCopies(of id: String, _ agent: any RunningAgent) async throws -> [String] {
+    guard let version = lastChecked, version.id == id else { return [] }
+    let bundle = try await fetch(version)
+    let running = try await accepted(agent)
+    guard lastChecked?.id == id, watch == nil, !place.directory.hasJournal, !place.directory.ofEdits.hasJournal
+    else { return [] }
+    let kept = try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: [:])
+    try edits.undo()
+    // Named files stay, because they may have served well since long before this version.
+    let staying = (place.store.installed?.files ?? [:]).filter { name, earlier in
+      guard let tried = bundle.files[name]?.bytes, tried != earlier.bytes else { return false }
+      return (try? place.directory.read(name))?.bytes == tried
+    }.keys.sorted()
+    let warnings = kept.map { "\(plan.node) had the same edits on its disk, and has set them aside as \($0)" }
+    guard !staying.isEmpty else { return warnings }
+    return warnings + [
+      "\(plan.node) still uses its own copies of \(staying.shortList) (revert them if they caused the failure)"
+    ]
+  }
+
+  /// A member that catches up tries a committed version, which nobody can abort.
+  func hasTrial(abortedFrom origin: NodeName?) -> Bool {
+    guard watch?.isCatchingUp == false else { return false }
+    abortOrigin = origin ?? abortOrigin
+    return true
+  }
+
+  func suspects(of version: String) -> [String] {
+    lastTrial.flatMap { $0.version == version ? $0.suspects : nil } ?? []
+  }
+
+  /// Follows a failed trial. Unlike a sound renewal, a wrong certificate goes back too. Returns the names of the kept edits.
+  func restoreCertificates(_ bundle: Bundle, _ version: Version, _ agent: any RunningAgent) async throws -> [String] {
+    guard place.store.installed?.files.contains(where: { bundle.files[$0.key] != $0.value && $0.value.isPEM }) == true
+    else { return [] }
+    var names = Set(await agent.sources().wrongCertificates.compactMap(place.directory.name))
+    names.formUnion(suspects(of: version.id))
+    for peer in place.reachable {
+      let response = await peers.request(
+        ApplyDriver.Command.suspectFiles(version: version.id), of: peer, timeout: .seconds(3))
+      names.formUnion(response?.decoded(as: [String].self) ?? [])
+    }
+    // An expired certificate is no better than its replacement, and the balancer would not load it again.
+    let reader = agent.parts.first(offering: (any TLSFileReader).self)
+    let earlier = ChangedCertificates(in: bundle, place).earlierFiles(of: names) {
+      reader?.facts(of: $0.bytes, entry: nil).hasExpired == true
+    }
+    let kept = try edits.adoptEdits(bundle, version, running: bundle.main, installed: earlier)
+    try edits.undo()
+    // Otherwise the balancer would serve the wrong certificate until the next poll, up to ten seconds later.
+    if !kept.isEmpty, watch == nil {
+      _ = try? await load(try await accepted(agent), ReloadTerms(.keep, by: "afloat apply, to undo a trial"), agent)
+    }
+    return kept
+  }
+
   func perform(_ job: ApplyJob, _ record: ApplyRecord, _ agent: any RunningAgent) async -> ApplyJob.Result {
     do {
       if watch == nil { try installer.undo() }
@@ -61,13 +125,18 @@ actor ApplyWorker: ClusterReading {
         _ = try await fetch(version)
         return .done
       case .check(let version, let terms):
+        lastChecked = version
         defer { place.store.tidy(keeping: record) }
         return .checked(try await check(try await fetch(version), version, terms, isBehind: record.isBehind, agent))
       case .startTrial(let version, let isCommitted):
         return try await startTrial(try await localBundle(of: version), version, isCommitted: isCommitted, agent)
       case .judge:
+        if let abortOrigin { return .failed(["a rollback on \(abortOrigin) has aborted the trial"]) }
         var judged = watch
-        defer { watch = judged }
+        defer {
+          watch = judged
+          if let judged { lastTrial?.suspects = judged.suspects }
+        }
         return await judged?.judge(agent) ?? .done
       case .revert: return try await revert(agent)
       case .install(let version): return try await install(try await localBundle(of: version), version, agent)
@@ -138,14 +207,19 @@ actor ApplyWorker: ClusterReading {
       try checkAddresses(in: bundle)
       try checkSecrets(in: bundle)
     }
+    let running = try await accepted(agent)
     let local = LocalFiles(place)
     if !terms.isCheck { forcedVersion = terms.isForced ? version.id : nil }
     let files = bundle.files.merging(local.kept(beside: bundle, isForced: terms.isForced)) { $1 }
     let differences = local.findings(for: bundle, isForced: terms.isForced)
     let (restored, kept) = (differences.changes, differences.warnings)
-    // Joins, removals and rotations cannot be forced.
-    if !terms.isForced, isUndoable(bundle, after: try await accepted(agent)) { try checkPasswords(in: bundle, files) }
     var reload = ReloadTerms(.check, isForced: terms.isForced)
+    // Joins, removals and rotations cannot be forced.
+    if !terms.isForced, isUndoable(bundle, after: running) {
+      try checkPasswords(in: bundle, files)
+      let changed = ChangedCertificates(in: bundle, place)
+      if !isBehind { reload.examine = { try changed.refuseUnusable($0.certificates) } }
+    }
     for (name, file) in files {
       for path in [LoadedConfiguration.resolve(name, besides: place.directory.file), "\(place.directory.root)/\(name)"]
       {
@@ -153,7 +227,7 @@ actor ApplyWorker: ClusterReading {
       }
     }
     _ = try place.directory.read(place.directory.mainName)
-    try installer.prepareCheck(bundle)
+    try installer.prepareCheck(bundle, replacing: local.unusedPEMFiles(of: bundle, running: Bundle.File(running)))
     let outcome = try await load(bundle.main.contents, reload, agent)
     if !terms.isForced { try checkServedDirectories(in: bundle) }
     try installer.undo()
@@ -251,18 +325,23 @@ actor ApplyWorker: ClusterReading {
         return .later("its health checks have not finished")
       }
     }
+    let installed = place.store.installed
+    let edited = (installed?.files ?? [:]).filter { bundle.files[$0.key]?.bytes != $0.value.bytes }.map(\.key)
     var next = await TrialWatch(
       place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
-      changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), agent)
+      changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), edited: edited,
+      agent)
     next.isCatchingUp = isCommitted
-    try installer.prepareTrial(bundle, over: place.store.installed)
+    next.newCertificates = Set(
+      bundle.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes && $0.value.isPEM }.keys)
+    try installer.prepareTrial(bundle, over: installed)
     let outcome = try await load(bundle.main.contents, ReloadTerms(.trial, by: "\(version.author), as a trial"), agent)
     if case .needsRestart(let refusal) = outcome {
       guard isCommitted else { throw refusal }
       return try await install(bundle, version, agent)
     }
     if case .late(let refusal) = outcome { next.problem = refusal.description }
-    watch = next
+    (watch, lastTrial, abortOrigin) = (next, (version.id, []), nil)
     return .done
   }
 
@@ -298,13 +377,18 @@ actor ApplyWorker: ClusterReading {
     try place.former.add(plan.cluster.members.filter { !version.members.contains($0.name) }.map(\.address))
     // A member that leaves has to learn of the commit before this one hangs up on it.
     if !place.reachable.isSubset(of: version.members) { try await Task.sleep(for: .seconds(1)) }
+    try await MovedMembers(in: bundle, place).waitUntilSaved(version)
     let installed = place.store.installed
     // The operator's edits are either committed now, or the installer keeps them.
     try place.directory.ofEdits.writeJournal(nil)
     try installer.install(bundle, over: installed)
-    let outcome = try await load(
-      bundle.main.contents, ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)"), agent)
-    let entry = BundleStore.Entry(version: version, configuration: StableHash.hash(bundle.main.bytes))
+    var terms = ReloadTerms(.keep, by: "\(version.author), as version \(version.serial)")
+    terms.needsOwnNumber = installed?.files ?? bundle.files != bundle.files && numberedVersion != version.id
+    let outcome = try await load(bundle.main.contents, terms, agent)
+    numberedVersion = version.id
+    let entry = BundleStore.Entry(
+      version: version, configuration: StableHash.hash(bundle.main.bytes),
+      number: agent.configurations.acceptedNumbers().last)
     var restart: String?
     if case .needsRestart(let refusal) = outcome {
       restart = "version \(version.serial) is saved but not yet in effect: \(refusal)"

@@ -19,6 +19,7 @@ package struct LostClients: Sendable {
     var busyRate: UInt64 { countsRequests ? 50 : 5 }
   }
 
+  private static let keepAliveRate: UInt64 = 3
   private static let quietTime = TimeSpan.seconds(3)
   private static let usualPause = TimeSpan.milliseconds(700)
 
@@ -30,9 +31,16 @@ package struct LostClients: Sendable {
   package init(from first: BalancerFigures?, to second: BalancerFigures?, moved: Set<String>, now: Instant) {
     let before = Self.counts(first)
     known = Set(before.keys.map(\.listener))
-    for (counter, count) in Self.counts(second)
-    where moved.contains(counter.listener) && count >= before[counter, default: 0] + counter.busyRate {
-      busy[counter] = (count, now)
+    let after = Self.counts(second)
+    func rises(_ counter: Counter, by step: UInt64) -> Bool {
+      after[counter, default: 0] >= before[counter, default: 0] + step
+    }
+    for (counter, count) in after where moved.contains(counter.listener) {
+      // Clients with keep-alive open few connections, but need the port for each of them.
+      let keepsAlive =
+        rises(counter, by: 1)
+        && rises(Counter(listener: counter.listener, countsRequests: true), by: Self.keepAliveRate)
+      if rises(counter, by: counter.busyRate) || keepsAlive { busy[counter] = (count, now) }
     }
   }
 

@@ -18,29 +18,43 @@ struct TrialWatch: Sendable {
 
   /// A new VIP has no holder for a moment, and a host may stall.
   private static let gracePeriod = TimeSpan.seconds(2)
+  /// With fewer responses, the usual share of errors in a pool is unknown.
+  private static let smallestSample: UInt64 = 20
   /// These degraded conditions mean that clients, or the members, have lost something.
   private static let ofClients: Set<Condition.Code> = [.poolOnFallback, .processDown, .vipNoStandby]
   private static let ofMembers: Set<Condition.Code> = [.memberDead, .memberRefused, .linkBroken]
 
   /// The member tries a committed version alone, so another member's failure says nothing about that version.
   var isCatchingUp = false
+  /// The names of the PEM files that differ from the installed version, even if this member had them before the trial.
+  var newCertificates: Set<String> = []
   /// Fails the trial.
   var problem: String?
+  /// The names of the changed files for TLS that may have failed the trial.
+  private(set) var suspects: [String] = []
   private let place: ApplyPlace
   private let changed: Set<String>
   private let known: Set<Key>
   private let lostNames: [String: String]
+  private let changesOnlyFiles: Bool
   private let hadPeers: Bool
   private let vips: Set<String>
   private let errors: ErrorRate
   private let staticRoutes: Set<String>
   private let staticErrors: ErrorRate
+  /// Of each changed pool, and without a name of all pools together.
+  private let poolErrors: [(pool: String?, rate: ErrorRate)]
+  /// The author has served its new certificates since it got them, so the last second is no baseline for these.
+  private let handshakeErrors: ErrorRate
+  private let successes: LostSuccesses
   private var clients: LostClients
+  private var servers: UnprovenServers
   private var firstSeen: [Key: Instant] = [:]
 
   /// Takes a second on a node with clients. `changed` names the files that the trial replaces.
+  /// `edited` names those that the version changes or removes, even if this member has that change already.
   init(
-    _ place: ApplyPlace, from running: FileContents, trying next: Configuration?, changed: [String],
+    _ place: ApplyPlace, from running: FileContents, trying next: Configuration?, changed: [String], edited: [String],
     _ agent: any RunningAgent
   ) async {
     // The loaded configuration holds the contents of password files and error pages, so it never equals a parsed one.
@@ -50,13 +64,31 @@ struct TrialWatch: Sendable {
     let second = try? await place.controls.figures()
     let mayRefuse = !changed.isEmpty || next?.listeners != before.listeners
     errors = ErrorRate(from: ErrorRate.Count(first), to: ErrorRate.Count(second), countsRefusals: mayRefuse)
-    let routes = Self.changedStaticRoutes(place, before, next, files: changed)
+    let routes = Self.changedStaticRoutes(place, before, next, files: changed + edited)
     staticRoutes = routes
     staticErrors = ErrorRate(
-      from: .init(first, staticRoutes: routes), to: .init(second, staticRoutes: routes), countsRefusals: mayRefuse)
-    let moved = next.map { Self.movedListeners(from: place.board.configuration, to: $0) }
+      from: .init(edited.allSatisfy(changed.contains) ? first : nil, staticRoutes: routes),
+      to: .init(second, staticRoutes: routes), countsRefusals: true)
+    // A member that has had no real clients may see nothing but scanners and probes.
+    let hadClients = second?.listeners.contains { $0.handshakes?["full"] ?? 0 >= 10 } == true
+    handshakeErrors = ErrorRate(
+      from: .init(nil), to: .init(handshakesOf: second), countsRefusals: true, highestShare: hadClients ? 0.3 : 1)
+    // A rollback is meant to close the ports that the last version has opened, and to bring the earlier responses back.
+    let isRollback = place.store.installed?.replaces.first == next?.digest
+    changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
+    let watched = isRollback ? [] : Self.watchedPools(before, next ?? before)
+    poolErrors = watched.filter { ErrorRate.Count(second, pool: $0).total >= Self.smallestSample }.map { pool in
+      (pool, ErrorRate(from: .init(first, pool: pool), to: .init(second, pool: pool), countsRefusals: true))
+    }
+    successes = LostSuccesses(
+      from: first, to: second, pools: Set(watched.compactMap(\.self)),
+      listeners: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode == .http }.map(\.name) ?? []),
+      signIns: isRollback ? [] : Self.changedSignIns(before, next ?? before),
+      tunnels: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode != .http }.map(\.name) ?? []))
+    let moved = (isRollback ? nil : next).map { Self.movedListeners(from: place.board.configuration, to: $0) }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     let sources = await agent.sources()
+    servers = UnprovenServers(from: before.pools, to: next?.pools ?? [], sources.view.balancer, allowsDown: isRollback)
     lostNames = sources.lostCertificateNames
     known = Set(agent.status(of: sources).conditions.map(Key.init))
     vips = Set(place.board.configuration.vips.map(\.name))
@@ -79,6 +111,24 @@ struct TrialWatch: Sendable {
       return earlier != route || files.contains { prefix.map($0.hasPrefix) ?? false }
     }
     return Set(before.staticRoutes.map(\.name)).intersection(changed.map(\.name))
+  }
+
+  private static func watchedPools(_ before: Configuration, _ next: Configuration) -> [String?] {
+    // The pool behind a new sign-in is meant to respond with 401.
+    guard before.listeners.flatMap(\.routes).compactMap(\.auth) == next.listeners.flatMap(\.routes).compactMap(\.auth)
+    else { return [] }
+    let changed: [String?] = before.pools.filter { !next.pools.contains($0) }.map { $0.name }
+    return changed.isEmpty && before.listeners == next.listeners ? [] : changed + [nil]
+  }
+
+  /// The listeners whose forward authentication differs, but covers no more routes than before.
+  private static func changedSignIns(_ before: Configuration, _ next: Configuration) -> Set<String> {
+    let changed = next.listeners.filter { listener in
+      let old = before.listeners.first { $0.name == listener.name }?.routes.compactMap(\.auth) ?? []
+      let new = listener.routes.compactMap(\.auth)
+      return new.count <= old.count && new.contains { $0.pool != nil && !old.contains($0) }
+    }
+    return Set(changed.map(\.name))
   }
 
   private static func movedListeners(from before: Configuration, to after: Configuration) -> Set<String> {
@@ -128,6 +178,11 @@ struct TrialWatch: Sendable {
     if hadPeers, place.reachable.isEmpty || !others.isEmpty && others.allSatisfy({ $0.state == .dead }) {
       bad.append(Condition(.critical, .agentUnreachable, .cluster, "it is cut off from the other members"))
     }
+    let figures = try? await place.controls.figures()
+    // Slow responses get the grace period too.
+    if !isCatchingUp, let message = successes.problem(figures) {
+      bad.append(Condition(.critical, .poolOutage, .cluster, message))
+    }
     firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
     var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map(\.message)
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
@@ -138,15 +193,54 @@ struct TrialWatch: Sendable {
     }.map {
       $0.value + " (if this is expected, skip the trial with --watch 0)"
     }
-    let figures = try? await place.controls.figures()
     problems += [
       problem, errors.jump(to: ErrorRate.Count(figures)),
       staticErrors.jump(to: .init(figures, staticRoutes: staticRoutes)),
     ].compactMap(\.self)
+    for (pool, rate) in poolErrors where problems.isEmpty && !isCatchingUp {
+      let subject = "with status 4xx or 5xx, " + (pool.map { "pool \($0)" } ?? "the application")
+      if let jump = rate.jump(to: .init(figures, pool: pool), subject: subject) { problems.append(jump) }
+    }
+    let handshakes = ErrorRate.Count(handshakesOf: figures)
+    let served = sources.certificates.filter { $0.use == .listener }.compactMap { place.directory.name(of: $0.file) }
+    var untrusted: [String] = []
+    if !isCatchingUp, handshakeErrors.jump(to: handshakes) != nil,
+      !problems.isEmpty || handshakeErrors.refusesMost(handshakes)
+    {
+      untrusted = newCertificates.intersection(served).sorted()
+    }
+    if !untrusted.isEmpty {
+      problems.append(
+        "TLS handshakes fail, so clients may not trust \(untrusted.shortList) (if this is expected, skip the trial with --watch 0)"
+      )
+    }
     let arrivals = clients.judge(figures, now: now)
     if case .lost(let message) = arrivals { problems.append(message) }
-    guard problems.isEmpty else { return .failed(problems.fittingFrame) }
+    let checks: ApplyJob.Result = isCatchingUp ? .done : servers.judge(sources.view.balancer, now: now)
+    if case .failed(let messages) = checks { problems += messages }
+    guard problems.isEmpty else {
+      // A wrong authority is a valid file, and shows only in failed handshakes.
+      let authorities = sources.certificates.filter {
+        changesOnlyFiles && [.clientAuthorities, .serverAuthorities].contains($0.use)
+      }
+      suspects = (sources.wrongCertificates + authorities.map(\.file)).filter(isChanged).compactMap(
+        place.directory.name)
+      suspects += untrusted
+      return .failed(problems.fittingFrame)
+    }
     if case .quiet(let message) = arrivals { return .later(message) }
-    return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? .done
+    // Scanners may be a standby's only clients.
+    if !isCatchingUp, sources.view.elector?.vips.contains(where: { $0.role == .holder }) == true {
+      let ofPools = poolErrors.compactMap { $0.rate.doubt(about: .init(figures, pool: $0.pool)) }
+      if let doubt = errors.doubt(about: .init(figures)) ?? ofPools.first { return .later(doubt) }
+    }
+    return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? checks
+  }
+}
+
+extension APISources {
+  /// The paths of the files that are refused, or that have lost a name.
+  var wrongCertificates: [String] {
+    certificates.filter { $0.fault != nil }.map(\.file) + Array(lostCertificateNames.keys)
   }
 }

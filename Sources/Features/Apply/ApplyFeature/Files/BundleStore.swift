@@ -15,6 +15,8 @@ final class BundleStore: Sendable {
     var version: Version
     /// The hash of its configuration file.
     var configuration: UInt64
+    /// The newest number in this member's history at the install. Joins and earlier releases store none.
+    var number: Int?
   }
 
   /// A part of a stored bundle that fits into one frame.
@@ -63,8 +65,12 @@ final class BundleStore: Sendable {
     }
     // Both lists are in the order of time, and a file may stand in them several times.
     var limit = Int.max
+    let taken = Set(
+      entries.filter { entry in accepted.contains { $0.0 == entry.number && $0.1 == entry.configuration } }.compactMap(
+        \.number))
     return entries.reversed().map { entry in
-      let number = accepted.last { $0.0 <= limit && $0.1 == entry.configuration }?.0
+      let fitting = accepted.filter { $0.0 <= limit && $0.1 == entry.configuration }.map { $0.0 }
+      let number: Int? = fitting.last { $0 == entry.number } ?? fitting.last { !taken.contains($0) }
       limit = number ?? limit
       let version = entry.version
       return APIVersion(

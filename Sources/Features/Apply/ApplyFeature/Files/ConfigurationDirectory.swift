@@ -126,6 +126,7 @@ extension Bundle.File {
 
   /// It holds certificates or a private key.
   var isPEM: Bool { holds("-----BEGIN ") }
+  var hasCertificateAndKey: Bool { holds("CERTIFICATE-----") && holds("PRIVATE KEY-----") }
   var contents: FileContents { FileContents(bytes: bytes, mode: mode) }
 
   func holds(_ text: String) -> Bool { bytes.indices.contains { bytes[$0...].starts(with: text.utf8) } }

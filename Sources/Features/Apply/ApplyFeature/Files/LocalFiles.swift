@@ -46,7 +46,7 @@ struct LocalFiles {
     for (name, file) in all where installed[name]?.bytes == file.bytes {
       guard let own = try? directory.read(name), own.bytes != file.bytes, own.holds("-----END ") else { continue }
       // A certificate and its key in separate files must come from the same source.
-      if !changedPairs.contains(Self.pair(name)) || own.holds("CERTIFICATE-----") && own.holds("PRIVATE KEY-----") {
+      if !changedPairs.contains(Self.pair(name)) || own.hasCertificateAndKey {
         renewed[name] = own
       }
     }
@@ -54,19 +54,31 @@ struct LocalFiles {
   }
 
   /// The same for the usual names of a certificate and its key.
-  private static func pair(_ name: String) -> String {
+  static func pair(_ name: String) -> String {
     let parts = name.split(separator: "/")
     let stem = parts.last?.prefix { !".-_".contains($0) } ?? ""
     return generalStems.contains(stem) ? parts.dropLast().joined(separator: "/") + "/" : String(stem)
   }
 
+  /// The files on this disk that a configuration file names.
+  private func named(by main: Bundle.File) -> [String: Bundle.File]? {
+    guard let configuration = try? Configuration.parse(main.bytes, file: directory.file) else { return nil }
+    return try? BundleCollector(
+      main: main, configuration.namedFiles(in: main.bytes, file: directory.file), in: directory
+    ).bundle.files
+  }
+
+  /// The files for TLS that the bundle brings into use. A check must not judge a leftover that has the same name.
+  func unusedPEMFiles(of bundle: Bundle, running: Bundle.File) -> Set<String> {
+    let new = Set(bundle.files.filter { installed[$0.key] == nil && $0.value.isPEM }.keys)
+    guard !new.isEmpty, let used = named(by: running) else { return [] }
+    return new.subtracting(used.keys)
+  }
+
   /// Files in a distributed directory that no version has.
-  private func strays(beside bundle: Bundle) -> [String] {
-    guard !bundle.owned.isEmpty, let configuration = try? Configuration.parse(bundle.main.bytes, file: directory.file),
-      let own = try? BundleCollector(
-        main: bundle.main, configuration.namedFiles(in: bundle.main.bytes, file: directory.file), in: directory)
-    else { return [] }
-    return own.bundle.files.keys.filter { bundle.removes($0) && installed[$0] == nil }.sorted()
+  func strays(beside bundle: Bundle) -> [String] {
+    guard !bundle.owned.isEmpty, let own = named(by: bundle.main) else { return [] }
+    return own.keys.filter { bundle.removes($0) && installed[$0] == nil }.sorted()
   }
 
   /// The files that differ here although the bundle does not change them. A change restores one, and a warning keeps one.

@@ -21,6 +21,14 @@ struct StaticContent {
 
   var directoryModes: [String: UInt32] { bundle.directoryModes.filter { isServed($0.key) } }
 
+  /// A root that had files in the earlier content, and has none left.
+  func emptiedRoot(since earlier: Self?) -> String? {
+    roots.first { root in
+      let had = (earlier?.bundle.files ?? [:]).keys.filter { $0.hasPrefix(root + "/") }
+      return had.contains(where: bundle.removes) && !bundle.files.keys.contains { $0.hasPrefix(root + "/") }
+    }
+  }
+
   /// A bundle carries no owners, and no groups of directories.
   var unreadable: [String] {
     let files = bundle.files.filter {

@@ -1,6 +1,7 @@
 // The ways in which one machine does not fit the configuration that all members share.
 
 internal import APIModel
+internal import AgentKit
 internal import Control
 internal import Kernel
 internal import Primitives
@@ -19,6 +20,11 @@ struct HostReport: Codable, Sendable {
   let passwords: UInt64
   /// The ID of the installed version, or "" without one. Nil during a trial, and just after the users have changed.
   var settledVersion: String?
+  /// A short hash of the API tokens that `apply` distributes.
+  var tokens: UInt16?
+  /// The static routes at VIPs whose roots the balancer cannot read. Nil on a member that holds no VIPs.
+  var rootlessRoutes: [String]?
+  var files: FileDrift.Report?
 
   /// Waits for the disk.
   init(of node: NodeName, _ configuration: Configuration) {
@@ -32,6 +38,11 @@ struct HostReport: Codable, Sendable {
     if !foreign.isEmpty { foreign.subtract(NetlinkConnection.ownAddresses()) }
     foreignAddresses = Array(foreign.sorted().prefix(Self.maximumCount))
     guard configuration.mayHoldVIPs(node) else { return }
+    let vips = configuration.vips.flatMap(\.addresses).map(\.address)
+    let listeners = configuration.listeners.filter { $0.bind.contains { vips.contains(where: $0.address.receives) } }
+    rootlessRoutes = listeners.flatMap(\.routes).filter { route in
+      if case .files(let root, _) = route.action { Files.faultOfServedFolder(root) != nil } else { false }
+    }.prefix(Self.maximumCount).map(\.name)
     for problem in configuration.folderWarnings(Files.faultOfServedFolder).prefix(Self.maximumCount) {
       conditions.append(Condition(.degraded, .hostProblem, .node(node.text), "on \(node), \(problem)"))
     }

@@ -5,6 +5,7 @@ internal import AgentKit
 internal import Apply
 internal import Control
 internal import Dispatch
+internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
@@ -15,17 +16,31 @@ final class HostWatch: AgentPart, ClusterReading {
     case hostReport(HostReport)
   }
 
+  enum Command: Codable, Sendable {
+    /// The response is the number of joined servers that report to this member, and have no drain.
+    case countLiveServers
+  }
+
   private static let interval: Duration = .seconds(2)
 
   private let place: ApplyPlace
   private let driver: ApplyDriver
   private let hosts = Mutex<[NodeName: HostReport]>([:])
   private let withOtherPasswords = Mutex<Set<NodeName>>([])
+  private let servedElsewhere = Mutex<Set<String>>([])
+  private let running = Mutex<(any RunningAgent)?>(nil)
   private let isExamining = Atomic(false)
+  /// Locked while files are read, so only `examine` takes it.
+  private let drift: Mutex<FileDrift>
 
-  init(_ place: ApplyPlace, _ driver: ApplyDriver) { (self.place, self.driver) = (place, driver) }
+  init(_ place: ApplyPlace, _ driver: ApplyDriver) {
+    (self.place, self.driver) = (place, driver)
+    drift = Mutex(FileDrift(place.store))
+  }
 
   var cluster: Cluster { place.cluster }
+
+  func start(_ agent: any RunningAgent) { running.withLock { $0 = agent } }
 
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
@@ -45,12 +60,28 @@ final class HostWatch: AgentPart, ClusterReading {
     var report = HostReport(of: node, place.board.configuration)
     if !isInTrial, hosts.withLock({ $0[node]?.passwords }) == report.passwords { report.settledVersion = version }
     comparePasswords(with: report)
+    compareRoots(with: report, isInTrial: isInTrial)
+    report.tokens = tokenHash
+    if !isInTrial, place.board.configuration.cluster?.apply == true, place.board.configuration.mayHoldVIPs(node) {
+      report.files = drift.withLock { $0.report(place, now: Clock.monotonic) }
+    }
     if let diskProblem { report.conditions.append(Condition(.degraded, .hostProblem, .node(node.text), diskProblem)) }
     peers.send(Message.hostReport(report), to: nil)
     // This member's status has its own warnings already.
     report.conditions.removeAll { $0.severity == .warning }
     hosts.withLock { [report] in $0[node] = report }
     isExamining.store(false, ordering: .sequentiallyConsistent)
+  }
+
+  private var tokenHash: UInt16? {
+    let (configuration, directory) = (place.board.configuration, place.directory)
+    guard configuration.cluster?.apply == true else { return nil }
+    let authority = configuration.api.authority.map { [$0] } ?? []
+    let names = (configuration.api.token + configuration.api.readToken + authority).compactMap {
+      directory.name(of: LoadedConfiguration.resolve($0.path, besides: directory.file))
+    }
+    let bytes: [UInt8] = names.flatMap { (try? directory.read($0))?.bytes ?? [] }
+    return UInt16(truncatingIfNeeded: StableHash.hash(bytes))
   }
 
   /// Members load a change at different times, so the last result stands until both have settled on the same version.
@@ -65,7 +96,24 @@ final class HostWatch: AgentPart, ClusterReading {
     withOtherPasswords.withLock { $0 = Set(differing.keys) }
   }
 
+  /// A missing root keeps VIPs away only while another member could serve more. The last result stands while no member runs the
+  /// same configuration, and during a trial, which a lost standby would fail.
+  private func compareRoots(with own: HostReport, isInTrial: Bool) {
+    let missing = Set(own.rootlessRoutes ?? [])
+    let others = hosts.withLock { $0 }.filter { $0.key != plan.node && $0.value.digest == own.digest }.values
+      .compactMap(\.rootlessRoutes)
+    let served = others.filter { missing.isStrictSuperset(of: $0) }.flatMap { missing.subtracting($0) }
+    let route = servedElsewhere.withLock { routes in
+      routes = isInTrial || others.isEmpty ? routes.intersection(missing) : Set(served)
+      return routes.min()
+    }
+    cluster.update { $0.filesGap = route.map { "it cannot read the files of route \($0)" } }
+  }
+
   func receive(_ event: PeerEvent) {
+    if case (.countLiveServers, let reply)? = event.command(Command.self), let agent = running.withLock({ $0 }) {
+      reply.send(after: { try ChannelAnswer(encoding: await agent.sources().zone?.alive ?? 0) })
+    }
     if case .disconnected = event.kind { hosts.withLock { $0[event.peer] = nil } }
     if case .hostReport(let report)? = event.message(Message.self) { hosts.withLock { $0[event.peer] = report } }
   }
@@ -83,6 +131,22 @@ final class HostWatch: AgentPart, ClusterReading {
     }
     guard let own = current[sources.node] else { return }
     for (_, report) in current.sorted(by: { $0.key < $1.key }) { sources.conditions += report.conditions }
+    let installed = place.store.entries.last?.version.id
+    let files = current.keys.sorted().compactMap { current[$0]?.files }.filter { $0.version == installed }
+    if Set(files.map(\.hash)).count > 1, Set(files.map(\.lastingHash)).count > 1 {
+      sources.conditions += files.compactMap(\.condition)
+    }
+    if let version = place.store.entries.last?.version.id, own.settledVersion == version, let tokens = own.tokens {
+      for member in current.filter({ $0.value.settledVersion == version && $0.value.tokens ?? tokens != tokens }).keys
+        .sorted()
+      {
+        sources.conditions.append(
+          Condition(
+            .degraded, .hostProblem, .node(member.text),
+            "\(member) and \(sources.node) have different API tokens or authority.key",
+            remedy: "run afloat apply on the member with the right ones"))
+      }
+    }
     // A member without a report may have the address.
     for address in own.foreignAddresses
     where plan.cluster.members.allSatisfy({ current[$0.name]?.foreignAddresses.contains(address) == true }) {

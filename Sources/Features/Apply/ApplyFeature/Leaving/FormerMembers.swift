@@ -25,10 +25,10 @@ final class FormerMembers: Sendable {
   var all: [IPAddress] { addresses.withLock { $0 } }
   func contains(_ address: IPAddress) -> Bool { addresses.withLock { $0.contains(address) } }
 
-  func add(_ new: [IPAddress]) throws {
-    guard !new.isEmpty else { return }
+  func add(_ new: [IPAddress], dropping old: [IPAddress] = []) throws {
+    guard !new.isEmpty || old.contains(where: contains) else { return }
     let all = addresses.withLock { all in
-      all = (all.filter { !new.contains($0) } + new).suffix(Self.maximumCount)
+      all = (all.filter { !new.contains($0) && !old.contains($0) } + new).suffix(Self.maximumCount)
       return all
     }
     try file.write(Stored(addresses: all), makesDirectory: true)

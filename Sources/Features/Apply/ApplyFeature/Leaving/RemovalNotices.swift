@@ -2,6 +2,9 @@
 //
 // A member asks the others before its elector starts, and again while it cannot connect to them. The response is the signed version
 // that they run. The cluster's key plays no part, because operators rotate it after a removal.
+//
+// All peers that a removed member knows may have been replaced. So a holder whose VIP another machine claims calls the addresses of
+// removed members, and a holder that gets such a call asks the caller too.
 
 internal import AgentKit
 internal import Apply
@@ -10,40 +13,57 @@ internal import Kernel
 internal import Primitives
 internal import ServiceLifecycle
 internal import Settings
+internal import Synchronization
 
 final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
+  private typealias Response = (version: Version?, isRemoved: Bool)
+
   private static let identity: String = "afloat-removal-1"
   /// The start of an agent whose peers are all down takes this much longer.
   private static let responseTime: TimeSpan = .milliseconds(500)
   /// Covers one lost SYN.
   private static let confirmationTime: TimeSpan = .seconds(2)
   private static let interval: Duration = .seconds(2)
+  /// Members that were removed earlier get no call, and further callers must call again.
+  private static let maximumCallCount: Int = 32
 
   private let place: ApplyPlace
   private let driver: ApplyDriver
+  /// Machines outside this member's file that have called since it last asked.
+  private let callers = Mutex<Set<IPAddress>>([])
 
   init(_ place: ApplyPlace, _ driver: ApplyDriver) { (self.place, self.driver) = (place, driver) }
 
   var cluster: Cluster { place.cluster }
+  private var seesSecondHolder: Bool { place.controls.view.elector?.vips.contains { $0.claimedBy != nil } ?? false }
+  private func lists(_ address: IPAddress) -> Bool { plan.cluster.members.contains { $0.address == address } }
 
   // MARK: Responding
 
   func start(_ agent: any RunningAgent) { peers.link.admit(self) }
-  func expects(_ address: IPAddress) -> Bool { place.former.contains(address) }
+  func expects(_ address: IPAddress) -> Bool {
+    place.former.contains(address) || driver.noticeKey != nil && seesSecondHolder
+  }
   func key(for identity: [UInt8]) -> [UInt8]? { identity.elementsEqual(Self.identity.utf8) ? driver.noticeKey : nil }
 
   /// Covers a member that an operator removes by hand.
   func prepare(_ reload: inout Reload) -> PreparedReload? {
     let names = reload.configuration.cluster?.members.map(\.name) ?? []
     let dropped = plan.cluster.members.filter { !names.contains($0.name) }.map(\.address)
-    guard reload.before.cluster?.apply == true, !dropped.isEmpty else { return nil }
-    return PreparedReload(commit: { [place] in try? place.former.add(dropped) })
+    // A member at a once removed address may move on from it, which is no removal.
+    let current = reload.configuration.cluster?.members.map(\.address) ?? []
+    let vacated = plan.cluster.members.filter { names.contains($0.name) && !current.contains($0.address) }.map(
+      \.address)
+    guard reload.before.cluster?.apply == true, !dropped.isEmpty || !vacated.isEmpty else { return nil }
+    return PreparedReload(commit: { [place] in try? place.former.add(dropped, dropping: vacated) })
   }
 
   /// The frame fits into the socket's buffer. The running file decides, since an operator may have added the member by hand.
   func welcome(_ guest: ChannelGuest) {
-    let isListed = plan.cluster.members.contains { $0.address == guest.connection.address }
-    guard isListed || expects(guest.connection.address) else { return }
+    let address = guest.connection.address
+    let isListed = lists(address)
+    if !isListed, seesSecondHolder { callers.withLock { if $0.count < Self.maximumCallCount { $0.insert(address) } } }
+    guard isListed || place.former.contains(address) else { return }
     let line = GuestLine(guest.connection)
     try? line.send(.standing(place.store.entries.last?.version, isRemoved: !isListed))
     _ = try? line.poll()
@@ -51,9 +71,11 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
 
   // MARK: Asking
 
-  /// Otherwise the member may have been added again by hand, or restored from a backup. It then keeps its files.
+  /// Otherwise the member may have been added again by hand, given another address, or restored from a backup. It keeps its files.
   private func isCertain(_ removal: Version) -> Bool {
-    place.store.entries.last.map { $0.version.members.contains(plan.node) && removal.follows($0.version) } ?? false
+    guard !removal.members.contains(plan.node) else { return false }
+    return place.store.entries.last.map { $0.version.members.contains(plan.node) && removal.follows($0.version) }
+      ?? false
   }
 
   /// Comes before the children start.
@@ -61,7 +83,9 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
     guard let version = await removal() else { return }
     var advice =
       "if you have added it again, update the other members first; otherwise delete \(place.directory.file) and the keys"
-    if isCertain(version), let kept = try? await driver.worker.discardMembership(version) {
+    if version.members.contains(plan.node) {
+      advice = "its name now belongs to another address; delete \(place.directory.file) and the keys on this machine"
+    } else if isCertain(version), let kept = try? await driver.worker.discardMembership(version) {
       advice = "the keys in \(place.directory.root) are deleted, and the configuration is saved as \(kept)"
     }
     throw StartFailure("\(plan.node) was removed from the cluster while it was unreachable (\(advice))", exitStatus: 2)
@@ -70,8 +94,12 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
   func run(_ agent: any RunningAgent) async {
     await cancelWhenGracefulShutdown { [self] in
       while (try? await Task.sleep(for: Self.interval)) != nil {
-        guard !driver.worker.hasRetired, let version = await removal() else { continue }
-        return await driver.worker.retire(version, discardsFiles: isCertain(version))
+        guard !driver.worker.hasRetired else { continue }
+        if let version = await removal() {
+          return await driver.worker.retire(version, discardsFiles: isCertain(version))
+        }
+        guard seesSecondHolder else { continue }
+        _ = await ask(place.former.all.filter { !lists($0) }.suffix(Self.maximumCallCount), awaitsAll: true)
       }
     }
   }
@@ -79,27 +107,40 @@ final class RemovalNotices: AgentPart, ChannelGuests, ClusterReading {
   /// The version that has removed this member. One peer may be out of date, so all get the chance to contradict it.
   private func removal() async -> Version? {
     let (all, connected) = (plan.link?.peers ?? [], peers.connected)
-    guard case let missing = all.filter({ !connected.contains($0.name) }), !missing.isEmpty,
-      await ask(missing, awaitsAll: false).contains(where: \.isRemoved)
-    else { return nil }
-    let responses = await ask(all, awaitsAll: true)
+    let missing = all.filter { !connected.contains($0.name) }.map(\.address)
+    let proofs = await proofsOfCallers()
+    if proofs.isEmpty, await !ask(missing, awaitsAll: false).contains(where: \.isRemoved) { return nil }
+    let responses = await ask(all.map(\.address), awaitsAll: true) + proofs
     let listing = responses.filter { !$0.isRemoved }.map(\.version)
-    return responses.filter(\.isRemoved).compactMap(\.version).first {
-      !$0.members.contains(plan.node) && listing.allSatisfy($0.follows)
-        && place.store.entries.last?.version.follows($0) != true
+    let own = place.store.entries.last?.version
+    return responses.filter(\.isRemoved).compactMap(\.version).first { version in
+      guard listing.allSatisfy(version.follows) else { return false }
+      // Peers judge by the address, so a newer version that lists this name has given it to another machine.
+      return version.members.contains(plan.node) ? version.follows(own) : own?.follows(version) != true
     }
   }
 
-  private func ask(_ members: [ClusterLink.Peer], awaitsAll: Bool) async -> [(version: Version?, isRemoved: Bool)] {
-    guard let keys = try? await driver.usableKeys(), let link = plan.link, let tls = try? ChannelTLS() else {
+  /// A caller may itself be the removed member, so only a signed successor of this member's version counts.
+  private func proofsOfCallers() async -> [Response] {
+    let addresses = callers.withLock { callers in
+      defer { callers = [] }
+      return Array(callers)
+    }
+    return await ask(addresses, awaitsAll: true).filter { $0.isRemoved && $0.version.map(isCertain) == true }
+  }
+
+  private func ask(_ addresses: [IPAddress], awaitsAll: Bool) async -> [Response] {
+    guard !addresses.isEmpty, let keys = try? await driver.usableKeys(), let link = plan.link,
+      let tls = try? ChannelTLS()
+    else {
       return []
     }
-    var lines = members.compactMap { peer in
+    var lines = addresses.compactMap { address in
       try? GuestLine(
-        from: link.address, to: Endpoint(address: peer.address, port: link.port), tls, identity: Self.identity,
+        from: link.address, to: Endpoint(address: address, port: link.port), tls, identity: Self.identity,
         key: keys.noticeKey)
     }
-    var responses: [(version: Version?, isRemoved: Bool)] = []
+    var responses: [Response] = []
     var deadline = Clock.monotonic + (awaitsAll ? Self.confirmationTime : Self.responseTime)
     while !lines.isEmpty, Clock.monotonic < deadline {
       guard (try? await GuestLine.pause()) != nil else { return [] }

@@ -1,4 +1,4 @@
-// A new VIP must not take the address of a running machine. No trial would notice that, because the cluster stays healthy.
+// Changes of VIP addresses whose harm no trial would notice, because the cluster stays healthy.
 
 internal import APIModel
 internal import AgentKit
@@ -37,6 +37,24 @@ extension ApplyOrders {
     }
     guard let problem = problems.min() else { return }
     throw Refusal(.conflict, problem, advice: "choose a free address, or override with --force", override: "--force")
+  }
+
+  /// Only a VIP's own move keeps connections. A trial would reset them a second time when it is undone.
+  func refuseHolderChanges(from before: Configuration, to after: Configuration) throws {
+    guard plan.cluster.members.count > 1 else { return }
+    func holder(of vip: String) -> NodeName? { controls.view.elector?.vips.first { $0.name == vip }?.holder }
+    for old in before.vips where holder(of: old.name) != nil {
+      let addresses = Set(old.addresses.map(\.address))
+      for new in after.vips where new.name != old.name && holder(of: new.name) != holder(of: old.name) {
+        guard let address = new.addresses.map(\.address).first(where: addresses.contains) else { continue }
+        let safeWay =
+          holder(of: new.name) == nil ? "keep the VIP's name" : "bring both VIPs to one node with afloat move"
+        throw Refusal(
+          .conflict,
+          "\(address) changes from VIP \(old.name) to VIP \(new.name), and a new holder would reset its open connections",
+          advice: "\(safeWay), or override with --force", override: "--force")
+      }
+    }
   }
 
   private func owner(of address: IPAddress, on interface: String) async -> String? {

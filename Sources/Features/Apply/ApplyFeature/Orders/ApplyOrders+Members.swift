@@ -158,23 +158,87 @@ extension ApplyOrders {
         advice:
           "fix that, or override with --force")
     }
+    if isReachable, request.force != true, try await !settles({ await keepsServers(without: member.name, agent) }) {
+      throw Refusal(
+        .conflict,
+        "the cluster is not ready to lose \(member.name): more joined servers reach it than any other member",
+        advice:
+          "open cluster.zone_port (usually TCP \(ZoneTerms.usualPort)) on the other members, or override with --force")
+    }
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
     editor.dropPreferences(of: try parse(draft.main.bytes), except: members.filter { $0 != member })
     try expect(members.filter { $0 != member }, in: editor)
+    // A reachable member's drain makes this check. A stopped agent's application may still serve.
+    if !isReachable || state == .dead, request.force != true,
+      let pool = pool(needing: member.name, try parse(editor.bytes))
+    {
+      throw Refusal(
+        .conflict, "the cluster is not ready to lose \(member.name): pool \(pool) has no other working server",
+        advice: "restore a server first, or override with --force")
+    }
     (draft.main.bytes, draft.watch) = (editor.bytes, .zero)
     (draft.terms.isCheck, draft.terms.allowsMissing) = (
       request.check == true, request.isLost == true && !isReachable && members.count { $0.role != .observer } == 2
     )
-    var answer = try await submit(draft, agent)
+    var answer = try await submit(draft, keepingOut: member.name, agent)
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
         "\(member.name) is unreachable, so it has not been told of its removal "
-          + "and may claim the VIPs until it reconnects to a member "
+          + "and may claim the VIPs while it is cut off from their holders "
           + "(wipe that machine; if it is out of your control, replace the cluster's keys)")
     }
     return answer
+  }
+
+  /// A drain ends with its member. Pools that name the machine's address must not send it clients again.
+  private func submit(_ draft: Draft, keepingOut name: NodeName, _ agent: any RunningAgent) async throws
+    -> APIApplyAnswer
+  {
+    guard !draft.terms.isCheck, intents.drain(of: name) != nil else { return try await submit(draft, agent) }
+    let (after, ordered) = (try parse(draft.main.bytes).pools, intents.servers)
+    var entries: [ServerName] = []
+    for pool in plan.balancer?.pools ?? [] {
+      let remaining = after.first { $0.name == pool.name }?.servers.map(\.name) ?? []
+      for server in pool.servers where server.member == name && remaining.contains(server.name) {
+        entries.append(ServerName(pool: pool.name, server: server.name))
+      }
+    }
+    let ready = entries.filter { ordered[$0] != .maint && ordered[$0] != .drain }
+    var answer: APIApplyAnswer
+    try await order(ready, isOut: true)
+    do { answer = try await submit(draft, agent) } catch let refusal as Refusal {
+      try await order(ready, isOut: false)
+      throw refusal
+    }
+    guard answer.outcome != .refused else {
+      try await order(ready, isOut: false)
+      return answer
+    }
+    answer.warnings += entries.map { "\($0.pool)/\($0.server)" }.map {
+      "\($0) is listed in the configuration file, and stays out of its pool until you run `afloat server \($0) ready`"
+    }
+    return answer
+  }
+
+  private func order(_ entries: [ServerName], isOut: Bool) async throws {
+    guard !entries.isEmpty else { return }
+    let intents = try await cluster.overrides.update { [author = plan.node] intents in
+      for entry in entries {
+        try intents.setServer(isOut ? .maint : .ready, entry.server, of: entry.pool, author: author)
+      }
+    }
+    _ = await cluster.overrides.spread(intents.part(of: try entries.map { try .server($0.server, of: $0.pool) }))
+  }
+
+  private func pool(needing name: NodeName, _ after: Configuration) -> String? {
+    DrainView(cluster, registry: nil).losses(of: name, for: plan.node).first { loss in
+      let own = (plan.balancer?.pools.first { $0.name == loss.pool }?.servers ?? []).filter { $0.member == name }.map(
+        \.endpoint)
+      let remaining = after.pools.first { $0.name == loss.pool }?.servers ?? []
+      return loss.isOutage && !remaining.contains { own.contains($0.endpoint) }
+    }?.pool
   }
 
   /// Unlike a drain, a removal cannot be taken back. So problems count here before they have lasted.
@@ -182,12 +246,32 @@ extension ApplyOrders {
     let (state, reachable) = (cluster.state, place.reachable.union([plan.node]))
     if let link = controls.view.links.first(where: { $0.hearer == name && $0.isHeard && !reachable.contains($0.other) })
     {
-      return "\(name) reaches \(link.other), but \(plan.node) does not"
+      return "\(plan.node) cannot reach \(link.other) directly, and may lose all contact with it without \(name)"
     }
     if let link = state.networkFaults.links.first(where: { !$0.nodes.isEmpty && !$0.nodes.contains(name) }) {
       return link.message
     }
+    let serving = freshReports.compactMapValues { $0.network?.serving }
+    let others = serving.filter { $0.key != name }.values
+    for pool in serving[name]?.livePools ?? []
+    where !others.isEmpty && others.allSatisfy({ $0.deadPools.contains(pool) }) {
+      let servers = plan.balancer?.pools.first { $0.name == pool }?.servers ?? []
+      if servers.contains(where: { $0.endpoint.address.isLoopback }) { continue }
+      return "no other member reaches a server of pool \(pool)"
+    }
     return state.suspicions.filter { $0.key != name }.map { "\($0.key) cannot serve clients: \($0.value)" }.min()
+  }
+
+  /// An older release does not respond, and is no obstacle.
+  private func keepsServers(without name: NodeName, _ agent: any RunningAgent) async -> Bool {
+    func count(of peer: NodeName) async -> Int? {
+      await peers.request(HostWatch.Command.countLiveServers, of: peer, timeout: .seconds(2))?.decoded(as: Int.self)
+    }
+    guard let own = await agent.sources().zone, own.silent + own.starting > 0, let needed = await count(of: name),
+      needed > own.alive
+    else { return true }
+    for peer in place.reachable.subtracting([name]) where await count(of: peer) ?? needed >= needed { return true }
+    return false
   }
 
   // MARK: The key
@@ -254,7 +338,9 @@ extension ApplyOrders {
     let configuration = try parse(draft.main.bytes)
     draft.removed = place.keyNames(of: configuration).dropFirst().compactMap(\.self)
     var answer = try await submit(try draft.naming(keys: [configuration.cluster?.keyFiles[0].path ?? ""], self), agent)
-    if answer.outcome == .applied { answer.message = "the cluster has a new key, and the old one is no longer valid" }
+    if answer.outcome == .applied {
+      answer.message = "the cluster has a new key, and the old one is no longer valid (nor are invitations for servers)"
+    }
     if answer.outcome == .refused { answer.outcome = .unfinished }
     return answer
   }

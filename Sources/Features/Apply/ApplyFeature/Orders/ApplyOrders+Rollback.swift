@@ -8,12 +8,20 @@ internal import Settings
 
 extension ApplyOrders {
   func rollBack(_ request: APIApplyRequest, _ agent: any RunningAgent) async throws -> APIApplyAnswer {
+    if request.number == nil, let answer = try await abortTrial(request) { return answer }
     let record = await driver.node.record
     if record.isBehind, request.force != true { throw refusal(whileBehind: record) }
     let running = try await running(agent)
     let own = try place.directory.read(place.directory.mainName) ?? Bundle.File(running)
     let installed = place.store.installed
-    func draft(_ text: [UInt8], _ bundle: Bundle?) throws -> Draft {
+    // After a refused apply, the operator may mean that edit rather than the last good change.
+    if request.number == nil, request.force != true, own.bytes != running.bytes, own.bytes != installed?.main.bytes {
+      throw Refusal(
+        .conflict, "\(place.directory.file) has an edit that was never applied, so nothing was rolled back",
+        advice: "run `afloat config rollback` without --all to undo that edit; "
+          + "repeat this command afterwards only to undo the last applied change too")
+    }
+    func draft(_ text: [UInt8], _ bundle: Bundle?, mayRestoreCertificates: Bool = true) throws -> Draft {
       var main = own
       main.bytes = try withPresentMembers(text, of: running.bytes)
       var draft = try Draft(main: main, path: "the earlier configuration", request)
@@ -26,26 +34,39 @@ extension ApplyOrders {
       draft.removed = (installed?.files ?? [:]).keys.filter { bundle?.removes($0) == true && !secrets.contains($0) }
         .sorted()
       draft.isRollback = true
-      keepCertificates(in: &draft, running: running.bytes, installed: installed)
+      keepCertificates(in: &draft, running: running.bytes, installed: installed, always: !mayRestoreCertificates)
       return draft
     }
     let entries = place.store.entries.reversed()
     if let number = request.number {
       let text = try agent.configurations.acceptedFile(number: number).bytes
-      let entry = entries.first { $0.configuration == StableHash.hash(text) }
+      let serial = place.store.versions(agent.configurations).last { $0.number == number }?.serial
+      let fitting = entries.filter { $0.configuration == StableHash.hash(text) }
+      let entry = fitting.first { $0.version.serial == serial } ?? fitting.first
+      // After a rollback that has kept the certificates, only those differ. A repeated command must not take them back.
+      let isPrevious = entry.map { $0.version.serial + 1 } == entries.first?.version.serial
+      let bundle = entry.flatMap { place.store.bundle($0.version.content) }
       return try await submitRollback(
-        try draft(text, entry.flatMap { place.store.bundle($0.version.content) }), agent)
+        try draft(text, bundle, mayRestoreCertificates: isPrevious || request.force == true), agent)
     }
-    let bundles = entries.lazy.compactMap { place.store.bundle($0.version.content) }.map {
-      ($0.main.bytes, Optional($0))
+    var bundles: [([UInt8], Bundle?)] = []
+    // The newest version that this member lacks, or 0.
+    var missed = entries.first?.version.serial ?? 0
+    for entry in entries {
+      guard entry.version.serial >= missed, let bundle = place.store.bundle(entry.version.content) else { break }
+      bundles.append((bundle.main.bytes, bundle))
+      missed = entry.version.serial - 1
     }
     // The files from before the first version are only in this member's own history.
     let texts = agent.configurations.acceptedNumbers().reversed().compactMap {
       try? agent.configurations.acceptedFile(number: $0)
     }
-    // A version that waits for a restart is the one to go back from.
-    let present = try parse(driver.worker.restartReason == nil ? running.bytes : installed?.main.bytes ?? running.bytes)
-    for (text, bundle) in Array(bundles) + texts.map({ ($0.bytes, nil) }) {
+    // The cluster's version is the one to go back from, also if it waits for a restart or was rolled back on this member alone.
+    let isAhead =
+      driver.worker.restartReason != nil || installed?.replaces.contains(StableHash.hash(running.bytes)) == true
+    let present = try parse(isAhead ? installed?.main.bytes ?? running.bytes : running.bytes)
+    if missed == 0 { bundles += texts.map { ($0.bytes, nil) } }
+    for (text, bundle) in bundles {
       let candidate = try draft(text, bundle)
       let hasOtherFiles =
         !candidate.removed.isEmpty || candidate.files.contains { installed?.files[$0.key] != $0.value }
@@ -61,6 +82,11 @@ extension ApplyOrders {
           "the last change replaced only API tokens, passwords or other secrets, which a rollback never restores",
           advice: "edit them and run afloat apply, or choose a NUMBER from `afloat config list`")
       }
+    }
+    guard missed == 0 else {
+      throw Refusal(
+        .conflict, "\(plan.node) does not have version \(missed), so it does not know the previous configuration",
+        advice: "run this on a member that has run that version, or choose a NUMBER from `afloat config list`")
     }
     throw Refusal(
       .conflict, "there is no earlier configuration to roll back to (changes to members and keys are never rolled back)"
@@ -89,13 +115,13 @@ extension ApplyOrders {
 
   /// A renewal often rides along with another change, and the earlier certificate may have expired. So certificates go back only
   /// if nothing else does.
-  private func keepCertificates(in draft: inout Draft, running: [UInt8], installed: Bundle?) {
+  private func keepCertificates(in draft: inout Draft, running: [UInt8], installed: Bundle?, always: Bool) {
     let differing = draft.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes }
     let replaced = differing.filter { $0.value.isPEM && installed?.files[$0.key] != nil }.keys
     let isSameText = (try? parse(running).changes(to: parse(draft.main.bytes)).isEmpty) == true
     let added = draft.removed.filter { installed?.files[$0]?.isPEM == true }
     guard !replaced.isEmpty || !added.isEmpty,
-      !isSameText || !differing.values.allSatisfy(\.isPEM) || added != draft.removed
+      always || !isSameText || !differing.values.allSatisfy(\.isPEM) || added != draft.removed
     else { return }
     draft.removed.removeAll(where: added.contains)
     for name in replaced { draft.files[name] = installed?.files[name] }

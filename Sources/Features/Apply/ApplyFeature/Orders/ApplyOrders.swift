@@ -107,6 +107,12 @@ struct ApplyOrders: ClusterReading, Sendable {
       }
       warnings.append(problem)
     }
+    if !draft.terms.isForced, !draft.isRollback, draft.base == nil, let root = content.emptiedRoot(since: earlier) {
+      throw Refusal(
+        .conflict, "the static root \(root) has no files left, so clients would get 404",
+        advice: "restore its files by running afloat apply on another member, or override with --force",
+        override: "--force")
+    }
     if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
       installed?.main.bytes == running.bytes,
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : [],
@@ -117,22 +123,47 @@ struct ApplyOrders: ClusterReading, Sendable {
       answer.warnings = place.directory.undoneEdits.suffix(3).map {
         "\($0) holds an edit that was undone after a failed trial (fix and apply that file, or delete it)"
       }
-      answer.warnings += kept
+      answer.warnings += kept + draft.warnings
+      answer.warnings += await agent.sources().conditions.filter { $0.code == .certificateUnusable }.map(\.message)
       return answer
     }
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
     let scope = try scope(from: before, to: after, bundle, node.record)
     if !draft.terms.isForced { try await refuseUsedAddresses(from: before, to: after) }
+    if !draft.terms.isForced, !draft.isRollback, !node.record.isBehind, draft.watch != .zero {
+      try LostEndpoints(from: before, to: after).refuseLikelyMistakes()
+      try refuseHolderChanges(from: before, to: after)
+    }
+    if draft.base == nil, !draft.isRollback {
+      warnings += try await DroppedKeys.check(bundle, after, isForced: draft.terms.isForced, place, agent)
+    }
+    // A member that catches up only repeats a committed version.
+    if !node.record.isBehind, let losses = await TLSLosses(from: installed, to: bundle, in: place.directory, agent) {
+      warnings += try losses.check(draft, after)
+    }
+    warnings += MovedMembers(in: bundle, place).warnings
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
+    let scripts = ChangedScripts(from: before, to: after) { path in
+      place.directory.name(of: path).map { installed?.files[$0] != bundle.files[$0] } ?? false
+    }
+    if let scripts, version.watch > .zero, !draft.isRollback {
+      if draft.watch == nil { version.watch = max(version.watch, scripts.watch) }
+      warnings += scripts.warnings(watch: version.watch)
+    }
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
     (version.author, version.time) = ("\(draft.by ?? "root")@\(plan.node)", Clock.unixNanoseconds / 1_000_000_000)
     version.content = try place.store.put(bundle)
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
     var terms = draft.terms
     terms.isStaged = !Self.movesAddresses(from: before, to: after)
-    let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running)
+    if !terms.isStaged {
+      warnings.append(
+        "an address changes to another VIP; if that VIP has another holder, its open connections are reset")
+    }
+    let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running, agent)
+    if outcome.kind == .undone { warnings += await driver.undoCopiesOnPeers(of: version) }
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
     report.addCosts(from: before, to: after, scope)
     if report.answer.outcome == .applied, driver.worker.restartReason != nil {
@@ -142,9 +173,12 @@ struct ApplyOrders: ClusterReading, Sendable {
     {
       warnings.append("a new cluster.name locks out all joined servers, so each of them must join again")
     }
-    report.addFiles(from: installed, to: bundle)
+    report.addFiles(from: installed, to: bundle, in: place.directory)
     report.addKeptSecrets(
       place.secrets(in: bundle).filter { installed?.files[$0.key]?.bytes ?? $0.value != $0.value }.keys.sorted())
+    if [.checked, .applied].contains(report.answer.outcome) {
+      warnings += await agent.sources().lostCertificateNames.values.sorted().fittingFrame
+    }
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
     if draft.terms.isCheck {

@@ -28,6 +28,9 @@ struct ApplyReport {
     (answer.problems, answer.override) = (outcome.problems, outcome.override)
     answer.changes = Self.merged(outcome.findings.mapValues(\.changes))
     answer.warnings = Self.merged(outcome.findings.mapValues(\.warnings))
+    if outcome.kind == .undone {
+      answer.warnings.append("nothing was committed, so a rollback would revert the change before this one")
+    }
     guard outcome.kind == .applied else { return }
     answer.warnings += version.members.filter { outcome.findings[$0] == nil }.map {
       "\($0) is unreachable, and will get this version when it reconnects"
@@ -47,20 +50,27 @@ struct ApplyReport {
   mutating func addCosts(from before: Configuration, to after: Configuration, _ scope: ChangeScope) {
     func ports(_ one: Configuration) -> Set<UInt16> { Set(one.listeners.flatMap(\.bind).map(\.port)) }
     answer.warnings += ports(before).subtracting(ports(after)).sorted().map { "this change closes port \($0)" }
+    answer.warnings += LostEndpoints(from: before, to: after).warnings(openPorts: ports(after))
     guard answer.outcome == .checked, !scope.permanent.isEmpty else { return }
     answer.warnings.append(
       "a change to \(scope.permanent.shortList) gets no trial period, and is not undone automatically")
   }
 
-  mutating func addFiles(from installed: Bundle?, to bundle: Bundle) {
+  mutating func addFiles(from installed: Bundle?, to bundle: Bundle, in directory: ConfigurationDirectory) {
     let names = bundle.files.filter { $0.key != ApplyKeys.publicName && installed?.files[$0.key] != $0.value }.keys
       .sorted()
     answer.changes += names.map { "file \($0) is sent to the members" }.fittingFrame
     answer.changes +=
       (installed?.files ?? [:]).keys.filter(bundle.removes).sorted().map { "file \($0) is removed" }.fittingFrame
-    guard answer.outcome == .undone, case let stay = names.filter({ bundle.files[$0]?.isPEM == true }), !stay.isEmpty
-    else { return }
-    answer.warnings.append("these certificate files were not reverted on this member: \(stay.shortList)")
+    guard answer.outcome == .undone else { return }
+    let earlier = installed?.files ?? [:]
+    let stay = (names + earlier.keys.filter(bundle.removes).sorted()).filter { name in
+      ((earlier[name] ?? bundle.files[name])?.isPEM == true || installed?.removes(name) == true)
+        && (try? directory.read(name))?.bytes != earlier[name]?.bytes
+    }
+    guard !stay.isEmpty else { return }
+    answer.warnings.append(
+      "these files were not reverted on this member: \(stay.shortList) (apply again, or revert them)")
   }
 
   mutating func addKeptSecrets(_ names: [String]) {

@@ -1,0 +1,57 @@
+// The addresses and ports that a change takes from clients. A trial sees only a whole busy listener fall quiet.
+
+internal import AgentKit
+internal import Control
+internal import Primitives
+internal import Settings
+
+struct LostEndpoints {
+  /// By listener: its endpoints at VIPs.
+  private let before: [String: Set<Endpoint>]
+  private let after: [String: Set<Endpoint>]
+
+  init(from before: Configuration, to after: Configuration) {
+    (self.before, self.after) = (Self.served(before), Self.served(after))
+  }
+
+  private static func served(_ configuration: Configuration) -> [String: Set<Endpoint>] {
+    let addresses = configuration.vips.flatMap(\.addresses).map(\.address)
+    var all: [String: Set<Endpoint>] = [:]
+    for listener in configuration.listeners {
+      all[listener.name] = []
+      for bind in listener.bind {
+        for address in addresses
+        where address == bind.address || bind.address.isUnspecified && bind.address.family == address.family {
+          all[listener.name]?.insert(Endpoint(address: address, port: bind.port))
+        }
+      }
+    }
+    return all
+  }
+
+  private func list(_ endpoints: Set<Endpoint>) -> String { endpoints.map { "\($0)" }.sorted().shortList }
+
+  /// Ports that close altogether have a warning of their own.
+  func warnings(openPorts: Set<UInt16>) -> [String] {
+    let lost = Set(before.values.joined()).subtracting(after.values.joined()).filter { openPorts.contains($0.port) }
+    return lost.isEmpty ? [] : ["this change stops serving \(list(lost))"]
+  }
+
+  func refuseLikelyMistakes() throws {
+    for (name, old) in before.sorted(by: { $0.key < $1.key }) {
+      guard let new = after[name], case let lost = old.subtracting(after.values.joined()), !lost.isEmpty else {
+        continue
+      }
+      if new.isEmpty {
+        throw Refusal(
+          .conflict, "listener \(name) would no longer listen on any VIP, so the clients of \(list(lost)) would fail",
+          advice: "correct its `bind`, or override with --force", override: "--force")
+      }
+      guard case let gained = new.subtracting(old), !gained.isEmpty, gained != new else { continue }
+      throw Refusal(
+        .conflict,
+        "listener \(name) would serve \(list(gained)) instead of \(list(lost)), and a trial cannot tell whether clients follow",
+        advice: "add the new one first and remove the old one later, or override with --force", override: "--force")
+    }
+  }
+}

@@ -1,0 +1,126 @@
+// No version silently takes the valid certificate from a name, or admits a revoked client again. A trial may see neither.
+// This compares bundles, because the author's balancer has already loaded the edits on its disk.
+
+internal import APIModel
+internal import AgentKit
+internal import Apply
+internal import Control
+internal import Primitives
+internal import Settings
+
+struct TLSLosses {
+  private let directory: ConfigurationDirectory
+  private let installed: Bundle
+  private let bundle: Bundle
+  private let reader: any TLSFileReader
+  private let rows: [APICertificate]
+
+  init?(from installed: Bundle?, to bundle: Bundle, in directory: ConfigurationDirectory, _ agent: any RunningAgent)
+    async
+  {
+    guard let installed, let reader = agent.parts.first(offering: (any TLSFileReader).self) else { return nil }
+    (self.installed, self.bundle, self.directory, self.reader) = (installed, bundle, directory, reader)
+    rows = await agent.sources().certificates
+  }
+
+  /// Returns warnings of the losses that the operator has accepted, or that the trial will judge.
+  func check(_ draft: ApplyOrders.Draft, _ after: Configuration) throws -> [String] {
+    var warnings: [String] = []
+    func note(_ problem: String, _ advice: String, isAccepted: Bool = false) throws {
+      guard draft.terms.isForced || draft.base != nil || isAccepted else {
+        throw Refusal(.conflict, problem, advice: "\(advice), or override with --force", override: "--force")
+      }
+      warnings.append(problem)
+    }
+    for old in (try? Configuration.parse(installed.main.bytes, file: directory.file))?.listeners ?? [] {
+      let new =
+        after.listeners.first { $0.name == old.name }
+        ?? after.listeners.first { $0.bind.contains(where: old.bind.contains) }
+      guard let was = old.tls, let tls = new?.tls else { continue }
+      let served = files(of: tls, in: bundle)
+      for (file, names) in lostNames(of: old.name, from: was, to: tls) {
+        // A wrong replacement goes on to the trial, which also restores this member's file.
+        try note(
+          "listener \(old.name) loses its certificate for \(names.shortList), which was in \(file)",
+          "keep that file", isAccepted: draft.watch == .zero || served[file] != nil)
+      }
+      if case let serials = readmitted(from: was, to: tls), !serials.isEmpty {
+        try note(
+          "listener \(old.name) would admit revoked client certificates again, with the serial numbers \(serials.shortList)",
+          "keep the current client_crl", isAccepted: replacesAuthorities(from: was, to: tls))
+      }
+      guard draft.isRollback else { continue }
+      for name in served.keys.sorted() + [tls.clients?.revocations.flatMap(directory.name)].compactMap(\.self) {
+        guard let present = installed.files[name]?.bytes, let next = bundle.files[name]?.bytes, present != next,
+          reader.facts(of: next, entry: nil).hasExpired
+        else { continue }
+        try note("the earlier \(name) has expired", "apply a valid file instead")
+      }
+    }
+    return warnings.fittingFrame
+  }
+
+  private func files(of tls: ListenerTLS, in bundle: Bundle) -> [String: [UInt8]] {
+    let places = tls.paths.compactMap(directory.name)
+    return bundle.files.filter { name, _ in places.contains { name.isAtOrBelow($0) } }.mapValues(\.bytes)
+  }
+
+  private func isSent(_ path: String) -> Bool {
+    directory.name(of: path).map { name in !(bundle.links ?? []).contains(where: name.isAtOrBelow) } ?? false
+  }
+
+  private func lostNames(of listener: String, from old: ListenerTLS, to new: ListenerTLS) -> [(String, [String])] {
+    func names(_ file: (key: String, value: [UInt8]), _ tls: ListenerTLS) -> [String] {
+      reader.facts(of: file.value, entry: tls.paths.compactMap(directory.name).contains(file.key) ? nil : file.key)
+        .names
+    }
+    let next = files(of: new, in: bundle)
+    let gone = files(of: old, in: installed).filter {
+      next[$0.key] != $0.value && isSent("\(directory.root)/\($0.key)")
+    }
+    // The names below a new path that no bundle carries are unknown.
+    guard !gone.isEmpty, Set(new.paths).subtracting(old.paths).allSatisfy(isSent) else { return [] }
+    let newPlaces = Set(new.paths).subtracting(old.paths).compactMap(directory.name)
+    if (bundle.links ?? []).contains(where: { newPlaces.contains(where: $0.isAtOrBelow) }) { return [] }
+    var covered = Set(next.flatMap { names($0, new) }).union(new.acme?.names ?? [])
+    for row in rows where row.use == .listener && row.listener == listener && row.state != .expired {
+      if !isSent(row.file), new.paths.contains(where: row.file.isAtOrBelow) { covered.formUnion(row.names) }
+    }
+    return gone.sorted { $0.key < $1.key }.compactMap { file -> (String, [String])? in
+      let lost = names(file, old).filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }
+      return lost.isEmpty ? nil : (file.key, lost)
+    }
+  }
+
+  /// None of the earlier authorities remains, so their list may go with them.
+  private func replacesAuthorities(from old: ListenerTLS, to new: ListenerTLS) -> Bool {
+    func certificates(_ tls: ListenerTLS, _ bundle: Bundle) -> [ArraySlice<UInt8>]? {
+      let file = (tls.clients?.authorities).flatMap(directory.name).flatMap { bundle.files[$0] }
+      // In DER a certificate starts with a sequence, which base64 writes as "MI".
+      return file?.bytes.filter { $0 > 32 }.split(separator: UInt8(ascii: "-")).filter { $0.starts(with: "MI".utf8) }
+    }
+    guard new.clients?.revocations == nil, let before = certificates(old, installed),
+      let after = certificates(new, bundle)
+    else { return false }
+    return Set(before).isDisjoint(with: after)
+  }
+
+  /// An authority may drop entries from a newer list. If the file has no list of that authority, all its clients are refused.
+  private func readmitted(from old: ListenerTLS, to new: ListenerTLS) -> [String] {
+    func bytes(_ tls: ListenerTLS, _ bundle: Bundle) -> [UInt8]? {
+      tls.clients?.revocations.flatMap(directory.name).flatMap { bundle.files[$0]?.bytes }
+    }
+    guard let present = bytes(old, installed), present != bytes(new, bundle) else { return [] }
+    let next = bytes(new, bundle).map { reader.facts(of: $0, entry: nil).revocations }
+    var serials: [String] = []
+    for (issuer, list) in reader.facts(of: present, entry: nil).revocations {
+      if new.clients?.revocations == nil { serials += list.serials }
+      if let other = next?[issuer], other.issued <= list.issued { serials += list.serials.subtracting(other.serials) }
+    }
+    return serials.sorted()
+  }
+}
+
+extension String {
+  fileprivate func isAtOrBelow(_ place: String) -> Bool { self == place || hasPrefix(place + "/") }
+}

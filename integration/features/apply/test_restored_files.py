@@ -1,0 +1,35 @@
+"""A member whose configuration directory comes from a backup does not pass for healthy."""
+
+from lab import pki, wait_until
+from lab.zone import ask, succeeded
+
+
+def test_outdated_files_are_reported_but_edits_and_renewals_are_not(members):
+    def problems():
+        return [one["message"] for one in ask(cluster["n1"], "status")["conditions"] if one["code"] == "host_problem"]
+
+    def write(member, *names):
+        files = {name: pki.self_signed("example.org").pem if name.endswith(".pem") else next(pages) for name in names}
+        for name, content in files.items():
+            pki.replace(cluster.file(member, name), content, 0o600)
+        return files
+
+    cluster, pages = members(count=2), iter([b"first", b"second", b"third"])
+    listener = '  safe: {bind: ["*:443"], pool: app, tls: {certificates: certs}, error_pages: {503: 503.html}}\n'
+    text = cluster.text.replace("pools:", listener + "pools:")
+    backup = write("n1", "503.html", "certs/a.pem", "certs/b.pem")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    applied = write("n1", "503.html", "certs/a.pem")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    write("n1", "503.html")
+    cluster["n2"].stop()
+    for name, content in backup.items():
+        cluster.file("n2", name).write_bytes(content)
+    write("n2", "certs/b.pem")
+    cluster["n2"].start()
+    wait_until(problems, 60, "the condition", every=0.2)
+    (message,) = problems()
+    assert "files on n2 differ" in message and "503.html, certs/a.pem" in message and "b.pem" not in message
+    cluster.file("n2", "certs/a.pem").unlink()
+    succeeded(cluster.apply(text, "--watch", "0"))
+    assert not problems() and cluster.file("n2", "certs/a.pem").read_bytes() == applied["certs/a.pem"]
