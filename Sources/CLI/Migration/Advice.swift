@@ -101,8 +101,12 @@ struct Advice {
       "This section is not imported: Afloat does not forward logs or run helper programs. "
         + "Set up the forwarder or program as a separate service."),
     Advice(
+      .changed, "log-send-hostname",
+      "Afloat always sends the machine's host name to a remote syslog server, and cannot send another name. "
+        + "A local syslog daemon adds the name itself."),
+    Advice(
       .missing,
-      "log log-tag log-send-hostname ring",
+      "log log-tag ring",
       "This setting is ignored: Afloat's access log has one destination (`log.access.to`) and a fixed syslog header. "
         + "The agent writes its own messages to the journal."
     ),
@@ -195,9 +199,10 @@ struct Advice {
       "This option is ignored: Afloat negotiates h2 or http/1.1 only on listeners with `mode: http`. "
         + "For gRPC, use that mode and set `protocol: h2` in the pool."),
     Advice(
-      .changed, "check-alpn check-proto",
+      .incomplete, "check-alpn check-proto",
       "This option is ignored: HTTP health checks use the same HTTP version as the pool's traffic "
         + "(the pool's `protocol`)."),
+    Advice(.incomplete, "resolve-net", resolver),
     Advice(.needless, "resolvers resolve-* init-addr", resolver),
     Advice(
       .needless, "name id process thread tfo defer-accept backlog transparent pool-* mss tcp-ut nice shards max-reuse",

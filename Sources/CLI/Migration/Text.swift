@@ -25,6 +25,9 @@ extension String {
     !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) || others.contains($0) }
   }
   var isToken: Bool { utf8.count <= 64 && isMade(of: "!#$%&'*+-.^_`|~") }
+  var suggestsSecret: Bool {
+    "auth cook token key secret pass session login".fields.contains { lowercased().contains($0) }
+  }
   var isPlainASCII: Bool { utf8.allSatisfy { (32...126).contains($0) } }
 
   /// Safe for a terminal and for a comment of YAML, which also ends at Unicode's line breaks.

@@ -13,6 +13,11 @@ import Testing
     user bert password $1$salt$swordfishswordfishswor
     user cleo insecure-password swordfish
     """
+  private static let limit = """
+    stick-table type ip size 1k store http_req_rate(1s)
+    http-request track-sc0 src
+    http-request deny if { sc_http_req_rate(0) gt 3 }
+    """
   private static let canary = "\nbackend x\nmode http\nserver x 192.0.2.29:80"
 
   private func translate(_ lines: String, list: String? = nil) throws -> Translation {
@@ -40,10 +45,10 @@ import Testing
       "log stdout local0\ncapture request header A len 9\nlog-format '%ci %hr %{+Q}r'",
       #"{source} {{{header.A}}} "{request}""#
     ),
-    ("compression algo gzip\ncompression type text/ application/json", #"types: ["text/*", application/json]"#),
-    ("use_backend x if { rand(1000) lt 50 }" + canary, "split: {x: 5, web: 95}"),
-    ("use_backend x if { urlp(v) -m found }" + canary, #"query: {v: "*"}"#),
-    ("use_backend x if { path /x }" + canary + "\nerrorfile 504 /x.http", "error_pages: {504: /x.http}"),
+    ("compression algo gzip\ncompression type text/ application/json", #"types: ["text/*", "application/json*"]"#),
+    ("use_backend x if { rand(1000) lt 50 }\(canary)", "split: {x: 5, web: 95}"),
+    ("use_backend x if { urlp(v) -m found }\(canary)", #"query: {v: "*"}"#),
+    ("use_backend x if { path /x }\(canary)\nerrorfile 504 /x.http", "error_pages: {504: /x.http}"),
     ("http-response return errorfile /e.http if { status ge 500 }", "intercept_errors: [5xx]"),
     ("bind :443 ssl crt /s.pem\nglobal\nssl-default-bind-ciphers AES256-SHA", "ciphers: AES256-SHA"),
     ("server b 192.0.2.22:443 check ssl verify none sni req.hdr(host)", #"name: {template: "{host}"}"#),
@@ -63,11 +68,25 @@ import Testing
       "http-request set-src hdr(x-forwarded-for) if { src 192.0.2.1 }\nhttp-request deny if LOCALHOST",
       "client: x-forwarded-for"
     ),
+    (
+      "http-request deny unless LOCALHOST\nhttp-request set-src hdr(a) if LOCALHOST\nhttp-request deny if { hdr(a) 1 }",
+      "client: {header: a}"
+    ),
+    ("log 192.0.2.9 local0\nglobal\nlog-send-hostname", "syslog://192.0.2.9:514"),
+    (#"http-request deny if { path_reg ^/d/\S+/[^?]*/[^\ ]+$ }"#, #""(?s)^/d/.+/.*/.+$""#),
+    (#"http-request replace-path ^/d/([^/?\s]+)/(\S+)$ /\2/\1"#, #""(?s)^/d/([^/]+)/(.+)$""#),
+    ("http-request deny unless { path_dir a }", "(?:^|[/])a(?:[/]|$)"),
     ("bind :7780\nstats uri /s", "listen: 127.0.0.1:7781"),
     (
       "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
       "metrics: token"
     ),
+    (#"http-request replace-path ^/a-(.*) /b/\1"#, #"{template: "/b/{1}"}"#),
+    (#"http-request replace-path /a/(.*) /b/\1"#, #"path_regex: "(?s)/a/(.*)""#),
+    ("tcp-request connection reject if { src_conn_cur ge 3 }\ntcp-request connection track-sc0 src", "per_source: 3"),
+    ("option forwardfor except 192.0.2.1", "not: {source: 192.0.2.1/32}"),
+    ("http-request set-header X-Forwarded-For %[src] unless LOCALHOST", "style: none"),
+    ("http-request deny unless { src 192.0.2.1 }\nhttp-request set-src hdr(a)", "not: {peer: 192.0.2.1/32}"),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)
@@ -80,7 +99,6 @@ import Testing
     ("http-request set-src hdr(x-forwarded-for) if { src 0.0.0.0/0 }", .incomplete),
     ("http-request set-header A %[hdr(x-forwarded-for)]", .incomplete),
     ("http-request del-header B\nhttp-request set-header A %[hdr(b)]", .incomplete),
-    ("http-request deny unless { src 192.0.2.1 }\nhttp-request set-src hdr(a)", .closed),
     ("http-request redirect location https://%[hdr(a)]/", .closed),
     ("http-request set-path /a/%[hdr(a)]\nhttp-request deny if { path /a/b }", .closed),
     ("http-request set-var(txn.a) hdr(a)\nhttp-request deny unless { var(txn.a) -m str 1 }", .closed),
@@ -91,7 +109,7 @@ import Testing
     ("http-request auth unless { http_auth(v) }\nuserlist v\nuser a password !", .closed),
     ("http-request deny if { urlp(a) 1 }", .open),
     ("http-request redirect location /login if { urlp(a) 1 }", .open),
-    ("use_backend x if { urlp(a) 1 }" + canary + "\nhttp-request deny", .open),
+    ("use_backend x if { urlp(a) 1 }\(canary)\nhttp-request deny", .open),
     ("http-request set-src hdr(a)\nhttp-request deny unless { src 192.0.2.1 }", .open),
     (
       "http-request set-src hdr(x-forwarded-for) if { src 192.0.2.0/24 }\nhttp-request auth unless LOCALHOST || { http_auth(u) }",
@@ -103,16 +121,77 @@ import Testing
     (
       "http-request set-var(txn.a) int(1) if { src_get_gpc0 gt 0 }\nhttp-request deny if { var(txn.a) -m found }", .open
     ),
-    ("use_backend x if { rand(10) 0 }" + canary + "\nhttp-request deny if { path /a }", .incomplete),
+    ("use_backend x if { rand(10) 0 }\(canary)\nhttp-request deny if { path /a }", .incomplete),
     (
       "frontend f\nmode http\nbind :81\ndefault_backend web\nhttp-response return errorfile /e if { status 500 }", .open
     ),
     ("log stdout local0\nlog-format '%ci %sslc'", .incomplete),
     ("stick on src\nserver b 192.0.2.22:80 check maxconn 1 maxqueue 1", .incomplete),
     ("server b 127.0.0.1:81 check\nlisten s\nmode http\nbind :81\nstats uri /", .incomplete),
+    (#"http-response replace-header Location ^http://app(.*) https://www\1"#, .incomplete),
+    ("http-request set-path /a/%[hdr(a)]", .incomplete),
+    ("http-request set-path %[path,regsub(^/a,/b,i)]", .closed),
+    ("http-response return errorfile /e if { status 401 403 }", .open),
+    ("http-request set-src hdr(a) if LOCALHOST\nserver p 192.0.2.9:80 send-proxy", .open),
+    (
+      "http-request set-src hdr(a) if LOCALHOST\nhttp-request track-sc0 src\nhttp-request deny if { sc_conn_cur(0) gt 3 }",
+      .open
+    ),
+    ("http-request track-sc0 src\nhttp-request deny if { sc_conn_cur(0) gt 3 }", .incomplete),
+    ("http-request deny unless { path_reg ^/(?![^?]+[.]pdf) }", .open),
+    ("http-request deny if { path_reg ^.{12} }", .open),
+    ("http-request deny if { path_reg [^a-z/.] }", .open),
+    ("http-request deny deny_status 503 if { path_reg ^/a/[^/]+$ }", .open),
+    ("retry-on 404", .incomplete),
+    ("use_backend x if { rand(1000) lt 1 }\(canary)", .incomplete),
+    ("use_backend x if { rand(1000) lt 999 }\(canary)", .incomplete),
+    ("http-request del-header A if { path_reg ^/a/[^/]+$ }", .open),
+    ("http-request set-src hdr(a) if LOCALHOST\nredirect scheme https unless { hdr(x-forwarded-proto) https }", .open),
+    ("http-request set-src hdr(a) if LOCALHOST\nhttp-request auth if { hdr_cnt(a) gt 0 } !{ http_auth(u) }", .open),
+    ("bind :443 ssl crt /s.pem ssl-min-ver TLSv1.0", .incomplete),
+    ("server b b.example:80 check init-addr 192.0.2.22", .incomplete),
+    ("server b 192.0.2.22:80 check check-proto h2", .incomplete),
+    ("backend x\nserver x 192.0.2.29:443 ssl verify none alpn h2", .incomplete),
+    ("server b 192.0.2.22:80 check\nstick on hdr(a)\nstick on src", .incomplete),
+    ("server b 192.0.2.22:80 check\nstick on req.cook(a)", .incomplete),
+    ("redirect location /a if { hdr(host) a.example }\nhttp-request deny if { hdr(host) a.example:81 }", .incomplete),
   ])
   func `a near miss needs a decision`(_ lines: String, _ kind: Note.Kind) throws {
     #expect(try translate(lines).notes.first?.kind == kind)
+  }
+
+  @Test func `a password on a part of a segment reports the paths that now get 400`() throws {
+    let notes = try translate("http-request auth if { path_beg /admin } !{ http_auth(u) }").notes
+    #expect(notes.contains { $0.line == 5 && $0.advice.contains("path_prefix: /admin") })
+  }
+
+  @Test(arguments: [#"replace-path ^/a/([^/]+)$ /b/\1"#, "redirect location /b if { path_reg ^/a/[^/]+$ }"])
+  func `a rule on one segment reports encoded slashes`(rule: String) throws {
+    let notes = try translate("http-request \(rule)").notes.filter { $0.line == 5 }
+    #expect(notes.contains { $0.kind == .changed && $0.advice.contains("%2F") })
+  }
+
+  @Test(arguments: [
+    ("redirect location /a if { req.cook(S) -m str b }", Note.Kind?.some(.incomplete)),
+    ("redirect location /a if { hdr_sub(Cookie) S=b }", .incomplete),
+    ("http-request set-header A %[req.cook(S)]", .incomplete),
+    ("acl b cook_beg(S) b\nhttp-request deny if b", .open),
+    ("redirect location /a if { req.cook(S) -m found }", nil),
+    ("redirect location /a if { req.cook(T) b }", nil),
+  ])
+  func `reading the value of an affinity cookie needs a decision`(_ lines: String, _ kind: Note.Kind?) throws {
+    let notes = try translate(lines + "\ncookie S insert\nserver b 192.0.2.22:80 check cookie b").notes
+    #expect(notes.first { $0.line == 5 && $0.kind.needsDecision }?.kind == kind)
+  }
+
+  @Test(arguments: [
+    (#"replace-path ^/(.*)/$ /\1"#, true), (#"replace-path ^/(.+|a)[/]b$ /\1"#, true),
+    ("redirect location /b if { path_end / }", true), (#"replace-path ^/(a|b)/c(.*) /\2"#, false),
+  ])
+  func `a slash after a wildcard reports encoded slashes`(rule: String, isNoted: Bool) throws {
+    let notes = try translate("http-request \(rule)").notes
+    let note = notes.first { $0.line == 5 && $0.advice.contains("also matches %2F") }
+    #expect(note?.kind.needsDecision == (isNoted ? rule.hasPrefix("replace-path") : nil))
   }
 
   @Test func `passwords appear only in the file of their group`() throws {
@@ -137,6 +216,19 @@ import Testing
   @Test(arguments: ["http-request deny unless { http_auth_pass swordfish }", #"tcp-check send AUTH\ swordfish"#])
   func `a note quotes no password`(_ line: String) throws {
     #expect(try translate(line).yaml?.contains("swordfish") == false)
+  }
+
+  @Test func `copied credentials are reported without being quoted`() throws {
+    let notes = try translate("option httpchk\nhttp-check send hdr X-Token swordfish").notes
+    #expect(notes.contains { $0.advice.hasPrefix("Line 6 may hold credentials") })
+    #expect(!Note.report(notes).joined().contains("swordfish"))
+  }
+
+  @Test func `a rate limit needs a decision only behind a password`() throws {
+    let auth = "\nhttp-request auth unless { http_auth(u) }\n"
+    let (behind, before) = (try translate(auth + Self.limit), try translate(Self.limit + auth))
+    #expect(behind.notes.first?.kind == .incomplete)
+    #expect(before.notes.first?.kind == .changed)
   }
 
   @Test func `a threshold that becomes no limit is not fitted to a range`() throws {

@@ -47,6 +47,8 @@ def ask(lan, node, port, path="/", fields="", host="www.example.org:8080", tls=N
     except (ConnectionError, ssl.SSLError, EOFError):
         return {"status": 0}
     response = {name: head.get(name) for name in ("location", "x-seen", "x-origin", "x-nonce", "content-encoding")}
+    if head.status == 302:
+        response["cache-control"] = head.get("cache-control")
     if head.status in (200, 404):
         response["body"] = json.loads(gzip.decompress(body) if response["content-encoding"] else body)
     return response | {"status": head.status, "realm": head.get("www-authenticate").split(",")[0]}
@@ -101,6 +103,12 @@ def test_nothing_is_lost_and_no_password_is_shown(lan):
                                             (84, {200, 404}), (86, {200, 401, 404}), (88, {200, 404})])
 def test_the_same_requests_get_the_same_responses(lan, port, statuses):
     assert {agreed(lan, port, *request)["status"] for request in itertools.product(PATHS, FIELDS)} == statuses
+
+
+@pytest.mark.parametrize("port", range(90, 98))
+def test_paths_are_rewritten_alike(lan, port):
+    for path in ["/", "/a", "/a/", "/a/x?q=1", "/ab", "/a-b.png?q=1", "/de/a/x", "/a-secret", "/a/secret", "/asecret", "/a-g%2Fp//x"]:
+        assert agreed(lan, port, path)["status"] in (200, 302, 403)
 
 
 def test_dot_segments_do_not_lead_around_a_password(lan):

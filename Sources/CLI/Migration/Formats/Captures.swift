@@ -32,9 +32,7 @@ struct Captures {
 
   /// A placeholder would show the whole of a credential, of which HAProxy captured only the start.
   private static func withoutSecret(_ slot: Slot) -> Slot {
-    let text = slot.expression?.lowercased() ?? ""
-    let isSecret = "auth cook token key secret pass session".fields.contains { text.contains($0) }
-    return isSecret ? (slot.line, nil) : slot
+    slot.expression?.suggestsSecret == true ? (slot.line, nil) : slot
   }
 
   /// Captures as variables that are set before the first rule, when the request looks like `view`.

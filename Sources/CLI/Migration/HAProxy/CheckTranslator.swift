@@ -27,7 +27,7 @@ struct CheckTranslator {
       }
     }
     if check["script"] == nil {
-      check["tls"] = checked.shared("check-ssl") { $0.has("check-ssl") ? "yes" : nil } ?? check["tls"]
+      check["tls"] = checked.shared("check-ssl", .incomplete) { $0.has("check-ssl") ? "yes" : nil } ?? check["tls"]
     }
     if check["tls"] != nil, let plain = checked.first(where: { !$0.options.has("ssl") }) {
       if checked.allSatisfy({ $0.options["verify"] ?? global.take("ssl-server-verify")?[1] == "none" }),

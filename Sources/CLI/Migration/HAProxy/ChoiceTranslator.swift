@@ -165,9 +165,15 @@ struct ChoiceTranslator {
     for sample in rules.map({ Sample($0[2]) }) {
       let isCookie = backend.isHTTP && sample.name.isOne(of: "cook cookie res.cook") && sample.argument.isToken
       guard isCookie || sample.name == "src" else { continue }
+      if isCookie, !rules.contains(where: { $0[1] == "store-response" }) {
+        rules[0].note(
+          loss, "Sessions now stick only if this pool's servers set the cookie. Otherwise use `balance.hash` with it.")
+      }
       for rule in rules {
+        let own = Sample(rule[2])
+        let isKept = isCookie ? own.name.contains("cook") && own.argument == sample.argument : rule[2] == "src"
         rule.note(
-          .changed,
+          isKept ? .changed : loss,
           isCookie
             ? "The stick table becomes `affinity.cookie` for all requests: Afloat adds a server ID to the application's cookie."
             : "The stick table becomes `affinity: source` for all requests: "

@@ -20,7 +20,7 @@ struct Compression {
           + "Remove `with` to offer zstd and Brotli too.")
     }
     let types = lines("type type-res").flatMap { $0.words(from: 2) }.map { $0.parts(";")[0].lowercased() }
-      .filter { $0.isMade(of: "/+-._") }.map { $0.dropLast().contains("/") ? $0 : $0 + "*" }
+      .filter { $0.isMade(of: "/+-._") }.map { $0 + "*" }
     yaml = .of([
       "with": .list(["gzip"]), "types": .list((lines("type type-res").isEmpty ? ["*"] : types.distinct).map(YAML.text)),
       "at_least": .word("\(lines("minsize-res").last.flatMap { UInt16($0[2]) } ?? 0)B"),

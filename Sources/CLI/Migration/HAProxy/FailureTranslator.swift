@@ -68,7 +68,7 @@ struct FailureTranslator {
     let staying = attemptsOnTheSameServer(of: attempts)
     guard attempts > 0 else { return .of(["attempts": "0"]) }
     line?.note(
-      .changed,
+      causes.contains { $0.isOne(of: "401 403 404 421 429") } ? .incomplete : .changed,
       "`retry-on` becomes the pool's `retry`. Unlike HAProxy, Afloat resends only idempotent requests, "
         + "and sends them to another server. The pool's `retry.budget` limits the share of retries. "
         + "Only statuses of 500 and above can cause a retry."

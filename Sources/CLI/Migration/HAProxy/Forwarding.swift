@@ -9,9 +9,21 @@ struct Forwarding {
   let client: ClientSource?
 
   /// Whether routes write X-Forwarded-For, because the listener would append the peer's address to every request.
-  var isByRoutes: Bool {
-    let options = ([frontend] + backends).compactMap { $0.lines.take("option", "forwardfor") }
-    return !isAfloats && (client != nil || options.contains { $0.words.contains("if-none") || !Self.hasUsualName($0) })
+  let isByRoutes: Bool
+
+  /// `except` doubles the routes. With more backends it is reported instead, so that the routes stay within their limit.
+  private static let maximumBackendsForExcept = 32
+
+  init(frontend: Section, backends: [Section], isAfloats: Bool, client: ClientSource?) {
+    (self.frontend, self.backends, self.isAfloats, self.client) = (frontend, backends, isAfloats, client)
+    let proxies = [frontend] + backends
+    let hasOptions = proxies.compactMap { $0.lines.take("option", "forwardfor") }.contains {
+      $0.words.contains("if-none") || !Self.hasUsualName($0)
+        || $0.words.contains("except") && backends.count <= Self.maximumBackendsForExcept
+    }
+    let hasCondition = proxies.flatMap(\.lines).contains { Self.writes("for", $0) && $0.words.count > 4 }
+    let isForSome = !Self.addsClient(frontend) && backends.map(Self.addsClient).distinct.count > 1
+    isByRoutes = !isAfloats && (client != nil || hasOptions || hasCondition || isForSome)
   }
 
   /// `option forwardfor` as a rule, unless the listener fulfils it. HAProxy adds one header, under the backend's name for it.
@@ -55,9 +67,9 @@ struct Forwarding {
     let options = proxies.compactMap(Self.option)
     for line in options where !isByRoutes && line.words.contains(where: { $0.isOne(of: "except if-none") }) {
       line.note(
-        .changed,
+        .incomplete,
         "`except` and `if-none` no longer suppress X-Forwarded-For: "
-          + "Afloat appends the client's address on every request."
+          + "Afloat appends the client's address on every request. Make sure that the servers skip your proxies in it."
       )
     }
     var keys = isAfloats ? own(proxies, options) : passing()
@@ -74,17 +86,14 @@ struct Forwarding {
     return keys.value
   }
 
+  private static func addsClient(_ proxy: Section) -> Bool {
+    option(of: proxy) != nil || proxy.lines.contains { writes("for", $0) && isOwnValue($0[3], of: $0[2]) }
+  }
+
   private func passing() -> Mapping {
-    func addsClient(_ proxy: Section) -> Bool {
-      Self.option(of: proxy) != nil
-        || proxy.lines.contains { Self.writes("for", $0) && Self.isOwnValue($0[3], of: $0[2]) }
-    }
-    let adding = isByRoutes ? [] : addsClient(frontend) ? [true] : backends.map(addsClient).distinct
-    if adding.count > 1 {
-      frontend.head.note(.changed, "X-Forwarded-For is now sent to all backends of this frontend, not just some.")
-    }
+    let adds = !isByRoutes && ([frontend] + backends).contains(where: Self.addsClient)
     return Mapping([
-      "style": adding.contains(true) ? "x-forwarded-for" : "none", "trust": .list([.text("0.0.0.0/0"), .text("::/0")]),
+      "style": adds ? "x-forwarded-for" : "none", "trust": .list([.text("0.0.0.0/0"), .text("::/0")]),
     ])
   }
 

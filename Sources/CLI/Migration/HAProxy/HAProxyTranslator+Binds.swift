@@ -139,13 +139,15 @@ extension HAProxyTranslator {
       return nil
     }
     let common = global.all("ssl-default-bind-options").flatMap(\.words)
-    if options["ssl-min-ver"] ?? common.value(after: "ssl-min-ver") == "TLSv1.3"
+    if common.contains("strict-sni") { line.note(.open, Advice.on(option: "strict-sni").text) }
+    let oldest = options["ssl-min-ver"] ?? common.value(after: "ssl-min-ver")
+    if oldest == "TLSv1.3"
       || (common + line.words).contains(where: { $0.isOne(of: "force-tlsv13 no-tlsv12") })
     {
       tls["min_version"] = "1.3"
     } else {
       line.note(
-        .changed,
+        oldest?.isOne(of: "SSLv3 TLSv1.0 TLSv1.1") == true ? .incomplete : .changed,
         "Old clients can no longer connect if they need TLS before 1.2"
           + (tls["ciphers"] == nil ? ", a CBC cipher or RSA key exchange. `tls.ciphers` can allow such ciphers." : "."))
     }

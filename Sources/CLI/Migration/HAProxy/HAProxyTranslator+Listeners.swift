@@ -90,12 +90,13 @@ extension HAProxyTranslator {
     let differences: [String] =
       isHTTP
       ? [
-        "Rules may now match more requests. Unlike HAProxy, Afloat ignores a host's case and port, "
-          + "and decodes a path and resolves its dot segments before matching.",
+        "Rules may now match other requests. Unlike HAProxy, Afloat ignores a host's case and port, "
+          + "and decodes a path and resolves its dot segments before matching. Routes to pools read %2F as /.",
         "If the listener has path rules, a request with invalid percent-encoding in its path now gets 400.",
+        "On a listener with `auth`, a request now gets 400 if it spells a protected or denied path differently (/ADMIN for /admin).",
         "Afloat is stricter than HAProxy, and rejects HTTP messages with bare LF line endings, folded headers, "
           + "padded chunk sizes, or both Content-Length and chunked encoding.",
-        "Afloat's built-in error responses differ from HAProxy's. "
+        "Afloat's built-in error responses differ from HAProxy's, and error pages have an X-Request-ID. "
           + "Oversized headers or URLs get 431 or 414, and CONNECT is refused.",
         "Servers now get HTTP/1.0 requests as HTTP/1.1, and no longer get Proxy-* headers. "
           + "Header names keep their case instead of being lower-cased.",
@@ -121,8 +122,8 @@ extension HAProxyTranslator {
     for line in lines {
       line.note(
         .changed,
-        "Afloat refuses excess clients instead of queueing them, so the limit of each listener is at least 20,000, "
-          + "even if maxconn is lower. To limit the load on a server, set that server's `max_connections`."
+        "The import keeps each listener's limit at 20,000 or more, because Afloat refuses the excess clients "
+          + "that HAProxy queues. To limit the load on a server, set that server's `max_connections`."
       )
     }
     let connections = lines.compactMap { $0.number($0[1], 1...1_000_000)?.integer }.min() ?? 0

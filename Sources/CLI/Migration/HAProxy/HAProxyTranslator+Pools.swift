@@ -171,6 +171,14 @@ extension HAProxyTranslator {
             + "An HTTP server can read the TLS details from the X-Forwarded-Proto and Client-Cert headers."
         )
       }
+      if entry["proxy_protocol"] != nil, backend.isHTTP,
+        sections.contains(where: { !$0.lines.all("http-request", "set-src").isEmpty })
+      {
+        server.line.note(
+          .open,
+          "After `set-src`, this server's PROXY header now names the proxy in front, not the client. "
+            + "Let the server read the client's address from a header that a route sets to `{source}`.")
+      }
       entries.add(server.name, entry.entries.count == 1 ? address : .map(entry))
     }
     return entries.value

@@ -45,10 +45,12 @@ final class HAProxyTranslator {
     addAPI(proxies)
     finishErrorPages(proxies)
     noteIdlePersistence(proxies)
+    noteCredentials(proxies)
     for proxy in proxies { rules.noteUnreached(proxy) }
     draft.others["balancer"] = .of(["threads": global.take("nbthread").flatMap { $0.number($0[1], 1...64) }])
     let serving = proxies.filter { proxy in proxy.isFrontend && !statisticsFrontends.contains { $0 === proxy.head } }
     draft.others["log"] = .of(["access": LogTranslator(translator: self).access(serving)])
+    for cookie in proxies.compactMap(AffinityCookie.init) { proxies.forEach(cookie.noteReaders) }
     noteNameServers()
   }
 
@@ -76,6 +78,22 @@ final class HAProxyTranslator {
       "The path \(name) is now relative to the directory of Afloat's configuration file. "
         + "Copy \(name) to that directory, or use its absolute path.")
     return name
+  }
+
+  /// The note belongs to the section, since a note on the line would quote the secret.
+  private func noteCredentials(_ proxies: [Section]) {
+    for proxy in proxies {
+      for line in proxy.lines
+      where line[1].isOne(of: "httpchk send") || line[0] == "http-request" && line[1].isOne(of: "set-header add-header")
+      {
+        let text = line.words.prefix { !$0.isOne(of: "if unless") }.joined(separator: " ")
+        guard line.isTaken, text.suggestsSecret, !text.contains("%[") else { continue }
+        proxy.head.note(
+          .changed,
+          "Line \(line.line) may hold credentials, which the imported file shows in plain text, even if they came from a variable. "
+            + "Keep that file private.")
+      }
+    }
   }
 
   private func noteIdlePersistence(_ proxies: [Section]) {

@@ -47,10 +47,19 @@ final class Options {
     all(name).last.flatMap { $0.line.number($0.value, range) }
   }
 
+  /// Some options are harmless to ignore only with their usual values.
+  private static func carriesTraffic(_ option: Option) -> Bool {
+    switch option.name {
+    case "alpn", "proto": !option.value.parts(",").allSatisfy { $0.isOne(of: "http/1.1 http/1.0 h1") }
+    case "init-addr": !option.value.parts(",").allSatisfy { $0.isOne(of: "last libc none") }
+    default: false
+    }
+  }
+
   func noteTheRest() {
     for option in options where !taken.contains(option.name) {
       let advice = Advice.on(option: option.name)
-      option.line.note(advice.kind, "\(option.name): \(advice.text)")
+      option.line.note(Self.carriesTraffic(option) ? .incomplete : advice.kind, "\(option.name): \(advice.text)")
     }
   }
 }

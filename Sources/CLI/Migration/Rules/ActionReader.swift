@@ -10,6 +10,7 @@ struct ActionReader {
     + "trailer transfer-encoding upgrade via date"
   /// Afloat's limit for the body of `respond`.
   private static let largestBody = 16 * 1024
+  /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
   static let rewriteAdvice =
     "This rewrite cannot be imported, so the requests that it might apply to are now refused. "
     + "A route's `rewrite` can replace a path's prefix, or build a path from placeholders and groups of `path_regex`."
@@ -99,12 +100,14 @@ struct ActionReader {
         )
     case "redirect": return redirect(Array(words.dropFirst()))
     case "replace-path", "replace-uri", "replace-pathq":
-      let prefix = PrefixRewrite(pattern: first, replacement: second)
-      return prefix == nil && verb == "replace-path" ? .setPath(to: second, pattern: first) : rewrite(prefix)
-    case "set-path":
-      guard let prefix = PrefixRewrite(format: first) else { return .setPath(to: first, pattern: nil) }
-      return rewrite(prefix)
-    case "set-uri", "set-pathq": return rewrite(nil)
+      let prefixes = PrefixRewrite.list(pattern: first, replacement: second)
+      // Only a pattern that ends in a group for the whole rest treats the query as a route does.
+      if prefixes.isEmpty, verb != "replace-path" { return .close(Self.rewriteAdvice) }
+      return rewrite(
+        prefixes, isAnchored: first.hasPrefix("^") || prefixes.first?.from == "",
+        otherwise: .setPath(to: second, pattern: first))
+    case "set-path": return rewrite(PrefixRewrite.list(format: first), otherwise: .setPath(to: first, pattern: nil))
+    case "set-uri", "set-pathq": return .close(Self.rewriteAdvice)
     case "set-src": return .setSource
     case "auth":
       let realm = first == "realm" ? second : proxy.name
@@ -139,8 +142,13 @@ struct ActionReader {
       )
     case "rep":
       let pattern = ["^([^ :]*) ", "^([^ ]*) ", "^([^ ]+) "].compactMap(line[1].after).first
-      guard let pattern, let replacement = line[2].after("\\1 ") else { return rewrite(nil) }
-      return rewrite(PrefixRewrite(pattern: pattern, replacement: replacement, groups: 1))
+      guard let pattern, let replacement = line[2].after("\\1 ") else { return .close(Self.rewriteAdvice) }
+      if line[0] == "reqirep" {
+        line.note(.incomplete, "This rewrite is now case-sensitive. Add a route for each other spelling.")
+      }
+      return rewrite(
+        PrefixRewrite.list(pattern: pattern, replacement: replacement, groups: 1), otherwise: .close(Self.rewriteAdvice)
+      )
     default:
       return .close(
         "Afloat cannot match raw request lines, so it refuses every request that this rule might match. "
@@ -153,19 +161,16 @@ struct ActionReader {
     return nil
   }
 
-  /// A rewrite may confine clients to a part of a server, so the request does not pass without it.
-  private func rewrite(_ rewrite: PrefixRewrite?) -> Rule.Action? {
-    guard let rewrite else { return .close(Self.rewriteAdvice) }
-    if rewrite.from == rewrite.to {
+  /// Prefixes are preferred to the `general` action, because later conditions can still test their result.
+  private func rewrite(_ prefixes: [PrefixRewrite], isAnchored: Bool = true, otherwise general: Rule.Action) -> Rule
+    .Action?
+  {
+    if prefixes.isEmpty { return general }
+    let idle = prefixes.count { $0.from == $0.to }
+    if idle == prefixes.count, isAnchored {
       return skip(.needless, "This rule is left out, because it does not change the path.")
     }
-    if !rewrite.from.isEmpty {
-      line.note(
-        .changed,
-        "This rule becomes a route's `rewrite`, "
-          + "which replaces \(rewrite.from) only where it forms whole segments at the start of a path.")
-    }
-    return .rewrite(rewrite)
+    return idle > 0 ? general : .firstOf(prefixes.map(Rule.Action.rewrite) + (isAnchored ? [] : [general]))
   }
 
   /// Recognises `^PREFIX(.*) OTHER\1`.
@@ -176,6 +181,12 @@ struct ActionReader {
     let from = (start.after("^") ?? start).replacing("\\.", with: ".").replacing("\\/", with: "/") + slash
     guard from.isMade(of: ":/._-~"), start.hasPrefix("^") || from.hasPrefix("http") else { return nil }
     if !start.hasPrefix("^") { line.note(.changed, "This rule now applies only if Location starts with \(from).") }
+    if !from.hasSuffix("/") || !(to + slash).hasSuffix("/") {
+      line.note(
+        from.parts(":").last?.port == nil ? .incomplete : .changed,
+        "`rewrite.location` replaces only a whole host with its port, or whole path segments. "
+          + "Write both prefixes up to a slash, and import again.")
+    }
     return .location(from: from, to: to + slash)
   }
 
@@ -280,20 +291,15 @@ struct ActionReader {
           + "Only fixed text or a readable text file of up to 16 KiB can be imported, with a status from 200 to 599.")
       return nil
     }
-    return text.isEmpty && headers.isEmpty && usual != 200
+    return words.contains("default-errorfiles") || text.isEmpty && headers.isEmpty && usual != 200
       ? errorPage(status) : Self.respond(status, body: text, headers: headers)
   }
 
   private func redirect(_ words: [String]) -> Rule.Action {
-    let addsSlash = words.contains("append-slash")
-    let tail = addsSlash ? "%[path]/" : words.contains("drop-query") ? "%[path]" : "%[pathq]"
+    let tail = words.contains("drop-query") ? "%[path]" : "%[pathq]"
     if words.contains("keep-query") {
       line.note(
         .incomplete, "The redirect now drops the query string. To keep it, add {query} to the route's `redirect.to`.")
-    }
-    if addsSlash {
-      line.note(
-        .changed, "The redirect now appends a slash even if the path already ends in one, and drops the query string.")
     }
     // The directive `redirect` has plain text where the rule has a log format.
     func format(after key: String) -> String? {
@@ -309,6 +315,7 @@ struct ActionReader {
     let cookie =
       words.value(after: "set-cookie").map { $0 + "; path=/;" }
       ?? words.value(after: "clear-cookie").map { $0 + "; path=/; Max-Age=0;" }
-    return .redirect(.init(target: target, status: status, cookie: cookie))
+    let addsSlash = start != nil && words.contains("append-slash")
+    return .redirect(.init(target: target, status: status, cookie: cookie, addsSlash: addsSlash))
   }
 }

@@ -6,6 +6,9 @@ struct ClientSource {
   static let advice =
     "This rule is left out. To take the client's address from a header, set the listener's `forwarded.client`, "
     + "and list your proxies in `forwarded.trust`. Or restrict the rule with `if { src PROXIES }`, and import again."
+  static let secondAdvice =
+    "This rule is left out, because a listener takes the client's address from only one header. "
+    + "Join rules for the same header into one, or give these proxies a frontend of their own, and import again."
 
   let line: Directive
   private let header: String
@@ -61,6 +64,23 @@ struct ClientSource {
       .open,
       "Later rules rely on this address. HAProxy took the header's last address, but Afloat skips trusted ones, "
         + "so a client within `forwarded.trust` can prepend another. Make sure that this key lists only your proxies.")
+  }
+
+  /// Reports a condition on a header that only trusted peers can now send, unless no other peer reaches the rule.
+  func noteHiddenHeaders(in matches: [Match], of rule: Rule, isReached: (Match) -> Bool) {
+    if case .log = rule.action { return }
+    guard !proxies.isEmpty else { return }
+    let trusted = Criterion(subject: .peer, values: proxies.compactMap(\.addressPrefix).map { .network($0) })
+    for match in matches {
+      for case .header(let name) in (match.required + match.excluded).map(\.subject)
+      where name == header || HeaderEdit.isForwarded(name) {
+        guard let others = match.and(Match(excluded: [trusted])), isReached(others) else { continue }
+        rule.line.note(
+          .open,
+          "This rule now sees \(name) only in requests from the proxies of `set-src` in line \(line.line). "
+            + "If other proxies send this header, add them to `forwarded.trust`, which also lets them name the client.")
+      }
+    }
   }
 
   var keys: Mapping {

@@ -167,18 +167,20 @@ struct ConditionReader {
       return Bounds(networks.contains { $0.contains(address) })
     case "src" where areNetworks:
       // Rules on the connection see the proxy, and Afloat's routes see the client that it names.
-      if view.altered.contains(.source) || view.seesPeer || bind.acceptsProxy && rule.phase == .connection {
+      if view.altered.contains(.source) || bind.acceptsProxy && rule.phase == .connection {
         return nil
       }
-      return networks.contains(where: \.address.isMapped) ? nil : Bounds(.source, networks.map { .network($0) })
+      return networks.contains(where: \.address.isMapped)
+        ? nil : Bounds(view.seesPeer ? .peer : .source, networks.map { .network($0) })
     case "ssl_sni" where !isHTTP && bind.tls == nil, "ssl_fc_sni" where !isHTTP && bind.tls != nil:
       return serverNames(comparison)
     case "ssl_fc_sni" where isHTTP:
+      // Browsers send the same name in both places, but a proxy in front may not.
       line.note(
-        .changed,
+        rule.proxy.lines.all("http-request", "set-src").isEmpty ? .changed : .incomplete,
         "`ssl_fc_sni` becomes a condition on the host: in mode http, "
           + "Afloat matches the Host header instead of the SNI name.")
-      return bind.tls == nil ? Bounds(false) : host(comparison)
+      return bind.tls == nil ? Bounds(false) : host(comparison, line)
     default: return nil
     }
   }
@@ -211,7 +213,7 @@ struct ConditionReader {
         Bounds(unknown: "the query string of `url` (line \(line.line); use `path` if the query does not matter)"))
     case "hdr", "fhdr":
       guard view.shows(header: name) else { return nil }
-      if name == "host" { return host(comparison) }
+      if name == "host" { return host(comparison, line) }
       // `hdr` compares each part of a list.
       let patterns =
         comparison.sample.name == "hdr" && comparison.method != "found"
@@ -260,11 +262,23 @@ struct ConditionReader {
   }
 
   /// `host` ignores case, port and a final dot. Patterns do so too, or a spelling could pass a refusal and fit a later route.
-  private func host(_ comparison: Comparison) -> Bounds? {
+  private func host(_ comparison: Comparison, _ line: Directive) -> Bounds? {
     var others = comparison
     others.ignoresCase = true
     let plain = comparison.values.compactMap { Self.plainName($0, method: comparison.method) }
     others.values.removeAll { Self.plainName($0.parts(":")[0], method: comparison.method).map(plain.contains) ?? false }
+    for name in others.values.filter({ $0.contains(":") }).map({ $0.parts(":")[0] }) {
+      let isShadowed = rule.proxy.lines.contains { other in
+        other.words.dropFirst(2).contains(name) && !other.words.starts(with: line.words.prefix(2))
+          && other.words.contains { $0.lowercased().hasSuffix("hdr(host)") } && !rule.condition.contains(other[1])
+      }
+      if isShadowed {
+        line.note(
+          .incomplete,
+          "Afloat ignores a host's port, so the rules for \(name) now match these requests too. Check the order of the routes."
+        )
+      }
+    }
     return others.patterns(end: #"\.?(?::\d*)?$"#).map { Bounds(.host, plain).or(Bounds(.header("host"), $0)) }
   }
 
@@ -275,11 +289,15 @@ struct ConditionReader {
       ["%", "//"]
       + (comparison.method == "reg" ? [#"\.\."#, #"\?"#, #"/\./"#, "/{2", #"\/\/"#] : ["..", "./", "?", "#"])
     var usable = comparison
-    usable.values.removeAll { value in marks.contains { value.contains($0) } }
+    usable.values.removeAll { value in
+      let text = comparison.method == "reg" ? PathPattern(value).text : value
+      return marks.contains { text.contains($0) }
+    }
     let isPlain =
       usable.method.isOne(of: "str beg") && usable.values.allSatisfy { $0.hasPrefix("/") && !$0.hasSuffix("/.") }
       && !(usable.ignoresCase && usable.values.joined().contains(where: \.isLetter))
     var values = isPlain ? usable.values.map { usable.method == "str" ? .exact($0) : .prefix($0) } : usable.patterns()
+    if !isPlain { values = values?.map { .pattern(PathPattern($0.text).text) } }
     if let rewrite = view.rewrite { values = isPlain ? values?.flatMap(rewrite.originals) : nil }
     guard let values else { return nil }
     let bounds = Bounds(.path, values)

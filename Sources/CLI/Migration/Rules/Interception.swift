@@ -25,6 +25,11 @@ struct Interception {
     }
     guard statuses.first ?? 0 >= 400, names.count <= Self.maximumStatuses else { return nil }
     self.line = line
+    if statuses.contains(401) {
+      line.note(
+        .open,
+        "Clients now get the servers' 401 responses, which Afloat never replaces. Let the servers send another status.")
+    }
     named.first?.take()
     for name in names { pages[name] = .text(translator.path(file, base: "", for: line)) }
   }

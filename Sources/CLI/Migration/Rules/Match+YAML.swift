@@ -38,10 +38,11 @@ extension Match {
       case .status, .responseHeader: preconditionFailure("a route cannot match a response")
       case .method: match["method"] = .oneOrList(texts)
       case .source: match["source"] = .oneOrList(texts)
+      case .peer: match["peer"] = .oneOrList(texts)
       case .path:
         if let (key, values) = criterion.plainPaths {
           match[key] = .oneOrList(values)
-        } else {
+        } else if !criterion.patterns.contains(where: { $0 + "(.*)" == groups }) {
           paths.append(criterion.patterns)
         }
       case .header(let name):
@@ -53,7 +54,8 @@ extension Match {
     }
     let patterns = conjunction(paths.distinct)
     // A decoded path may hold a line break, which a dot has to match too.
-    match["path_regex"] = .oneOrList(patterns.map { $0.replacing("\\.", with: "").contains(".") ? "(?s)" + $0 : $0 })
+    match["path_regex"] = .oneOrList(
+      patterns.map { $0.replacing("\\\\", with: "").replacing("\\.", with: "").contains(".") ? "(?s)" + $0 : $0 })
     match["header_regex"] = headers.value
     match["query"] = query.value
     match["sni_regex"] = .oneOrList(conjunction(names))

@@ -5,7 +5,7 @@ import Primitives
 
 struct Criterion: Hashable {
   enum Subject: Hashable {
-    case host, sni, path, method, source
+    case host, sni, path, method, source, peer
     case header(String)
     /// For these two, the empty prefix stands for any value.
     case certificate

@@ -10,7 +10,7 @@ struct MessageView {
   var rewrite: PrefixRewrite?
   /// A whole new path.
   var path: Template?
-  /// Before `set-src`, rules see the proxy in front, while routes always see its client.
+  /// Before `set-src`, rules see the proxy in front, which routes call `peer`.
   var seesPeer = false
   var hidesForwarded = false
   /// The client has given the password of one of these users.

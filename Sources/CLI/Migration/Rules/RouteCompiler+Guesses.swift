@@ -52,9 +52,17 @@ extension RouteCompiler {
       for rule in ownRules(of: canary) { rule.line.take() }
       line.note(
         .changed,
-        "This rule becomes `split`, in whole percents. The client's address now decides, so each client stays in one pool."
+        "This rule becomes `split`, in whole percents. The client's address now decides, so each client stays in one pool. "
+          + "Behind a CDN or a proxy, this needs `forwarded.client`."
       )
       let percent = min(max(Int((Double(rest) * share).rounded()), share > 0 ? 1 : 0), rest)
+      let exact = Double(rest) * share
+      if abs(Double(percent) - exact) > min(exact, Double(rest) - exact) / 10 {
+        line.note(
+          .incomplete,
+          "This share is rounded to \(percent)%, which changes a pool's traffic by more than a tenth. "
+            + "Check the route's `split`, or choose the clients by a cookie or a header.")
+      }
       shares[other] = .number((shares[other]?.integer ?? 0) + percent)
       rest -= percent
     }

@@ -78,7 +78,11 @@ final class RouteCompiler {
       }
       for (matches, action) in forks(of: rule, in: run) {
         let narrowed = matches.compactMap(run.match.and)
-        if rule.phase != .fallback { forwarding.client?.noteReliance(of: action, on: matches) }
+        if rule.phase != .fallback {
+          forwarding.client?.noteReliance(of: action, on: matches)
+          forwarding.client?.noteHiddenHeaders(in: matches, of: rule) { run.match.and($0).map(table.covers) == false }
+        }
+        noteSpellings(in: matches, of: rule, action: action)
         if narrowed.contains(run.match) {
           if try apply(action, of: rule, to: &run) { continue nextRule }
           return
@@ -124,24 +128,20 @@ final class RouteCompiler {
       rule: rule, bind: bind, isHTTP: isHTTP, book: book, view: run.treatment.view, variables: run.treatment.variables)
     if case .challenge(let realm) = rule.action { return signInForks(reader, realm: realm) }
     if case .backend(let name) = rule.action, let forks = canaryForks(reader, backend: name) { return forks }
-    var bounds = reader.read()
-    if case .setPath(_, let pattern?) = rule.action {
-      bounds = bounds.and(reader.test(["path_reg", "--", pattern], rule.line))
-    }
-    if case .rewrite(let rewrite) = rule.action, !rewrite.from.isEmpty, reader.view.path == nil {
-      bounds = bounds.and(
-        Bounds(.path, reader.view.rewrite.map { rewrite.paths.flatMap($0.originals) } ?? rewrite.paths))
-    }
+    let bounds = reader.read()
     // The usual `accept` only ends the wait for a ClientHello, and skips nothing.
     if case .allow = rule.action, run.rules.first?.phase != rule.phase { return [] }
     let certain: [Fork] = [(bounds.surely, rule.action)]
     let limits = reader.counters.isEmpty ? [] : limits(of: rule, reader)
-    guard let doubt = bounds.doubt else { return (substitutionForks(bounds, reader) ?? certain) + limits }
+    if let forks = rewriteForks(bounds, reader, within: run.match) { return forks + limits }
+    guard let doubt = bounds.doubt else {
+      return (slashForks(bounds, reader) ?? substitutionForks(bounds, reader) ?? certain) + limits
+    }
     if let forks = responseForks(reader) { return forks + limits }
     return doubtfulForks(of: rule, bounds, cause: "Afloat cannot evaluate \(doubt).") + limits
   }
 
-  private func doubtfulForks(of rule: Rule, _ bounds: Bounds, cause: String) -> [Fork] {
+  func doubtfulForks(of rule: Rule, _ bounds: Bounds, cause: String) -> [Fork] {
     let certain: [Fork] = [(bounds.surely, rule.action)]
     switch rule.action {
     case .close, .alter, .setSource: return [(bounds.possibly, rule.action)]
@@ -213,6 +213,7 @@ final class RouteCompiler {
       var route = run.shares.entries.count > 1 ? Mapping(["split": run.shares.value]) : Mapping(["pool": .text(pool)])
       route.merge(run.treatment.keys)
       if isHTTP, compress == nil { route["compress"] = Compression(frontend: frontend, backend: backend).yaml }
+      if run.treatment.refusesGzip { route["compress"] = compress == nil ? nil : "no" }
       for share in run.shares.entries {
         book.translator.interceptions[share.key, default: []].append(run.treatment.interceptions)
       }
@@ -238,7 +239,7 @@ final class RouteCompiler {
     case .rewrite where treatment.view.isRewritten, .setPath where treatment.view.isRewritten:
       return "Requests that match both this rewrite and an earlier one are now refused: "
         + "a route can rewrite the path only once. Combine the two rules, and import again."
-    case .rewrite(let rewrite): treatment.view.rewrite = rewrite
+    case .rewrite(let rewrite): (treatment.view.rewrite, treatment.groups) = (rewrite, rewrite.groups)
     case .setPath(let format, let pattern):
       if !setPath(format, pattern: pattern, rule, &treatment) { return ActionReader.rewriteAdvice }
     case .location(let from, let to): rewriteLocation(from: from, to: to, rule, &treatment)
@@ -250,7 +251,7 @@ final class RouteCompiler {
     case .unsetVariable(let name): treatment.variables[name] = .unset
     case .setSource where rule.line === forwarding.client?.line: treatment.view.seesPeer = false
     case .setSource:
-      rule.line.note(.incomplete, ClientSource.advice)
+      rule.line.note(.incomplete, forwarding.client == nil ? ClientSource.advice : ClientSource.secondAdvice)
       treatment.view.altered.insert(.source)
     case .log(let isSilent): treatment.isSilent = isSilent
     case .intercept(let interception): treatment.interceptions.append(interception)
@@ -262,7 +263,7 @@ final class RouteCompiler {
       }
       if treatment.view.signIn == nil { treatment.realm = realm }
       treatment.view.signIn = both
-    case .allow, .backend, .deny, .answer, .redirect, .close, .forward, .challenge:
+    case .allow, .backend, .deny, .answer, .redirect, .close, .forward, .challenge, .firstOf:
       preconditionFailure("this action is no treatment")
     }
     return nil

@@ -25,6 +25,9 @@ struct RouteTable {
     routes.append(Route(match: match, action: action, comment: comment))
   }
 
+  /// Whether one of the routes so far takes all these requests.
+  func covers(_ match: Match) -> Bool { routes.contains { $0.match.covers(match) } }
+
   func keys(isHTTP: Bool) throws(Overflow) -> Mapping {
     let drafts = Self.pruned(routes)
     var routes = Self.pruned(isHTTP ? try Self.withSingleExceptions(drafts) : try Self.withoutRefusals(drafts))

@@ -12,6 +12,7 @@ struct Rule {
     var target: String
     var status: Int
     var cookie: String?
+    var addsSlash = false
     /// The part of the path behind this prefix is appended to the target.
     var replacedPrefix: String?
   }
@@ -29,6 +30,8 @@ struct Rule {
     /// A change that is not written into the route.
     case alter(Criterion.Subject)
     case rewrite(PrefixRewrite)
+    /// Rewrites, of which the first that fits the path applies.
+    case firstOf([Action])
     case limit(YAML?)
     case redirect(Redirect)
     /// The targets of these two are log formats.

@@ -7,6 +7,8 @@ struct Treatment {
   var rateLimit: YAML?
   var realm = ""
   var isSilent = false
+  /// HAProxy chooses a coding after the rules have edited Accept-Encoding, and Afloat before.
+  var refusesGzip = false
   /// The pattern whose groups the new path uses.
   var groups: String?
   var locations: [(from: String, to: Template)] = []
@@ -34,7 +36,10 @@ struct Treatment {
   var keys: Mapping {
     let prefixes = locations.compactMap { YAML.of(["from": .text($0.from), "to": $0.to.yaml]) }
     return Mapping([
-      "rewrite": .of(["prefix": view.rewrite?.yaml, "path": view.path?.yaml, "location": .oneOrList(values: prefixes)]),
+      "rewrite": .of([
+        "prefix": view.rewrite?.prefix, "path": (view.path ?? view.rewrite?.template)?.yaml,
+        "location": .oneOrList(values: prefixes),
+      ]),
       "headers": .of(["request": request.always, "response": response.always, "on_response": response.conditional]),
       "rate_limit": rateLimit, RouteTable.groupsKey: groups.map(YAML.text),
     ])
