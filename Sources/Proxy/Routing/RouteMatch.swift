@@ -130,6 +130,10 @@ package struct RouteMatch: @unchecked Sendable {
     }
   }
 
+  package func coversHost(of request: RouteRequest) -> Bool {
+    conditions.allSatisfy { if case .host(let rules) = $0 { Self.hostHolds(rules, request) } else { true } }
+  }
+
   /// Whether the request would match if its Connection header did not hide a header, which a proxy in front may have added.
   @inline(never)
   package func matchesHiddenField(of request: RouteRequest, _ matcher: PatternMatcher) -> Bool {

@@ -23,6 +23,8 @@ enum ServerFailure: UInt8 {
   case timedOut
   /// It says itself that it cannot: 502, 503, 504.
   case unavailable
+  /// An authentication server responds with 500, which turns its client away.
+  case authError
 
   /// For people, of live traffic.
   var words: String {
@@ -35,6 +37,7 @@ enum ServerFailure: UInt8 {
     case .malformed: "a malformed response"
     case .timedOut: "no response in time"
     case .unavailable: "a response with status 502, 503 or 504"
+    case .authError: "status 500 in response to an authentication request"
     }
   }
 }
@@ -94,7 +97,7 @@ extension Worker {
     case .closed: lostConnection(place, client, server, wasReused: wasReused, refused: refused)
     case .malformed: answer(place, client, status: 502, "the server's response is malformed")
     case .timedOut: timedOut(place, client, server)
-    case .unavailable: preconditionFailure("such an answer is passed on, or another server is asked")
+    case .unavailable, .authError: preconditionFailure("such an answer is passed on, or another server is asked")
     }
   }
 

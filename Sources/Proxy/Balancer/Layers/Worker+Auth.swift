@@ -9,7 +9,7 @@ internal import Templates
 extension Worker {
   /// True: the request has been answered, or waits for admission.
   mutating func stoppedByAuth(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
-    if evadesProtection(request, client) {
+    if evadesProtection(request, client), sharesSiteWithAuth(request, client) {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
       return true
     }
@@ -32,6 +32,16 @@ extension Worker {
     }
     askAuthServer(index, client, request, count, auth.identity, pool, target)
     return true
+  }
+
+  /// Whether a route with `auth` has this request's host or pool. A sign-in must not change the listener's unrelated sites.
+  @inline(never)
+  private func sharesSiteWithAuth(_ request: RouteRequest, _ client: Client) -> Bool {
+    let (own, pool) = (route(of: client), client.pointee.exchange.pool)
+    func isOwn(_ other: PoolSlot) -> Bool { other == pool || own?.pointee.hasPool { $0 == other } == true }
+    return snapshot.listeners[Int(client.pointee.listener)].routes.contains {
+      $0.auth != nil && ($0.match.coversHost(of: request) || $0.hasPool(where: isOwn))
+    }
   }
 
   /// Whether the server may take this path for one that another route protects or denies.
@@ -135,6 +145,11 @@ extension Worker {
 }
 
 extension RouteRecord {
+  fileprivate func hasPool(where holds: (PoolSlot) -> Bool) -> Bool {
+    guard let (_, pools) = layers?.pointee.split else { return pool.exists && holds(pool) }
+    return pools.contains(where: holds)
+  }
+
   /// Whether a client gains nothing by this route: it has the other's passwords, rate limit and request headers.
   /// An authentication server may judge by the path, so the same one proves nothing.
   fileprivate func isAsStrict(as other: RouteRecord) -> Bool {

@@ -46,6 +46,7 @@ extension Worker {
     // For a client's HEAD, the body of the response to our GET stays unread.
     if client.pointee.exchange.method.isHead { head.flags.remove(.keepAlive) }
     guard case .asking(let identity) = layers.pointee.auth, head.status < 300 else {
+      if head.status == 500 { tellFailure(of: upstream.pointee.server, .authError) }
       layers.pointee.auth = .turnedAway
       return false
     }
