@@ -1,5 +1,6 @@
 """`api.tls: auto` and a read-only token come with one edit, and outlast a new key of the cluster."""
 
+from lab.pki import replace
 from lab.zone import refused, succeeded
 
 
@@ -45,3 +46,18 @@ def test_a_rollback_revives_no_retired_token(members):
     assert "only API tokens" in refused(cluster["n1"].afloat("config", "rollback", "--all"))
     mistyped = text("third", 7).replace("127.0.0.1:7780", "192.0.2.111:7780, tls: auto")
     assert "192.0.2.111:7780, which is not" in cluster.apply(mistyped, "--check").stderr
+
+
+def test_apply_loads_a_token_or_a_page_that_was_replaced_outside_the_directory(members):
+    cluster = members(count=2)
+    token, page = (cluster.file("n1").parent.with_name(name) for name in ("token", "busy.html"))
+    text = cluster.text.replace("pool: app}", f"pool: app, error_pages: {{503: {page}}}}}")
+    text += f"api: {{listen: 127.0.0.1:7780, token: file:{token}}}\n"
+    replace(page, b"old", 0o644)
+    for file, content in ((token, b"a" * 64), (token, b"b" * 64), (page, b"new")):
+        replace(file, content, 0o600)
+        assert "is applied" in succeeded(cluster.apply(text, "--watch", "0"))
+    assert "no changes" in succeeded(cluster.apply(text))
+    for letter, status in (("a", "401"), ("b", "200")):
+        assert status == cluster["n2"].host.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--oauth2-bearer", letter * 64,
+                                                "http://127.0.0.1:7780/v1/status").stdout

@@ -1,8 +1,11 @@
 """`afloat apply` with routes that need a sign-in: no removed user comes back, and a 401 is no outage."""
 
-from lab import wait_until
+from contextlib import closing
+
+from lab import Traffic, wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
+from support.proxy.peers import Server, request_loop
 
 
 def write_users(cluster, *names):
@@ -72,3 +75,14 @@ def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(memb
     replace(users, b"\n", 0o600)
     assert "has no users left" in refused(cluster.apply(text))
     succeeded(cluster.apply(text, "--force"))
+
+
+def test_a_standby_reports_an_auth_server_that_fails_the_holders_clients(members):
+    cluster = members(count=2)
+    one = cluster.lan.backends[0]
+    text = cluster.text.replace("pool: app}", "routes: [{auth: {forward: {pool: gate, path: /}}, pool: app}]}")
+    broken = request_loop(lambda _, wire, *__: wire.send("HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"))
+    with closing(Server(one, broken, 8082)):
+        succeeded(cluster.apply(text + f"  gate: {{servers: {{g: {one.address}:8082}}}}\n", "--watch", "0"))
+        with Traffic(cluster.lan.client, cluster.cluster.vip, rate=20):
+            wait_until(lambda: "server_failing" in cluster.codes("n1") & cluster.codes("n2"), 20, "the condition")

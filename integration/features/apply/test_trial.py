@@ -89,3 +89,24 @@ def test_a_rename_or_a_drain_that_would_cost_clients_is_refused(members):
     succeeded(cluster.apply(cluster.text.replace("prefer: [n1]", "requires: [{interface: uplink, strict: yes}]"), "--watch", "0"))
     wait_until(lambda: all("vip_no_standby" in cluster.codes(name) for name in ("n1", "n2")), 20, "the ineligible standby")
     assert "no other node is eligible for VIP web" in refused(cluster["n2"].afloat("members", "remove", "n1"))
+
+
+def test_a_trial_needs_the_holder(members):
+    cluster = members()
+    rules = "tcp dport 7076 reject with tcp reset; tcp sport 7076 reject with tcp reset;"
+    cluster["n1"].host.run("nft", f"table ip wall {{ chain input {{ type filter hook input priority 0; {rules} }}; }}")
+    wait_until(lambda: cluster.codes("n2"), 30, "the lost channel")
+    assert "n1 holds VIP web, but its agent is unreachable" in refused(cluster.apply(cluster.text + "# edited\n", on="n2"))
+
+
+def test_an_undo_restores_a_file_that_was_copied_to_all_members(members):
+    cluster = members(count=2)
+    page = cluster.text.replace("pool: app}", "pool: app, error_pages: {503: busy.html}}")
+    replace(cluster.file("n1", "busy.html"), b"old", 0o644)
+    succeeded(cluster.apply(page, "--watch", "0"))
+    for name in ("n1", "n2"):
+        replace(cluster.file(name, "busy.html"), b"new", 0o644)
+    undone(cluster, page.replace(":8080", ":8081"))
+    for name in ("n1", "n2"):
+        assert cluster.file(name, "busy.html").read_text() == "old"
+        assert [kept.read_text() for kept in cluster.file(name, "edited").rglob("busy.html")] == ["new"]

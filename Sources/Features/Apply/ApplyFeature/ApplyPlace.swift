@@ -1,5 +1,6 @@
 // Everything on this member that the parts of `apply` work with.
 
+internal import APIModel
 internal import AgentKit
 internal import Apply
 internal import Kernel
@@ -25,8 +26,18 @@ struct ApplyPlace: ClusterReading, Sendable {
   /// A dead member stays connected for some seconds, and its reports stop sooner.
   var reachable: Set<NodeName> { peers.connected.intersection(freshReports.keys) }
 
-  /// A password file may lie outside the directory, where no bundle shows its changes.
-  var hasOutdatedPasswords: Bool { !board.configuration.outdatedPasswords(read: ConfigurationFiles.read).isEmpty }
+  /// Whether a reload would change anything. Named files may lie outside the directory, where no bundle shows their changes.
+  func hasUnloadedFiles(since unixNanoseconds: Int64, _ agent: any RunningAgent) async -> Bool {
+    guard board.configuration.outdatedPasswords(read: ConfigurationFiles.read).isEmpty,
+      let running = await agent.configurations.acceptedFile(),
+      (try? await agent.configurations.load(running, ReloadTerms(.check)).answer())?.changes.isEmpty == true
+    else { return true }
+    // A reload does not list every replaced secret among its changes.
+    return board.configuration.namedFiles(in: running.bytes, file: directory.file).secrets.contains { path in
+      directory.name(of: path).flatMap { directory.path(of: $0) } == nil
+        && (try? FileStamp(path: path))?.changedUnixNanoseconds ?? 0 > unixNanoseconds
+    }
+  }
 
   /// In the order of `cluster.key`; nil for a key outside the directory.
   func keyNames(of configuration: Configuration) -> [String?] {

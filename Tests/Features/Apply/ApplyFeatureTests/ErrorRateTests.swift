@@ -20,6 +20,8 @@ import Testing
     #expect(calm.jump(to: count(3_000, errors: 100)) != nil)
     #expect(calm.doubt(about: count(2_002, errors: 2)) == nil && calm.doubt(about: count(2_004, errors: 3)) == nil)
     #expect(calm.doubt(about: count(2_003, errors: 3)) != nil)
+    let young = ErrorRate(from: count(4, errors: 0), to: count(4, errors: 0))
+    #expect(young.doubt(about: count(7, errors: 3)) != nil)
     let outage = ErrorRate(from: count(1_000, errors: 0), to: count(2_000, errors: 1_000))
     #expect(outage.jump(to: count(9_000, errors: 8_000)) == nil)
   }

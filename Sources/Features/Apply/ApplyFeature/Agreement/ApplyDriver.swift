@@ -46,6 +46,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   private let jobs = AsyncStream.makeStream(of: ApplyJob.self)
   private var proposer: CheckedContinuation<ApplyOutcome, Never>?
   private var isProposing = false
+  private var loadedUnixNanoseconds: Int64 = Clock.unixNanoseconds
   private var agent: (any RunningAgent)?
   private var verified: [Version] = []
   /// Members whose last message had a signature of another key.
@@ -146,7 +147,15 @@ actor ApplyDriver: AgentPart, ClusterReading {
     cluster.update { $0.versionGap = gap }
   }
 
-  func follow(_ plan: SupervisorPlan) { loadKeys() }
+  func follow(_ plan: SupervisorPlan) {
+    loadedUnixNanoseconds = Clock.unixNanoseconds
+    loadKeys()
+  }
+
+  func hasUnloadedFiles() async -> Bool {
+    guard let agent else { return false }
+    return await place.hasUnloadedFiles(since: loadedUnixNanoseconds, agent)
+  }
 
   private func tick() {
     if let result = unstored, handle(.done(result)) { unstored = nil }
@@ -173,7 +182,9 @@ actor ApplyDriver: AgentPart, ClusterReading {
     if case (.localFiles, let reply)? = event.command(Command.self) {
       return reply.send(after: { [place] in
         var findings = place.store.installed.map { LocalFiles(place).findings(for: $0) } ?? ApplyFindings()
-        if place.hasOutdatedPasswords { findings.changes.append("a changed password file will be loaded") }
+        if await self.hasUnloadedFiles() {
+          findings.changes.append("files that have changed on its disk will be loaded")
+        }
         return try ChannelAnswer(encoding: findings)
       })
     }

@@ -49,12 +49,15 @@ actor ApplyWorker: ClusterReading {
 
   /// Comes before this member proposes a version with a trial. Returns the names under which an undo keeps the edits.
   func adoptEdits(_ bundle: Bundle, _ version: Version, running: FileContents) throws -> [String] {
+    try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: restorableFiles(running))
+  }
+
+  private func restorableFiles(_ running: FileContents) -> [String: Bundle.File] {
     let files = place.store.installed?.files ?? [:]
     let named = place.board.configuration.namedFiles(in: running.bytes, file: place.directory.file)
     // A renewed certificate or a replaced key has been in use since it was written, and its earlier content may be void.
     let live = named.secrets.union(named.certificates).compactMap(place.directory.name)
-    let others = files.filter { name, file in !file.isPEM && !live.contains { name == $0 || name.hasPrefix($0 + "/") } }
-    return try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: others)
+    return files.filter { name, file in !file.isPEM && !live.contains { name == $0 || name.hasPrefix($0 + "/") } }
   }
 
   /// A holder may never have tried the version that failed, so its edits go back here. After a refusal they stay.
@@ -67,9 +70,13 @@ actor ApplyWorker: ClusterReading {
     let running = try await accepted(agent)
     guard lastChecked?.id == id, watch == nil, !place.directory.hasJournal, !place.directory.ofEdits.hasJournal
     else { return [] }
-    let kept = try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: [:])
+    let recent = restorableFiles(running).filter { name, _ in
+      // An older copy has served well since long before this version.
+      let changed = (try? FileStamp(path: "\(place.directory.root)/\(name)"))?.changedUnixNanoseconds ?? 0
+      return Clock.unixNanoseconds - changed < FileDrift.editingTime.nanoseconds
+    }
+    let kept = try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: recent)
     try edits.undo()
-    // Named files stay, because they may have served well since long before this version.
     let staying = (place.store.installed?.files ?? [:]).filter { name, earlier in
       guard let tried = bundle.files[name]?.bytes, tried != earlier.bytes else { return false }
       return (try? place.directory.read(name))?.bytes == tried

@@ -94,7 +94,7 @@ package struct ErrorRate: Sendable {
 
   /// A quiet site that used to work has served none of its few clients. One success would clear the doubt.
   package func doubt(about count: Count) -> String? {
-    guard start.total >= Self.fewestErrors else { return nil }
+    guard start.total >= Self.fewestDoubtfulErrors else { return nil }
     for kind in Kind.allCases where shares[kind, default: 1] < 0.05 {
       let (errors, share) = count.since(start, kind)
       guard errors >= Self.fewestDoubtfulErrors, share >= 1 else { continue }

@@ -44,8 +44,9 @@ package struct LostSuccesses: Sendable {
         case .tunnels(let name): "the servers of listener \(name) have responded to"
         case .signIn(let name): "the authentication of listener \(name) has admitted"
         }
+      let unit: String = if case .tunnels = subject { "connections" } else { "requests" }
       return
-        "\(words) only \(Int(successes)) of \(Int(attempts)) requests (if this is expected, skip the trial with --watch 0)"
+        "\(words) only \(Int(successes)) of \(Int(attempts)) \(unit) (if this is expected, skip the trial with --watch 0)"
     }.min()
   }
 

@@ -20,7 +20,7 @@ struct FileDrift: Sendable {
 
   /// A scan reads all applied files.
   private static let interval = TimeSpan.seconds(30)
-  private static let editingTime = TimeSpan.seconds(900)
+  static let editingTime = TimeSpan.seconds(900)
 
   private let versionAtStart: String?
   private var last: (report: Report, at: Instant)?

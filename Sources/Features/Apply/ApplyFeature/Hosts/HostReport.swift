@@ -9,7 +9,7 @@ internal import Settings
 
 struct HostReport: Codable, Sendable {
   /// A report leaves further entries of each list out.
-  private static let maximumCount = 8
+  static let maximumCount = 8
 
   /// Of the configuration that was examined.
   let digest: UInt64
@@ -25,6 +25,8 @@ struct HostReport: Codable, Sendable {
   /// The static routes at VIPs whose roots the balancer cannot read. Nil on a member that holds no VIPs.
   var rootlessRoutes: [String]?
   var files: FileDrift.Report?
+  /// See `BalancerStatus.failingServers`. Only a member with clients notices them.
+  var failingServers: [String: String]?
 
   /// Waits for the disk.
   init(of node: NodeName, _ configuration: Configuration) {

@@ -62,6 +62,10 @@ final class HostWatch: AgentPart, ClusterReading {
     comparePasswords(with: report)
     compareRoots(with: report, isInTrial: isInTrial)
     report.tokens = tokenHash
+    report.failingServers = controls.view.balancer?.failingServers.map { all in
+      let first = all.keys.sorted().prefix(HostReport.maximumCount)
+      return all.filter { first.contains($0.key) }
+    }
     if !isInTrial, place.board.configuration.cluster?.apply == true, place.board.configuration.mayHoldVIPs(node) {
       report.files = drift.withLock { $0.report(place, now: Clock.monotonic) }
     }
@@ -128,6 +132,13 @@ final class HostWatch: AgentPart, ClusterReading {
           remedy:
             "run afloat apply on the member with the right ones; first copy any outside \(place.directory.root) yourself"
         ))
+    }
+    for member in place.reachable.sorted() {
+      guard let failing = current[member]?.failingServers?.mapValues({ "\($0), as seen by \(member)" }) else {
+        continue
+      }
+      let known = sources.view.balancer?.failingServers ?? [:]
+      sources.view.balancer?.failingServers = failing.merging(known) { $1 }
     }
     guard let own = current[sources.node] else { return }
     for (_, report) in current.sorted(by: { $0.key < $1.key }) { sources.conditions += report.conditions }

@@ -97,35 +97,13 @@ struct ApplyOrders: ClusterReading, Sendable {
     bundle.replaces = Array(([before.digest] + (installed?.replaces ?? [])).prefix(Version.maximumAncestorCount))
     let content = StaticContent(of: bundle, after, in: place.directory)
     let earlier = installed.map { StaticContent(of: $0, before, in: place.directory) }
-    if case let closed = Set(content.unreadable).subtracting(earlier?.unreadable ?? []).sorted(), !closed.isEmpty {
-      let problem = "the balancer has no permission to read \(closed.shortList), so clients would get 403"
-      guard draft.terms.isForced || draft.base != nil else {
-        throw Refusal(
-          .conflict, problem,
-          advice: "run `chmod a+rX` on public files, and move secrets out of the static root; or override with --force",
-          override: "--force")
-      }
-      warnings.append(problem)
-    }
-    if !draft.terms.isForced, !draft.isRollback, draft.base == nil, let root = content.emptiedRoot(since: earlier) {
-      throw Refusal(
-        .conflict, "the static root \(root) has no files left, so clients would get 404",
-        advice: "restore its files by running afloat apply on another member, or override with --force",
-        override: "--force")
-    }
+    warnings += try Self.check(content, since: earlier, draft)
     if node.isSettled, earlier?.directoryModes == content.directoryModes, running.bytes == bundle.main.bytes,
       installed?.main.bytes == running.bytes,
       installed?.files == bundle.files, let kept = await draft.base == nil ? warningsUnlessDrifted() : [],
       kept.isEmpty || !draft.terms.isForced
     {
-      let serial = node.record.committed?.serial ?? 0
-      var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
-      answer.warnings = place.directory.undoneEdits.suffix(3).map {
-        "\($0) holds an edit that was undone after a failed trial (fix and apply that file, or delete it)"
-      }
-      answer.warnings += kept + draft.warnings
-      answer.warnings += await agent.sources().conditions.filter { $0.code == .certificateUnusable }.map(\.message)
-      return answer
+      return await unchanged(node.record.committed?.serial ?? 0, warnings: kept + draft.warnings, agent)
     }
     try refuseSideEffects(
       of: draft, bundle, members, node.record, installed: installed?.main.bytes == running.bytes ? installed : nil)
@@ -152,6 +130,7 @@ struct ApplyOrders: ClusterReading, Sendable {
       if draft.watch == nil { version.watch = max(version.watch, scripts.watch) }
       warnings += scripts.warnings(watch: version.watch)
     }
+    if version.watch > .zero, !draft.terms.isForced, !draft.isRollback { try await refuseTrialWithoutHolder() }
     (version.members, version.voters) = (members.members.map(\.name), members.voterNames)
     (version.author, version.time) = ("\(draft.by ?? "root")@\(plan.node)", Clock.unixNanoseconds / 1_000_000_000)
     version.content = try place.store.put(bundle)
@@ -189,9 +168,59 @@ struct ApplyOrders: ClusterReading, Sendable {
     return report.answer
   }
 
+  /// Returns warnings.
+  private static func check(_ content: StaticContent, since earlier: StaticContent?, _ draft: Draft) throws -> [String]
+  {
+    var warnings: [String] = []
+    if case let closed = Set(content.unreadable).subtracting(earlier?.unreadable ?? []).sorted(), !closed.isEmpty {
+      let problem = "the balancer has no permission to read \(closed.shortList), so clients would get 403"
+      guard draft.terms.isForced || draft.base != nil else {
+        throw Refusal(
+          .conflict, problem,
+          advice: "run `chmod a+rX` on public files, and move secrets out of the static root; or override with --force",
+          override: "--force")
+      }
+      warnings.append(problem)
+    }
+    if !draft.terms.isForced, !draft.isRollback, draft.base == nil, let root = content.emptiedRoot(since: earlier) {
+      throw Refusal(
+        .conflict, "the static root \(root) has no files left, so clients would get 404",
+        advice: "restore its files by running afloat apply on another member, or override with --force",
+        override: "--force")
+    }
+    return warnings
+  }
+
+  private func unchanged(_ serial: Int, warnings: [String], _ agent: any RunningAgent) async -> APIApplyAnswer {
+    var answer = APIApplyAnswer(.unchanged, "no changes: the members already run version \(serial)", serial: serial)
+    answer.warnings = place.directory.undoneEdits.suffix(3).map {
+      "\($0) holds an edit that was undone after a failed trial (fix and apply that file, or delete it)"
+    }
+    answer.warnings += warnings
+    answer.warnings += await agent.sources().conditions.filter { $0.code == .certificateUnusable }.map(\.message)
+    return answer
+  }
+
+  /// Only a holder has clients, so a trial without it would pass a version that fails them.
+  private func refuseTrialWithoutHolder() async throws {
+    func absent() -> (vip: String, holder: NodeName)? {
+      let present = place.reachable.union([plan.node])
+      return (controls.view.elector?.vips ?? []).compactMap { vip in vip.holder.map { (vip.name, $0) } }
+        .first { !present.contains($0.1) }
+    }
+    // An agent that has just started connects within moments.
+    for _ in 0..<30 where absent() != nil { try await Task.sleep(for: .milliseconds(100)) }
+    guard let (vip, holder) = absent() else { return }
+    throw Refusal(
+      .conflict,
+      "\(holder) holds VIP \(vip), but its agent is unreachable, so the trial could not test the change with clients",
+      advice: "check TCP port \(plan.cluster.group.port) between \(plan.node) and \(holder), or override with --force",
+      override: "--force")
+  }
+
   /// The files that other members keep. Nil if a member has lost or edited a file that a new version would restore or load.
   private func warningsUnlessDrifted() async -> [String]? {
-    guard !place.hasOutdatedPasswords else { return nil }
+    guard await !driver.hasUnloadedFiles() else { return nil }
     var warnings: [String] = []
     for peer in place.reachable.sorted() {
       let response = await peers.request(ApplyDriver.Command.localFiles, of: peer, timeout: .seconds(3))
