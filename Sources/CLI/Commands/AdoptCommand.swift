@@ -11,7 +11,7 @@ struct AdoptCommand: ParsableCommand {
     commandName: "adopt", abstract: "Take the virtual IPs over from running keepalived daemons, or give them back.",
     discussion: """
       First start the agents beside keepalived, with `adopt: keepalived` under `cluster:` in afloat.yaml; they claim no VIP yet. \
-      This command takes over each VIP on the node that holds it. It stops keepalived on every node, the holders last. \
+      This command takes over each VIP on the node that holds it. It stops keepalived on the standby nodes first, and then on the nodes that hold a VIP. \
       The agents continue if the command is interrupted; run it again to follow their progress.
       Exit status: 0 done, 1 failed or not finished, 2 refused.
       """)
@@ -36,7 +36,7 @@ struct AdoptCommand: ParsableCommand {
 
   @Flag(
     help:
-      "Proceed despite non-fatal problems found by --check. Also stop waiting for unreachable members (power them off first)."
+      "Proceed despite non-fatal problems found by --check. Do not wait for unreachable members; you must power them off first."
   )
   var force = false
 
@@ -71,7 +71,7 @@ struct AdoptCommand: ParsableCommand {
       if Clock.monotonic > since + .seconds(5) { for line in state.waiting { say("  waiting for \(line)") } }
       guard Clock.monotonic < since + Self.patience else {
         throw CommandFailure(
-          "timed out watching, but the agents will continue on their own (repeat the command to follow them); still waiting for: "
+          "this command timed out, but the agents will continue on their own (repeat the command to follow them); still waiting for: "
             + Words.printable(state.waiting.joined(separator: "; ")))
       }
       Threads.sleep(.milliseconds(50))

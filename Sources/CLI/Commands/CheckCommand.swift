@@ -13,8 +13,8 @@ struct CheckCommand: ParsableCommand {
     discussion: """
       Prints a summary and exits 0, or every error as FILE:LINE:COLUMN and exits 2. A missing key file is only a warning,
       so that you can check a file on another machine; a key file that exists must be valid. Health check scripts must
-      exist, since without them no server of the pool would be up. Certificates are treated like the key: missing
-      ones are a warning, broken or expired ones an error.
+      exist, since without them no server of the pool would be up. As with the key file, a missing certificate
+      is only a warning. A broken or expired certificate is an error.
       """)
 
   @Argument(help: ArgumentHelp("The configuration file.", valueName: "file"))

@@ -19,7 +19,7 @@ package enum ConfigurationSummary {
         }
       lines.append(
         "  heartbeat every \(Quantities.text(cluster.heartbeat)), "
-          + "a member counts as dead after \(Quantities.text(dead)) without one, \(way)")
+          + "a member counts as dead after \(Quantities.text(dead)) without a heartbeat, \(way)")
       if configuration.expectsServers {
         let shares = cluster.drainShares.sorted { $0.key < $1.key }.map { "\($0.value) of \($0.key)" }
         let drains = shares.isEmpty ? "" : "; max_draining: \(shares.joined(separator: ", "))"

@@ -12,7 +12,7 @@ struct DrainCommand: ParsableCommand {
     commandName: "drain",
     abstract: "Empty a node for maintenance: move its virtual IPs, and drain its servers and connections.",
     discussion: """
-      Waits until the node is empty and even slow clients have received their responses. Ctrl-C stops watching, not the
+      Waits until the node is empty and even slow clients have received their responses. Ctrl-C does not cancel the
       drain. The drain survives restarts of the agent and ends with `afloat undrain`.
       A drain is refused if it would leave a pool without a working server, or a virtual IP without an eligible node.
       Exit status: 0 drained, 2 usage error, 3 refused, 4 deadline passed, 5 the agent is unreachable or cannot save the drain.
@@ -34,7 +34,8 @@ struct DrainCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "At the deadline: fail (stay out of service, exit 4) or force (reset remaining connections).", valueName: "action"
+      "What to do at the deadline: `fail` leaves the node out of service and exits 4; `force` resets the remaining connections.",
+      valueName: "action"
     ))
   var onDeadline: String?
 

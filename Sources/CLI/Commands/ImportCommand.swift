@@ -14,7 +14,7 @@ struct ImportCommand: ParsableCommand {
     discussion: """
       Prints the configuration. A report on standard error lists each untranslated directive with its nearest equivalent. \
       An access rule that Afloat cannot express becomes stricter, or the report lists it as OPEN. \
-      Rules test the decoded and normalised path, so a rule that allows /a also allows /%61 and //a, without an OPEN note. \
+      Paths are decoded and normalised first, so a rule that allows /a also allows /%61 and //a. The report does not mark this OPEN. \
       docs/reference/import.md lists these differences.
 
       Exits 0 if it is safe to switch, 3 if notes marked OPEN, CLOSED or INCOMPLETE need your decision first, \
@@ -160,7 +160,8 @@ struct ImportCommand: ParsableCommand {
       let place = besideOutput(file.path)
       if Files.exists(place), (try? Self.text(of: place)) != file.text {
         throw CommandFailure(
-          "\(place) exists with other contents, and even --force keeps password files (move it away)", exitStatus: 2)
+          "\(place) already exists with different contents; password files are never overwritten, even with --force (move it away)",
+          exitStatus: 2)
       }
     }
     if !force, let taken = ([path] + scripts.map(\.path)).first(where: Files.exists) {
@@ -200,7 +201,7 @@ struct ImportCommand: ParsableCommand {
     if translation.needsToken, translation.yaml != nil {
       lines.append(
         output == nil
-          ? "Before you start Afloat, run this beside the configuration: (umask 077; afloat keygen > \(Translation.tokenFile))"
+          ? "Before you start Afloat, run this in the configuration's directory: (umask 077; afloat keygen > \(Translation.tokenFile))"
           : "The dashboard's token is in \(besideOutput(Translation.tokenFile)).")
     }
     let counts = groups.map { "\($0.count) \($0[0].kind.rawValue)" }.joined(separator: ", ")

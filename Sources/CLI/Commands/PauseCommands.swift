@@ -37,7 +37,7 @@ struct ResumeCommand: ParsableCommand {
       data. If several do, --from names the node whose data is kept. The data of
       the others is not touched, and they cannot join until you delete their data.
       If all nodes with every acknowledged write are lost for good, --accept-loss
-      promotes another node; the others become its replicas. After restoring a backup, use it too:
+      promotes another node; the others become its replicas. Also use --accept-loss after restoring a backup:
       the restored data is kept, and the replicas are rewound.
       Example: afloat resume db --from n1
       """)

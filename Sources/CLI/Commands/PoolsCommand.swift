@@ -10,7 +10,7 @@ struct PoolsCommand: ParsableCommand {
     commandName: "pools",
     abstract: "Show the pools: each server's state, load, latency and last check.",
     discussion: """
-      REQ/S is smoothed over some seconds. 5XX, P50 and P99 (times from a request to
+      REQ/S is averaged over a few seconds. 5XX, P50 and P99 (times from a request to
       the first byte of its response) are counted since the balancer started; for the
       current values see afloat top. CONNECTIONS and REQUESTS are up to half a second old.
       With --json, responses are counted by status class, 1xx to 5xx, and times are in milliseconds;

@@ -11,7 +11,7 @@ struct RecoverCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "recover", abstract: "Recover the cluster after a majority of its voters is lost for good.",
     discussion: """
-      Run it on one surviving node only, with its agent stopped. The other survivors follow once they can reach it.
+      Run it on one surviving node only, with its agent stopped. The other survivors adopt the new voter set when they connect.
       Never boot the lost nodes from their old disks: together they would form a second majority, and a virtual IP or a
       service would have two holders. Wipe or destroy the disks. A node with an empty state directory may join safely.
       Example: afloat recover n2 n3

@@ -13,7 +13,7 @@ struct ReloadCommand: ParsableCommand {
       A file with errors is refused, all errors are listed, and nothing changes. Changes that need a restart (the
       node's name, the cluster's name, interface or multicast group, the number of threads) are refused as well.
       Open connections of removed servers and listeners may finish. Sending SIGHUP to the agent also reloads the file.
-      With --all every member checks its own copy of the file, and all apply it or none does. Copy the file to them first.
+      Before using --all, copy the file to every member. Each member checks its copy, and either all members apply it or none does.
       Exit status: 0 applied, 2 refused.
       """)
 

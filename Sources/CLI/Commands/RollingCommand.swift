@@ -37,7 +37,7 @@ struct RollingCommand: ParsableCommand {
   @Option(help: ArgumentHelp("How many nodes at a time, up to cluster.max_draining (default: 1).", valueName: "count"))
   var parallel: Int?
 
-  @Option(help: ArgumentHelp("The timeout for each step of a node (default: 10m).", valueName: "duration"))
+  @Option(help: ArgumentHelp("How long each step may take on a node (default: 10m).", valueName: "duration"))
   var timeout: String?
 
   @Flag(help: "Reboot each node instead of running a command.")
@@ -59,7 +59,9 @@ struct RollingCommand: ParsableCommand {
   var skip = false
 
   @Flag(
-    help: "End the run after the nodes in progress. A second --cancel kills their commands and leaves them drained.")
+    help:
+      "End the run once the nodes in progress finish. A second --cancel kills the running commands and leaves those nodes drained."
+  )
   var cancel = false
 
   @OptionGroup var connection: ConnectionOptions

@@ -47,7 +47,9 @@ struct ServiceCommand: ParsableCommand {
   private static let pollInterval = TimeSpan.milliseconds(200)
 
   func validate() throws {
-    if action == .reinit, node == nil { throw ValidationError("reinit needs the node whose replica is to be rebuilt") }
+    if action == .reinit, node == nil {
+      throw ValidationError("reinit needs the name of the node whose replica you want to rebuild")
+    }
   }
 
   func run() throws {

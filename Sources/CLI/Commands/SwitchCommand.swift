@@ -10,10 +10,10 @@ struct SwitchCommand: ParsableCommand {
     commandName: "switch", abstract: "Send a route's traffic to another pool at once, on every node.",
     discussion: """
       Give the route's name, or LISTENER/INDEX if it has none; LISTENER/default is the listener's own pool. Requests in
-      flight finish where they are. The override survives reloads and restarts.
+      flight finish on the old pool. The override survives reloads and restarts.
       To undo it, use --back or switch to the configured pool.
       --back also clears the override of a route that no longer exists.
-      With --to, only a percentage of the clients goes to the pool. Raising it moves no client back.
+      With --to, only a percentage of the clients goes to the pool. If you raise the percentage, those clients stay there.
       Example: afloat switch web/default green
       Example: afloat switch shop --to canary=25
       """)
@@ -40,7 +40,7 @@ struct SwitchCommand: ParsableCommand {
     }
     if pool != nil && back { throw ValidationError("give either a pool or --back, not both") }
     if to != nil && (pool != nil || back) {
-      throw ValidationError("--to names its own pool, so give no other pool and no --back")
+      throw ValidationError("--to already names a pool, so it cannot be combined with a pool argument or with --back")
     }
   }
 
@@ -61,7 +61,7 @@ struct SwitchCommand: ParsableCommand {
     let answer: APISwitchAnswer = try response.value()
     let words =
       answer.pool.isEmpty
-      ? "there is no route \(answer.route) that goes to a pool; any earlier switch of that route is cleared"
+      ? "there is no route \(answer.route) that forwards to a pool; any override left from an earlier switch was removed"
       : "\(answer.route) goes to \(answer.shares?.words ?? answer.pool)\(answer.configured ? ", as configured" : "")"
     Terminal.write(Words.printable(words) + "\n")
     if let warning = answer.warning { Terminal.write(Words.printable("warning: \(warning)") + "\n") }

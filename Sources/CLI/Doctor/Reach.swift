@@ -267,7 +267,7 @@ package enum ReachWords {
         "\(reach.name): the host answers at \(address), but no agent runs there",
         setting.agentRuns
           ? "start its agent"
-          : "start its agent, or run `afloat doctor` on that node at the same time: both then test the path between them"
+          : "start its agent, or run `afloat doctor` on that node at the same time: the two commands then test the network between the nodes"
       )
     case .failed:
       return Finding(

@@ -98,7 +98,7 @@ package enum Stalls {
       let consequence =
         most >= detection
         ? "the worst delay is longer than the failure detection time"
-        : "the worst delay is longer than a heartbeat, so peers would need longer than configured to detect a failure of this node"
+        : "the worst delay is longer than a heartbeat interval, so the other members would detect a failure of this node later than configured"
       return Finding(.scheduling, .warning, "\(measured): \(consequence) (\(against))", remedy)
     }
     return Finding(.scheduling, .ok, "\(measured) (\(against))")

@@ -151,8 +151,9 @@ extension Hands {
       reporter.event(
         .warning, subject: vip.name,
         cause:
-          "\(claim.claimant) answers for \(claim.address), and no member hears this node, so it does not take the VIP "
-          + "(if that machine is no holder, remove its address, or set cluster.alone_after: 0s and reload)")
+          "\(claim.claimant) answers for \(claim.address), and no member receives this node's heartbeats, so this node does not take the VIP "
+          + "(if that machine should not hold the VIP, remove the address from it; or set cluster.alone_after: 0s and reload)"
+      )
     }
   }
 

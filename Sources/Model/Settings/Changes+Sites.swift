@@ -34,7 +34,7 @@ extension DNSConfiguration {
       guard let new = after.first, Set(before.map(\.fullName)).isDisjoint(with: after.map(\.fullName)) else { continue }
       return
         "pool \(pool) would move from DNS name \(before[0].fullName) to \(new.fullName), and could be active at two sites at once: "
-        + "reload all sites with a configuration that has both names first, or stop the inactive sites and restart this one"
+        + "first reload all sites with a configuration that contains both names; alternatively, stop the inactive sites and restart this one"
     }
     return nil
   }

@@ -25,7 +25,7 @@ extension Configuration {
       let vip = vips.first(where: { $0.interface != first })
     else { return [] }
     return [
-      "VIP \(vip.name): no node can hold it while \(first) has no carrier, which happens on a direct cable when the peer is off "
+      "VIP \(vip.name): no node can hold it while \(first) has no carrier, and a direct cable loses its carrier when the other node is powered off "
         + "(add \(vip.interface) to cluster.interface)"
     ]
   }

@@ -45,7 +45,7 @@ extension Configuration {
       do throws(FileFault) {
         if loaded.contains(try Self.passwords(at: path, read: read)) { return nil }
         return
-          "the password file \(path) has changed, but its former users are still in force (run afloat apply or afloat reload)"
+          "the password file \(path) has changed, but Afloat still uses the previous version (run afloat apply or afloat reload)"
       } catch {
         let isLocked = loaded.contains(PasswordFile(path: path))
         return

@@ -144,7 +144,8 @@ enum Document {
       let position = Position(line: mark.line, column: mark.column)
       if what.contains("nesting level") {
         return Problem(
-          position, "the file nests deeper than \(maximumDepth) levels", "a valid configuration needs at most ten")
+          position, "the file nests deeper than \(maximumDepth) levels",
+          "a valid configuration needs at most ten levels")
       }
       if what.contains("another document") {
         return Problem(position, "a second YAML document begins here", "a configuration is one document; remove ---")
@@ -210,7 +211,7 @@ private struct TreeBuilder {
     if depth > Document.maximumDepth {
       stop(
         position, "the file nests deeper than \(Document.maximumDepth) levels",
-        "a valid configuration needs at most ten")
+        "a valid configuration needs at most ten levels")
     }
     if isCutShort { return result }
     switch node {

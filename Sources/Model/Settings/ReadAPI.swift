@@ -96,7 +96,7 @@ extension Reader {
       guard paths.text != "acme" else {
         add(
           paths.position, "\(paths.path): the API cannot request certificates by ACME",
-          "have a listener request the certificate, and write /var/lib/afloat/acme/certificates here")
+          "configure ACME on a listener instead, and set this key to /var/lib/afloat/acme/certificates")
         return nil
       }
       return certificatePaths(paths).map { ListenerTLS(certificates: .paths($0)) }

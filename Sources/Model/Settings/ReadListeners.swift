@@ -51,7 +51,8 @@ extension Reader {
       let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
       if matchesCertificates, listener.tls?.clients == nil, let routes = fields["routes"] {
         add(
-          routes.keyPosition, "\(routes.path) match client_certificate, but the listener asks no client for one",
+          routes.keyPosition,
+          "\(routes.path) match client_certificate, but the listener does not request client certificates",
           "set tls.client_ca in the listener")
       }
       tlsFields[name] = fields["tls"]

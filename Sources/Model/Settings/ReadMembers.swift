@@ -121,7 +121,7 @@ extension Reader {
     guard !address.isLinkLocal else {
       add(
         field.position, "\(field.path): \(address) is a link-local address",
-        "write a global or unique local one, for instance 2001:db8::11")
+        "use a global or unique local IPv6 address, for instance 2001:db8::11")
       return nil
     }
     return address

@@ -232,7 +232,7 @@ extension Reader {
       if next == owner, references.pools.first(where: ring.contains) == owner {
         add(
           mention.position, "\(mention.path): the fallback pools form a loop",
-          "give one of them when_all_down: error 503")
+          "set `when_all_down: error 503` on one of these pools")
       }
     }
   }

@@ -84,7 +84,7 @@ extension Reader {
       "\(place.path): a lease of \(Quantities.text(lease)) is too short for a heartbeat every "
         + Quantities.text(cluster.heartbeat),
       "set `lease` to at least \(Quantities.text(shortest)), which is \(Self.heartbeatsPerLease) heartbeats, "
-        + "or take both values from a `cluster.profile`"
+        + "or let `cluster.profile` set both the lease and the heartbeat"
     )
   }
 

@@ -71,7 +71,7 @@ extension Reader {
       known.contains { Self.isBelow($0, from) } || match.pathPrefixes.contains { Self.isBelow(from, $0) }
     if !known.isEmpty, !isMet, let field = parts["from"] {
       let remedy = "the route matches \(known.joined(separator: ", "))"
-      add(field.position, "\(field.path): no path that the route matches begins with \(from)", remedy)
+      add(field.position, "\(field.path): the route never matches a path that begins with \(from)", remedy)
     }
     return RouteConfiguration.PrefixRewrite(from: from, to: to)
   }

@@ -108,7 +108,7 @@ extension Reader {
       return refuse("has a query or a fragment", "routes use only the path: remove everything from the ? or # on")
     }
     if path.contains("%") {
-      return refuse("is percent-encoded", "paths are compared decoded: write the character itself")
+      return refuse("is percent-encoded", "paths are decoded before matching: write the character itself")
     }
     let segments = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
     if path.contains("//") || segments.contains(".") || segments.contains("..") {

@@ -256,7 +256,7 @@ extension Reader {
     }
     if service.ports.isEmpty {
       warnings.append(
-        "service \"\(service.name)\" has no `ports`, so clients are not blocked from a former leader (add `ports`; "
+        "service \"\(service.name)\" has no `ports`, so Afloat cannot stop clients from connecting to a former leader (add `ports`; "
           + "pg_lsclusters shows the port)"
       )
     }

@@ -65,7 +65,8 @@ extension Reader {
     add(
       entry.keyPosition,
       "\(entry.path) shares a pool with \(leader.name), so the pool would be active at two sites if only one name failed over",
-      "give both the same `prefer`, `requires` and `failback`, or make each require its own pool")
+      "give both DNS names the same `prefer`, `requires` and `failback`, or use a separate pool in each name's `requires`"
+    )
   }
 
   private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
@@ -201,7 +202,7 @@ extension Reader {
     remarks.append(
       "DNS name \(name.name) shares a pool with \(other.name), so its clients are forwarded with the TLS settings of "
         + "\(other.name), which expect a certificate for \(first.name ?? other.alias) "
-        + "(give both the same forward.tls, or separate pools)")
+        + "(give both names the same forward.tls, or use separate pools)")
   }
 
   /// The other site is expected to have the same listener on its public address.

@@ -78,12 +78,14 @@ extension Reader {
       }
       guard let addresses = hostAddresses(entry) else { continue }
       if let other = sites.first(where: { $0.addresses.contains(where: addresses.contains) }) {
-        add(entry.position, "\(entry.path) shares an address with site \(other.name)", "each site needs its own")
+        add(
+          entry.position, "\(entry.path) shares an address with site \(other.name)", "each site needs its own address")
       } else if let first = sites.first, first.addresses[0].family != addresses[0].family {
         add(
           entry.position,
           "\(entry.path) begins with an \(addresses[0].family.words) address, and \(first.name) does not",
-          "the sites connect to each other at their first addresses, so these must be all IPv4 or all IPv6")
+          "each site's first address is used for the link between sites, so the first addresses must be all IPv4 or all IPv6"
+        )
       }
       sites.append(.init(name: name, addresses: addresses))
     }
@@ -144,7 +146,7 @@ extension Reader {
     if known.contains(site) { return site }
     let remedy =
       site == DNSConfiguration.witnessName
-      ? "to run the witness here, set `dns.witness` as in the sites' files" : choices
+      ? "to run the witness here, set `dns.witness` to the same value as in the sites' configuration files" : choices
     add(field.position, "\(field.path): \"\(site)\" is not one of the sites", remedy)
     return nil
   }
@@ -219,7 +221,7 @@ extension Reader {
     }
     if let vip, vip.lease == nil, dns.whenSplit == .majority, cluster.members.count > 1 {
       remarks.append(
-        "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site two votes "
+        "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site would then vote twice "
           + "(add `quorum: majority` to the VIP)")
     }
   }

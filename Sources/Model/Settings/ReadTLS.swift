@@ -74,7 +74,7 @@ extension Reader {
     }
     if let acme = fields["acme"] {
       add(
-        acme.keyPosition, "\(acme.path) has no meaning with certificate files alone",
+        acme.keyPosition, "\(acme.path) has no effect when the listener uses only certificate files",
         "write `certificates: acme` or `certificates: [acme, PATH]`, or remove the `acme` section"
       )
     }

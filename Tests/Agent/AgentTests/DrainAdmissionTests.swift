@@ -47,7 +47,7 @@ private func members(alive: [Bool] = [true, true, true], mayHold: [Bool] = [true
     var admission = DrainAdmission(members: members(alive: [true, true, false]), drains: [:], maximumDraining: 1)
     #expect(admission.refusal(of: n1) == nil)
     admission.voters = [n1, n2, n3]
-    #expect(admission.refusal(of: n1)?.description.contains("no majority without it (bring n3 back first") == true)
+    #expect(admission.refusal(of: n1)?.description.contains("would not form a majority (bring n3 back first") == true)
     #expect(admission.refusal(of: n3) == nil)
     admission.members = members()
     #expect(admission.refusal(of: n1) == nil)

@@ -46,7 +46,7 @@ import Testing
       9:10: cluster.group: 192.0.2.1 is not a multicast address (use one from 224.0.0.0 to 239.255.255.255)
       11:9: cluster.members.n1 has 1 address for 2 interfaces (write one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
       12:9: cluster.members.n2 has 1 address for 2 interfaces (write one for each of eth0, eth0, for instance {address: [192.0.2.11, 198.51.100.11]})
-      13:19: cluster.members.n3.address: fe80::1 is a link-local address (write a global or unique local one, for instance 2001:db8::11)
+      13:19: cluster.members.n3.address: fe80::1 is a link-local address (use a global or unique local IPv6 address, for instance 2001:db8::11)
       14:5: "bad name" is not a valid member name (use 1 to 63 letters, digits, hyphens, underscores or dots, starting with a letter or digit)
       16:21: vips.web.addresses[0]: 192.0.2.100 has no prefix length (for instance 192.0.2.100/24)
       16:34: vips.web.addresses[1]: 192.0.2.0/24 is the address of the network itself (write a host's address, for instance 192.0.2.100/24)

@@ -22,7 +22,7 @@ import Testing
     let text = String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
     let lines = errors(text)
     #expect(lines.count == 1)
-    #expect(lines[0].hasSuffix("the file nests deeper than 32 levels (a valid configuration needs at most ten)"))
+    #expect(lines[0].hasSuffix("the file nests deeper than 32 levels (a valid configuration needs at most ten levels)"))
   }
 
   @Test("aliases of aliases are refused before they expand") func aliasBomb() {

@@ -323,7 +323,7 @@ import Testing
       ),
       (
         "when_all_down: {pool: app}",
-        "4:31: pools.app.when_all_down.pool: the fallback pools form a loop (give one of them when_all_down: error 503)"
+        "4:31: pools.app.when_all_down.pool: the fallback pools form a loop (set `when_all_down: error 503` on one of these pools)"
       ),
       (
         "when_all_down: 503",

@@ -48,7 +48,7 @@ private func file(
     #expect(
       errors(file("quorum: majority, lease: 50ms")) == [
         "afloat.yaml:8:62: vips.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(set `lease` to at least 60ms, which is 3 heartbeats, or take both values from a `cluster.profile`)"
+          + "(set `lease` to at least 60ms, which is 3 heartbeats, or let `cluster.profile` set both the lease and the heartbeat)"
       ])
     #expect(errors(file("quorum: majority, lease: 2s")).count == 1)
   }

@@ -129,7 +129,7 @@ import Testing
       ),
       (
         "{match: {path: /a%20b}, pool: app}",
-        "24: listeners.web.routes[0].match.path: \"/a%20b\" is percent-encoded (paths are compared decoded: write the character itself)"
+        "24: listeners.web.routes[0].match.path: \"/a%20b\" is percent-encoded (paths are decoded before matching: write the character itself)"
       ),
       (
         "{match: {path: \"/a?b\"}, pool: app}",
@@ -239,7 +239,8 @@ import Testing
   func rewrites(_ match: String, _ from: String, _ isGood: Bool) {
     let found = errors(file("- {match: {\(match)}, pool: app, rewrite: {prefix: {from: \(from), to: /}}}"))
     #expect(found.isEmpty == isGood)
-    let words = "listeners.web.routes[0].rewrite.prefix.from: no path that the route matches begins with \(from) (the "
+    let words =
+      "listeners.web.routes[0].rewrite.prefix.from: the route never matches a path that begins with \(from) (the "
     #expect(found.allSatisfy { $0.contains(words) })
   }
 

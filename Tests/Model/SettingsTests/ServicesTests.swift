@@ -155,7 +155,7 @@ private func file(_ services: String, vip: String = "", members: String = member
       (
         "db: {kind: postgresql, vip: db, lease: 50ms}",
         "10:42: services.db.lease: a lease of 50ms is too short for a heartbeat every 20ms "
-          + "(set `lease` to at least 60ms, which is 3 heartbeats, or take both values from a `cluster.profile`)"
+          + "(set `lease` to at least 60ms, which is 3 heartbeats, or let `cluster.profile` set both the lease and the heartbeat)"
       ),
     ]) func oneMistakeGivesOneError(_ services: String, _ expected: String)
   {

@@ -177,7 +177,7 @@ def test_a_root_of_the_system_goes_before_a_private_one(check, tmp_path, monkeyp
     files = {"a.pem": staging.pem, "b.pem": LEAF.pem}
     assert "warning" not in check(files)[1]
     monkeypatch.setenv("SSL_CERT_FILE", ROOT.write_certificate(tmp_path / "system.crt"))
-    assert "a.pem has a root that this system does not trust" in check(files)[1]
+    assert "a.pem chains to a root CA that this system does not trust" in check(files)[1]
 
 
 def test_check_warns_only_of_the_host_that_no_certificate_covers(check):

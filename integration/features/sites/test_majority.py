@@ -206,7 +206,7 @@ def test_a_reload_that_renames_the_only_name_of_a_pool_is_refused(lab, request):
     agent = lab.berlin.agent
     agent.write(Path(agent.configuration).read_text().replace("www:", "web:"))
     refused = agent.afloat("reload")
-    assert refused.returncode != 0 and "both names first" in refused.stdout + refused.stderr
+    assert refused.returncode != 0 and "contains both names" in refused.stdout + refused.stderr
 
 
 def test_a_renaming_in_two_steps_moves_nothing(sites):

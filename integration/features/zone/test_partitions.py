@@ -79,5 +79,5 @@ def test_a_second_source_address_is_named_and_does_not_flap(zone):
     server.host.run("ip", "addr", "add", f"{second}/24", "dev", "eth0")
     server.host.run("ip", "route", "add", zone["n1"].host.address, "via", "203.0.113.254", "src", second)
     server.start()
-    wait_for_words(server, f"has seen this server at {server.host.address} (a server needs one source address")
+    wait_for_words(server, f"has seen this server at {server.host.address} (a server must use the same source address")
     assert_stays(zone, server)

@@ -82,7 +82,7 @@ pools:
 """)
     assert [len(clients_of(b"app", lambda port=port: fresh.connect(port), 100)) for port in (81, 80)] == [100, 100]
     succeeded(fresh.agent.afloat("switch", "shop", "--to", "canary=0"))
-    assert "canary would get clients" in refused(fresh.agent.afloat("switch", "shop", "--to", "green=10"))
+    assert "canary would start receiving traffic" in refused(fresh.agent.afloat("switch", "shop", "--to", "green=10"))
     succeeded(fresh.agent.afloat("switch", "bare/default", "--to", "green=10"))
     assert get(fresh.connect(82), "/sale/50%")[1] == b"app"
 

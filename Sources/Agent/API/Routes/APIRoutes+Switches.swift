@@ -38,7 +38,8 @@ extension APIRoutes {
     guard !configured.isEmpty || goesBack && earlier != nil else {
       let known = configuration.listeners.flatMap(\.poolsByRoute.keys).sorted().joined(separator: ", ")
       throw Refusal(
-        .notFound, "there is no route \(route) that goes to a pool\(known.isEmpty ? "" : " (choose from \(known))")")
+        .notFound, "there is no route \(route) that forwards to a pool\(known.isEmpty ? "" : " (choose from \(known))")"
+      )
     }
     try refuseDetour(request.to?.pool ?? request.pool, configuration)
     guard let pool = request.to?.pool ?? request.pool else { return (nil, configured) }
@@ -73,7 +74,7 @@ extension APIRoutes {
     guard returning.count > (before.pools == [pool] ? 1 : 0) else { return }
     throw Refusal(
       .conflict,
-      "\(returning.joined(separator: " and ")) would get clients of route \(route) again "
+      "\(returning.joined(separator: " and ")) would start receiving traffic from route \(route) again as a side effect "
         + "(change the split in the file, or run afloat switch \(route) --back first)")
   }
 

@@ -46,7 +46,7 @@ package struct DrainAdmission: Sendable {
     if present.contains(node), 2 * (present.count - 1) <= voters.count {
       let missing = voters.filter { !present.contains($0) }.map(\.text).shortList
       return Refusal(
-        ofDrain: node, "the voters would have no majority without it",
+        ofDrain: node, "the remaining voters would not form a majority",
         advice: "bring \(missing) back first, or override with \(Refusal.drainOverride), but then "
           + "services and VIPs that need quorum will stop while \(node) is off")
     }

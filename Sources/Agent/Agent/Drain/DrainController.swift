@@ -34,14 +34,14 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     if existing == nil, request.force != true { try admitDrain(of: node, from: origin) }
     var steps = existing == nil ? [] : ["\(node) has already been draining since \(time(existing))"]
     if intent == existing, isForeign(intent, to: origin) {
-      steps.append("the drain by \(Self.author(of: intent)) stays as it is: only a core member can change it")
+      steps.append("the drain by \(Self.author(of: intent)) was not changed: only a core member can change it")
     } else if request.endsAfterReboot, !intent.endsByItself {
       steps.append(
-        "the earlier drain by \(Self.author(of: intent)) stays, also after a reboot, until you run afloat undrain")
+        "the earlier drain by \(Self.author(of: intent)) remains, even after a reboot, until you run afloat undrain")
     }
     if existing != nil, intent.endsByItself, !request.endsAfterReboot {
       let when = intent.untilReboot ? "after a reboot" : "once the node is healthy"
-      steps.append("this drain ends by itself \(when) (to keep \(node) drained, repeat it with a new --reason)")
+      steps.append("this drain ends by itself \(when) (to keep \(node) drained, drain it again with a new --reason)")
     }
     steps += expectedSteps(of: node, for: origin)
     if request.check == true { return APIDrainAnswer(node: node.text, recorded: false, steps: steps) }

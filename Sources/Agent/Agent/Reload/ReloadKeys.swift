@@ -40,7 +40,7 @@ enum ReloadKeys {
     guard !deaf.isEmpty else { return nil }
     let verb = deaf.count == 1 ? "does" : "do"
     return "cluster.key: \(MemberFault.list(deaf)) \(verb) not accept the new key, and this node would be isolated. "
-      + "Keep the old key in its own file, and rotate in two steps: first set `key: [file:new, file:old]` "
+      + "Keep the old key in a separate file, and rotate in two steps: first set `key: [file:new, file:old]` "
       + "and run `afloat reload` on every node; then do the same with `key: file:new`"
   }
 }

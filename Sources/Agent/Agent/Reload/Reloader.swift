@@ -323,7 +323,7 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
     answer.warnings += warnings
     if let members = board.configuration.cluster, members.apply, members.members.count > 1 {
       answer.warnings.append(
-        "only this member's configuration file was rolled back (--all covers all members, and the files that it names)")
+        "only this member's configuration file was rolled back (use --all to include all members and referenced files)")
     }
     return answer
   }

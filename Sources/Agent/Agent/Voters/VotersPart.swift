@@ -49,7 +49,7 @@ package struct VotersPart: AgentPart {
       sources.conditions.append(
         Condition(
           .degraded, .voteNotCounted, .voters, "a change of the voters is unfinished",
-          remedy: "stop no member until it has ended"))
+          remedy: "do not stop any member until the change is complete"))
     }
     sources.warn(.stateNotStored, .agent, (keeper?.warnings ?? []) + [fault].compactMap(\.self))
   }

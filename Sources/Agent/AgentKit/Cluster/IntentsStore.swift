@@ -36,7 +36,7 @@ package final class IntentsStore: Sendable {
       let (intents, damage) = try file.read()
       first.intents = intents ?? Intents()
       first.warning = damage.map { [file] in
-        "cannot read the saved drains and overrides (\($0.detail)); file moved to \(file.asidePath), waiting for a peer's copy"
+        "cannot read the saved drains and overrides (\($0.detail)); file moved to \(file.asidePath), waiting to restore them from another member"
       }
     } catch {
       first.warning =

@@ -47,7 +47,7 @@ package struct MemberFault: Equatable, Sendable {
     faults += refused.filter { $0.refused?.reason == .doesNotHearUs }.map { member in
       MemberFault(
         kind: .doesNotHearUs, subject: member.name, members: [member.name],
-        words: "\(member.name) reaches this node, but receives no heartbeats from it",
+        words: "\(member.name) can send to this node, but receives no heartbeats from this node",
         remedy: "check the firewall of \(member.name) and the switch (run afloat doctor for details)")
     }
     let former = refused.filter { $0.refused?.reason == .doesNotListUs }.map(\.name)

@@ -18,7 +18,7 @@ extension Explainer {
       if let dns = status.dns {
         result.changes = [
           dns.names.isEmpty
-            ? "if it fails, the sites keep their majority while they can reach each other"
+            ? "if it fails, the sites still have a majority as long as they can reach each other"
             : "if it fails, another site takes over its DNS names (see afloat dns)"
         ]
       } else if status.membership == nil {

@@ -33,7 +33,7 @@ extension Explainer {
     }
     if vip.holders.count > 1 {
       result.changes.append(
-        "the lower-ranked holder releases it once the holders can reach each other (run `afloat doctor` to check the network)"
+        "once the holders can reach each other, the lower-ranked node releases the VIP (run `afloat doctor` to check the network)"
       )
     }
     if let holder = vip.holder {

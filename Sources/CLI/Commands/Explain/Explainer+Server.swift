@@ -69,7 +69,7 @@ extension Explainer {
           ["it may be temporarily ejected from the pool after \(Words.count($0, "failed request"))"]
         } ?? [])
     case .down where server.exclusion == .ejected:
-      return ["it was ejected after failed requests; it returns when its ejection ends, if its checks pass"]
+      return ["it was ejected after failed requests; it returns after the ejection period if its health checks pass"]
     case .down where server.exclusion == .agentUnreachable:
       return ["it returns when its agent is reachable again (see afloat explain node \(server.member ?? server.name))"]
     case .down where rule.checked:

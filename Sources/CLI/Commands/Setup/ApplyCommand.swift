@@ -11,8 +11,8 @@ struct ApplyCommand: ParsableCommand {
     commandName: "apply", abstract: "Send a configuration to all members, test it in a trial, then keep or undo it.",
     discussion: """
       Run it as root on any member. It sends the file and the files that it references under /etc/afloat. Every member checks \
-      them first. Then the members run the new configuration for a trial period, VIP holders last. \
-      A new critical condition, a jump in the balancer's errors or a lost member undoes the change everywhere. \
+      them first. Then the members run the new configuration for a trial period. Members that hold a VIP switch last. \
+      The change is undone on all members if a new critical condition appears, the balancer's errors jump, or a member is lost. \
       Changes to members, keys, quorum or services get no trial, and must be applied separately from other changes. \
       An unreachable member catches up when it returns.
       \(ChangeStatus.help)
@@ -43,7 +43,7 @@ struct ApplyOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "How long the trial lasts on all members, up to 10m (default: 10s, or more after a change of a script). With 0 there is no trial and no automatic undo.",
+      "How long the trial lasts on all members, up to 10m (default: 10s, or longer if a script has changed). With 0 there is no trial and no automatic undo.",
       valueName: "duration"))
   var watch: String?
 

@@ -80,7 +80,7 @@ package struct FirstFile {
               hba: ["host all all \(vip.network) scram-sha-256"]
         """
       let waiting = lines.split(separator: "\n").map { ConfigurationEditor.waitingMark + $0 }
-      return (["# A database needs three voters, so the join of the third one activates these lines."] + waiting)
+      return (["# A database needs three voters. Afloat uncomments these lines when the third voter joins."] + waiting)
         .joined(separator: "\n")
     }
   }

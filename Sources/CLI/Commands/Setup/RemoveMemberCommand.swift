@@ -77,7 +77,7 @@ struct RemoveMemberCommand: ParsableCommand {
       try DrainCommand.watch(answer, connection, printsResult: false)
     } catch let fault as ClientFault {
       throw ChangeStatus.refused.failure(
-        "\(fault); run `afloat drain \(member)` first (override flags belong to that command), then retry the removal")
+        "\(fault); run `afloat drain \(member)` first (with any override flags that you need), then retry the removal")
     } catch is ExitCode {
       throw ChangeStatus.unfinished.failure(
         "\(member) is still a member, since its drain has not finished (run this command again)")

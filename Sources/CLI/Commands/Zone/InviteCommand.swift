@@ -28,7 +28,7 @@ struct InviteCommand: ParsableCommand {
 
   @Option(
     help: ArgumentHelp(
-      "Let a new machine take over this unreachable server's name and, by default, its labels. The join revokes the old key.",
+      "Replace this unreachable server. The new machine gets its name and, by default, its labels. Joining revokes the old server's key.",
       valueName: "name"))
   var replace: String?
 

@@ -65,7 +65,7 @@ package struct JoinReport: Encodable {
     } else if let pools {
       parts.append(
         pools.isEmpty
-          ? "no pool selects it by label, so it gets no traffic"
+          ? "its labels match no pool, so it gets no traffic"
           : isDrained ? "drained until you run afloat undrain" : "not serving yet")
     }
     return ([parts.joined(separator: "; ")] + missing.map { "  " + $0 }).map { Words.printable($0) + "\n" }.joined()

@@ -7,7 +7,7 @@ internal import Kernel
 
 struct LabelCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "label", abstract: "Change the labels of servers, and with them their pool membership.",
+    commandName: "label", abstract: "Change the labels of servers. Labels decide which pools a server is in.",
     discussion: "Run it on a core member. Example: afloat label web-117 web-118 --add canary --remove app")
 
   @Argument(help: "The servers.")

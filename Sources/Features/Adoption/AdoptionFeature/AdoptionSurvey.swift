@@ -80,7 +80,7 @@ package struct AdoptionSurvey: Sendable {
       found.homes[vip.name] = nodes.first
       if nodes.isEmpty {
         found.doubts.append(
-          "no member has an address of VIP \(vip.name) "
+          "no member currently holds VIP \(vip.name) "
             + "(make sure that no machine outside the cluster holds this VIP)")
       } else if nodes.count > 1 {
         found.obstacles.append(

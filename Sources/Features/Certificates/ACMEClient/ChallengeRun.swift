@@ -54,7 +54,7 @@ struct ChallengeRun {
     let place = try locator.locate(start)
     if let own = dns.own, place.zone != own || !place.name.hasPrefix(DNSChallenge.label + ".") {
       throw DNSFault(
-        "the DNS challenge does not lead to Afloat's name servers "
+        "the ACME challenge record is not delegated to Afloat's name servers "
           + "(add the record `\(start). CNAME \(DNSChallenge.label).\(own.name).`)")
     }
     return place

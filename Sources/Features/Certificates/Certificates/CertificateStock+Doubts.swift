@@ -47,7 +47,8 @@ extension CertificateStock {
           .doubt, use,
           .init(
             "no route or certificate lists \(host), which is used in tls.client_names",
-            "check its spelling, since other hosts need no client certificate; if it is right, add a route for it"))
+            "check the spelling, because only hosts in that list require a client certificate; if the name is correct, add a route for it"
+          ))
       }
       let user = hosts.contains(host) ? "a route" : "tls.client_names"
       return isCovered

@@ -40,11 +40,13 @@ extension Credential {
       switch trust {
       case .selfSigned: "is self-signed"
       case .brokenChain: "lacks a valid certificate of its issuer \"\(facts.issuer)\""
-      case .unknownACME, .privateRoot, .publicRoot: "has a root that this system does not trust"
+      case .unknownACME, .privateRoot, .publicRoot: "chains to a root CA that this system does not trust"
       }
     let cause = "\(path) \(flaw), so other certificates are served for \(name ?? "its names")"
     if isOrdered { return CertificateFault(cause, Self.remedyForUnknownACME) }
-    return CertificateFault(cause, "remove this file; to serve it instead, remove the other certificates").unserved
+    return CertificateFault(
+      cause, "remove this file, or remove the other certificates if you want this one to be served"
+    ).unserved
   }
 
   private static let remedyForUnknownACME =

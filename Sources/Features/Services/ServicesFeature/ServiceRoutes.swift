@@ -90,7 +90,7 @@ struct ServiceRoutes: AgentPart {
     throw Refusal(
       .conflict,
       "the data on \(leader) has reverted to an older state. To keep that state, add `--from \(leader) --accept-loss`. "
-        + "To return to the newer data, add `--from NODE`, naming a replica")
+        + "To return to the newer data, add `--from NODE`, where NODE is a replica")
   }
 
   func preflight(_ request: APIPauseRequest, isPaused: Bool, _ agent: any RunningAgent) async throws

@@ -93,13 +93,13 @@ struct SitePicture {
     switch doubt {
     case .noSpeaker:
       plan.speaker(in: fitness.view).map {
-        "\($0) runs this site's link to the other sites, but does not respond on UDP port \(plan.dns.linkPort)"
+        "\($0) connects this site to the other sites, but does not respond on UDP port \(plan.dns.linkPort)"
       }
         ?? "no node holds VIP \(plan.dns.vip ?? ""), so this site has no link to the other sites"
     case .outvoted: "this site cannot reach any other site or witness, so it has no majority"
     case .health: troubles.isEmpty ? "the health of \(plan.dns.site) is not known" : troubles
     case .suspect(let site): "\(plan.name(of: site)) has missed heartbeats"
-    case .lease: "no site has the votes of a majority yet"
+    case .lease: "no site has received a majority of the votes yet"
     }
   }
 

@@ -44,7 +44,7 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
       "the machine at \(address) uses the same key as this server, so one is a clone (on the clone, "
         + "run `afloat leave --force` and join under another name)"
     case .heardElsewhere(let address):
-      "another core member has seen this server at \(address) (a server needs one source address towards all core members; "
+      "another core member has seen this server at \(address) (a server must use the same source address for all core members; "
         + "on a cloned machine, run `afloat leave --force` and join under another name)"
     case .unknown:
       "the core member has no record of this server (if this persists, run `afloat leave --force` and join again)"
@@ -52,7 +52,8 @@ package enum Dismissal: Error, Equatable, Sendable, CustomStringConvertible {
       "this server has left the zone, or was forgotten with `afloat forget` (run `afloat join` to add it again)"
     case .moved:
       "this server is registered under another address; the new address is accepted once the old one is unreachable"
-    case .tooFast: "this server asks for too many changes, such as drains (the limit is 20 at once, then one every 5 s)"
+    case .tooFast:
+      "this server has requested too many changes, such as drains (the limit is 20 at once, then one every 5 s)"
     case .tooManyJoins: "this address has joined too often (the limit is a burst of 20, then one join every 10 minutes)"
     case .unsound:
       "this server sent an invalid version, boot ID or key list "

@@ -65,7 +65,7 @@ final class ACMEKeeper: AgentPart {
         return Refusal(.notFound, "\(name.asCause) is not in acme.names (run `afloat certificates` to list the names)")
       }
       guard plan.voters.contains(plan.node) else {
-        return Refusal(.conflict, "this node orders no certificates (run the command on a voter)")
+        return Refusal(.conflict, "this node does not request ACME certificates (run the command on a voter)")
       }
       guard loop?.schedule.renew(name, now: ACMELoop.now) == true else {
         return Refusal(.conflict, "an order for \(name) is already running")

@@ -72,7 +72,7 @@ final class ChallengePublisher: Sendable {
       case .spread(let value): return spread(of: value)
       case .publish(let record):
         guard let provider, record.isValid, records.count < Self.mostPerJob else {
-          return .failed("cannot publish a challenge at \(record.name) (check the CNAME that leads there)")
+          return .failed("cannot publish a challenge at \(record.name) (check the CNAME that points to this name)")
         }
         records.append(record)
         guard let fault = add(record, at: provider) else { return .done(ChallengeSpread()) }

@@ -154,7 +154,7 @@ struct WALArchive {
     if let first = presumed.min(), let last = presumed.max() {
       cluster.session.notify(
         "archive_command works for other WAL files but fails for \(first == last ? first : "\(first) to \(last)"), "
-          + "so Afloat assumes that this WAL is already archived"
+          + "so Afloat assumes that the failing files are already archived"
       )
     }
     let shell = ArchiveShell(data: cluster.data, postmaster: postmaster)

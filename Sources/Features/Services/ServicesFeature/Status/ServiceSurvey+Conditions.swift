@@ -132,7 +132,7 @@ extension ServiceSurvey {
       },
     ]
     return lacking.compactMap {
-      $0.map { "\(member.name) lacks the leader's \($0), so a failover would turn that off" }
+      $0.map { "\(member.name) lacks the leader's \($0), which would be unavailable after a failover to that node" }
     }
   }
 

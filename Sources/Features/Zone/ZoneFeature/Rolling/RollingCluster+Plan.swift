@@ -73,7 +73,7 @@ extension RollingCluster {
     let taken = record.targets.filter { drains[$0.name] != nil }.map(\.name.text)
     guard let first = free.first else {
       throw Refusal(
-        .conflict, "every node of the run is already drained: \(taken.shortList) (run `afloat undrain NODE` first)")
+        .conflict, "all selected nodes are already drained: \(taken.shortList) (run `afloat undrain NODE` first)")
     }
     if free.contains(where: { $0.serial != nil }), let older = core.membersWithoutZone.first {
       throw Refusal(.conflict, "\(older) runs a version that ignores the drains of servers (upgrade it first)")
