@@ -110,3 +110,18 @@ def test_an_undo_restores_a_file_that_was_copied_to_all_members(members):
     for name in ("n1", "n2"):
         assert cluster.file(name, "busy.html").read_text() == "old"
         assert [kept.read_text() for kept in cluster.file(name, "edited").rglob("busy.html")] == ["new"]
+    assert cluster.have(page)
+
+
+def test_the_previous_file_gets_a_whole_trial_unless_it_is_a_rollback(members):
+    cluster = members(count=1, pool_options={"check": "tcp"})
+    one, two = cluster.lan.backends
+    broken = request_loop(lambda _, wire, *__: wire.send("HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"))
+    green = cluster.text.replace(":8080", ":8081")
+    with closing(Server(one, broken, 8081)), closing(Server(two, broken, 8081)):
+        for text in (green, cluster.text):
+            succeeded(cluster.apply(text, "--watch", "0"))
+        with Traffic(cluster.lan.client, cluster.cluster.vip, rate=100):
+            wait_until(lambda: cluster["n1"].query("pools")[0]["servers"][0]["requests"] > 20, 20, "clients")
+            assert "with status 4xx or 5xx" in undone(cluster, green)
+            succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "1s"))

@@ -298,7 +298,7 @@ pools: {played: {servers: {s1: $b1:8082}, check: none}}
         wire.head()
 
 
-def test_a_sign_in_changes_only_the_sites_that_share_its_host_or_pool(fresh):
+def test_a_sign_in_changes_no_public_site_of_another_pool(fresh):
     (fresh.folder / "users").write_text(htpasswd("apr"))
     fresh.serve(8080, plain())
     fresh.start("""
@@ -309,13 +309,14 @@ listeners:
     routes:
       - {match: {host: staff.example, path_prefix: /admin}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path_prefix: /old}, respond: {status: 410}}
+      - {match: {host: lan.example, path_prefix: /ops}, respond: {status: 403}}
       - {match: {host: shop.example}, pool: app}
       - {match: {host: beta.example}, split: {wiki: 90, app: 10}}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}
   wiki: {servers: {s1: $b1:8080}, check: none}
 """)
-    for host, status in (("wiki", 200), ("staff", 400), ("shop", 400), ("beta", 400)):
+    for host, status in (("wiki", 200), ("staff", 400), ("shop", 400), ("beta", 400), ("lan", 400)):
         wire = fresh.connect(80)
         wire.send(f"GET /Old HTTP/1.1\r\nHost: {host}.example\r\n\r\n")
         assert wire.response()[0].status == status, host

@@ -9,7 +9,7 @@ internal import Templates
 extension Worker {
   /// True: the request has been answered, or waits for admission.
   mutating func stoppedByAuth(_ index: ClientIndex, _ client: Client, _ request: RouteRequest, _ count: Int) -> Bool {
-    if evadesProtection(request, client), sharesSiteWithAuth(request, client) {
+    if evadesProtection(request, client), isOfRestrictedSite(request, client) {
       refuse(index, client, request.head, count, status: 400, "the path is ambiguous")
       return true
     }
@@ -34,13 +34,13 @@ extension Worker {
     return true
   }
 
-  /// Whether a route with `auth` has this request's host or pool. A sign-in must not change the listener's unrelated sites.
+  /// Whether this request's host has an access rule, or its pool has `auth`. A sign-in must not change wholly public sites.
   @inline(never)
-  private func sharesSiteWithAuth(_ request: RouteRequest, _ client: Client) -> Bool {
+  private func isOfRestrictedSite(_ request: RouteRequest, _ client: Client) -> Bool {
     let (own, pool) = (route(of: client), client.pointee.exchange.pool)
     func isOwn(_ other: PoolSlot) -> Bool { other == pool || own?.pointee.hasPool { $0 == other } == true }
     return snapshot.listeners[Int(client.pointee.listener)].routes.contains {
-      $0.auth != nil && ($0.match.coversHost(of: request) || $0.hasPool(where: isOwn))
+      $0.restrictsAccess && $0.match.coversHost(of: request) || $0.auth != nil && $0.hasPool(where: isOwn)
     }
   }
 

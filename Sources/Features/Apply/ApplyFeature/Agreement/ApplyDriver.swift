@@ -123,7 +123,7 @@ actor ApplyDriver: AgentPart, ClusterReading {
   func undoCopiesOnPeers(of version: Version) async -> [String] {
     var warnings: [String] = []
     for peer in place.reachable.sorted() {
-      let response = await peers.request(Command.undoCopies(version: version.id), of: peer, timeout: .seconds(2))
+      let response = await peers.request(Command.undoCopies(version: version.id), of: peer, timeout: .seconds(5))
       warnings += response?.decoded(as: [String].self) ?? []
     }
     return warnings

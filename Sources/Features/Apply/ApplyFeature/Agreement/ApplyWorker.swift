@@ -72,16 +72,19 @@ actor ApplyWorker: ClusterReading {
     else { return [] }
     let recent = restorableFiles(running).filter { name, _ in
       // An older copy has served well since long before this version.
-      let changed = (try? FileStamp(path: "\(place.directory.root)/\(name)"))?.changedUnixNanoseconds ?? 0
-      return Clock.unixNanoseconds - changed < FileDrift.editingTime.nanoseconds
+      guard let stamp = try? FileStamp(path: "\(place.directory.root)/\(name)") else { return bundle.removes(name) }
+      return Clock.unixNanoseconds - stamp.changedUnixNanoseconds < FileDrift.editingTime.nanoseconds
     }
     let kept = try edits.adoptEdits(bundle, version, running: Bundle.File(running), installed: recent)
     try edits.undo()
+    // The revert has loaded the copied error pages.
+    if !kept.isEmpty { _ = try? await load(running, ReloadTerms(.keep, by: "afloat apply, to undo a trial"), agent) }
     let staying = (place.store.installed?.files ?? [:]).filter { name, earlier in
       guard let tried = bundle.files[name]?.bytes, tried != earlier.bytes else { return false }
       return (try? place.directory.read(name))?.bytes == tried
     }.keys.sorted()
-    let warnings = kept.map { "\(plan.node) had the same edits on its disk, and has set them aside as \($0)" }
+    let warnings = kept.filter { Files.exists("\(place.directory.root)/\($0)") }
+      .map { "\(plan.node) had the same edits on its disk, and has set them aside as \($0)" }
     guard !staying.isEmpty else { return warnings }
     return warnings + [
       "\(plan.node) still uses its own copies of \(staying.shortList) (revert them if they caused the failure)"
@@ -337,7 +340,7 @@ actor ApplyWorker: ClusterReading {
     var next = await TrialWatch(
       place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), edited: edited,
-      agent)
+      isRollback: bundle.isRollback == true, agent)
     next.isCatchingUp = isCommitted
     next.newCertificates = Set(
       bundle.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes && $0.value.isPEM }.keys)

@@ -55,7 +55,7 @@ struct TrialWatch: Sendable {
   /// `edited` names those that the version changes or removes, even if this member has that change already.
   init(
     _ place: ApplyPlace, from running: FileContents, trying next: Configuration?, changed: [String], edited: [String],
-    _ agent: any RunningAgent
+    isRollback: Bool, _ agent: any RunningAgent
   ) async {
     // The loaded configuration holds the contents of password files and error pages, so it never equals a parsed one.
     let before = (try? Configuration.parse(running.bytes, file: place.directory.file)) ?? place.board.configuration
@@ -73,11 +73,14 @@ struct TrialWatch: Sendable {
     let hadClients = second?.listeners.contains { $0.handshakes?["full"] ?? 0 >= 10 } == true
     handshakeErrors = ErrorRate(
       from: .init(nil), to: .init(handshakesOf: second), countsRefusals: true, highestShare: hadClients ? 0.3 : 1)
-    // A rollback is meant to close the ports that the last version has opened, and to bring the earlier responses back.
-    let isRollback = place.store.installed?.replaces.first == next?.digest
     changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
+    // A rollback is meant to bring the earlier responses back.
     let watched = isRollback ? [] : Self.watchedPools(before, next ?? before)
-    poolErrors = watched.filter { ErrorRate.Count(second, pool: $0).total >= Self.smallestSample }.map { pool in
+    // The pool behind a new sign-in is meant to respond with 401.
+    let keepsAuth =
+      before.listeners.flatMap(\.routes).compactMap(\.auth) == next?.listeners.flatMap(\.routes).compactMap(\.auth)
+    poolErrors = watched.filter { keepsAuth && ErrorRate.Count(second, pool: $0).total >= Self.smallestSample }.map {
+      pool in
       (pool, ErrorRate(from: .init(first, pool: pool), to: .init(second, pool: pool), countsRefusals: true))
     }
     successes = LostSuccesses(
@@ -85,7 +88,9 @@ struct TrialWatch: Sendable {
       listeners: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode == .http }.map(\.name) ?? []),
       signIns: isRollback ? [] : Self.changedSignIns(before, next ?? before),
       tunnels: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode != .http }.map(\.name) ?? []))
-    let moved = (isRollback ? nil : next).map { Self.movedListeners(from: place.board.configuration, to: $0) }
+    // The previous file is meant to close the ports that the last version has opened.
+    let goesBack = isRollback || place.store.installed?.replaces.first == next?.digest
+    let moved = (goesBack ? nil : next).map { Self.movedListeners(from: place.board.configuration, to: $0) }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     let sources = await agent.sources()
     servers = UnprovenServers(from: before.pools, to: next?.pools ?? [], sources.view.balancer, allowsDown: isRollback)
@@ -114,9 +119,6 @@ struct TrialWatch: Sendable {
   }
 
   private static func watchedPools(_ before: Configuration, _ next: Configuration) -> [String?] {
-    // The pool behind a new sign-in is meant to respond with 401.
-    guard before.listeners.flatMap(\.routes).compactMap(\.auth) == next.listeners.flatMap(\.routes).compactMap(\.auth)
-    else { return [] }
     let changed: [String?] = before.pools.filter { !next.pools.contains($0) }.map { $0.name }
     return changed.isEmpty && before.listeners == next.listeners ? [] : changed + [nil]
   }
