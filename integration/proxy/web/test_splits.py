@@ -157,3 +157,17 @@ pools:
         assert fresh.accept(port).take(1) == b"x"
     own = clients_of(b"8080", lambda: fresh.connect(80), 100)
     assert 20 < len(own) < 80 and clients_of(b"8080", lambda: fresh.connect(80), 100, "/b") == own
+
+
+def test_a_change_of_the_trusted_proxies_reaches_an_open_connection(fresh):
+    text = """
+listeners:
+  web:
+    bind: ["*:80"]
+    forwarded: {trust: [198.51.100.0/24], client: x-forwarded-for}
+    routes: [{match: {source: 203.0.113.7}, respond: {body: client}}, {respond: {body: proxy}}]
+"""
+    wire = fresh.start(text).connect(80)
+    for network, seen in (("198.51.100", b"proxy"), ("192.0.2", b"client"), ("198.51.100", b"proxy")):
+        fresh.reload(text.replace("198.51.100", network))
+        assert get(wire, "/", "X-Forwarded-For: 203.0.113.7\r\n")[1] == seen

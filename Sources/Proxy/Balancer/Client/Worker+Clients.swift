@@ -112,7 +112,8 @@ extension Worker {
   }
 
   @inline(__always)  // once per connection
-  private func noteTrust(_ client: Client) {
+  func noteTrust(_ client: Client) {
+    client.pointee.isTrusted = false
     for prefix in snapshot.listeners[Int(client.pointee.listener)].trusted
     where prefix.contains(client.pointee.address) {
       client.pointee.isTrusted = true

@@ -45,6 +45,7 @@ extension Worker {
     for pool in swap.snapshot.pools.slots { renewTable(pool, old, swap) }
     snapshot = swap.snapshot
     renumberRoutes(from: old)
+    renewTrust(from: old)
     forgetServers(of: old)
     moveFromRetiredServers()
     for server in old.servers.slots where snapshot.servers[server].isRetired && !old.servers[server].isRetired {
@@ -57,6 +58,17 @@ extension Worker {
     // their last (`mustClose`), or their idle time ends them.
     defer { reports.post(.tookOver(generation: swap.generation), from: index) }
     try change(swap.binds)
+  }
+
+  /// Proxies keep their connections for hours, so a change of `forwarded.trust` applies to open ones too.
+  private mutating func renewTrust(from old: Snapshot) {
+    let changed = (0..<old.listeners.count).filter {
+      !snapshot.listeners[$0].isRetired && !old.listeners[$0].trusted.elementsEqual(snapshot.listeners[$0].trusted)
+    }
+    if changed.isEmpty { return }
+    for index in clients.indices where clients[index].pointee.isOpen {
+      if changed.contains(Int(clients[index].pointee.listener)) { noteTrust(clients[index]) }
+    }
   }
 
   /// What is read and put together between two events needs room for the largest heads.
