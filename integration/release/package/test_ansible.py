@@ -73,6 +73,8 @@ def test_the_samples_build_a_zone_and_a_second_run_changes_nothing(machines, pla
     def members():
         return {one["name"]: one["role"] for one in json.loads(first.run("afloat", "members", "--json").stdout)}
 
+    template = examples / "ansible/afloat.yaml.j2"
+    template.write_text(template.read_text() + "api: {listen: member:7780, tls: auto, read_token: file:read.token}\n")
     changes, output = play(everyone)
     assert len(changes) == 8 and all(changes.values()), changes
     assert '"invitation' not in output
@@ -86,7 +88,6 @@ def test_the_samples_build_a_zone_and_a_second_run_changes_nothing(machines, pla
     # A later member and a changed template arrive in one run, and the template must keep that member.
     later = {"afloat_members": {"hosts": {"later": {"ansible_host": witness.host.address, "afloat_witness": True}}}}
     (tmp_path / "later.yml").write_text(yaml.safe_dump(later))
-    template = examples / "ansible/afloat.yaml.j2"
     template.write_text(template.read_text().replace("/healthz", "/ready"))
     no_trial = json.dumps({"afloat_apply_options": ["--watch", 0]})
     play([witness], "-i", "inventory.yml", "-i", tmp_path / "later.yml", "--limit", "later", "-e", no_trial)
