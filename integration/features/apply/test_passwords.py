@@ -77,12 +77,14 @@ def test_a_password_file_outside_the_directory_is_loaded_unless_it_is_empty(memb
     succeeded(cluster.apply(text, "--force"))
 
 
-def test_a_standby_reports_an_auth_server_that_fails_the_holders_clients(members):
+def test_a_broken_auth_server_fails_a_trial_and_shows_on_a_standby(members):
     cluster = members(count=2)
     one = cluster.lan.backends[0]
     text = cluster.text.replace("pool: app}", "routes: [{auth: {forward: {pool: gate, path: /}}, pool: app}]}")
     broken = request_loop(lambda _, wire, *__: wire.send("HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"))
     with closing(Server(one, broken, 8082)):
-        succeeded(cluster.apply(text + f"  gate: {{servers: {{g: {one.address}:8082}}}}\n", "--watch", "0"))
-        with Traffic(cluster.lan.client, cluster.cluster.vip, rate=20):
+        text += f"  gate: {{servers: {{g: {one.address}:8082}}}}\n"
+        with Traffic(cluster.lan.client, cluster.cluster.vip, rate=50):
+            assert "has failed to serve" in cluster.apply(text, "--watch", "6s").stderr
+            succeeded(cluster.apply(text, "--watch", "0"))
             wait_until(lambda: "server_failing" in cluster.codes("n1") & cluster.codes("n2"), 20, "the condition")

@@ -30,13 +30,25 @@ struct ApplyPlace: ClusterReading, Sendable {
   func hasUnloadedFiles(since unixNanoseconds: Int64, _ agent: any RunningAgent) async -> Bool {
     guard board.configuration.outdatedPasswords(read: ConfigurationFiles.read).isEmpty,
       let running = await agent.configurations.acceptedFile(),
-      (try? await agent.configurations.load(running, ReloadTerms(.check)).answer())?.changes.isEmpty == true
+      (try? await changes(ofReloading: running, agent))?.isEmpty == true
     else { return true }
     // A reload does not list every replaced secret among its changes.
     return board.configuration.namedFiles(in: running.bytes, file: directory.file).secrets.contains { path in
       directory.name(of: path).flatMap { directory.path(of: $0) } == nil
         && (try? FileStamp(path: path))?.changedUnixNanoseconds ?? 0 > unixNanoseconds
     }
+  }
+
+  /// Several members may ask at once, and the agent checks one file at a time.
+  private func changes(ofReloading file: FileContents, _ agent: any RunningAgent) async throws -> [String]? {
+    for _ in 0..<20 {
+      do {
+        return try await agent.configurations.load(file, ReloadTerms(.check)).answer().changes
+      } catch let refusal as Refusal where refusal.kind == .unavailable {
+        try await Task.sleep(for: .milliseconds(100))
+      }
+    }
+    return nil
   }
 
   /// In the order of `cluster.key`; nil for a key outside the directory.

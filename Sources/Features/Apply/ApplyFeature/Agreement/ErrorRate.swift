@@ -28,7 +28,8 @@ package struct ErrorRate: Sendable {
     package init(_ figures: BalancerFigures?) {
       for one in figures?.listeners ?? [] {
         func sum(_ endings: [String]) -> UInt64 { endings.reduce(0) { $0 + one.endings[$1, default: 0] } }
-        let errors = [Kind.failed: sum(Self.failures), .refused: max(one.refused, sum(Self.handshakes))]
+        let failed = max(sum(Self.failures), one.auth?["failed"] ?? 0)
+        let errors = [Kind.failed: failed, .refused: max(one.refused, sum(Self.handshakes))]
         listeners[one.name] = (max(one.requests, one.accepted), errors)
       }
     }

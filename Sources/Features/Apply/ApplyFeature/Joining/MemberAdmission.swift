@@ -134,7 +134,8 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let named = configuration.namedFiles(in: draft.main.bytes, file: directory.file)
     let ofHolders =
       one.role == .voter ? configuration.servedDirectories + configuration.vips.compactMap(\.onChange) : []
-    let unsent = named.secrets.union(named.certificates).union(configuration.errorPagePaths + ofHolders).filter {
+    let needed = configuration.errorPagePaths + configuration.checkScripts.map(\.path) + ofHolders
+    let unsent = named.secrets.union(named.certificates).union(needed).filter {
       Files.exists($0) && directory.name(of: $0).flatMap(directory.path) == nil
     }
     let endpoints = member.addresses.map { Endpoint(address: $0, port: plan.cluster.group.port) }
