@@ -165,7 +165,7 @@ listeners:
   web:
     bind: ["*:80"]
     forwarded: {trust: [198.51.100.0/24], client: x-forwarded-for}
-    routes: [{match: {source: 203.0.113.7}, respond: {body: client}}, {respond: {body: proxy}}]
+    routes: [{match: {source: 203.0.113.7/32}, respond: {body: client}}, {respond: {body: proxy}}]
 """
     wire = fresh.start(text).connect(80)
     for network, seen in (("198.51.100", b"proxy"), ("192.0.2", b"client"), ("198.51.100", b"proxy")):

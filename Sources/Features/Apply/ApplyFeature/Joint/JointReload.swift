@@ -177,7 +177,8 @@ package actor JointReload: AgentPart {
         ?? Task {
           guard let applied = try? await known.commit?.value else { return }
           guard let before = applied.before else {
-            throw Refusal(.conflict, "the previous configuration is not available (see afloat config rollback)")
+            throw Refusal(
+              .conflict, "its agent cannot undo the reload automatically (run afloat config rollback on that member)")
           }
           _ = try await Self.apply(before, by: "\(leader), to roll back a reload", reloader)
           // The file on the disk stays as it is, so `status` warns of it.

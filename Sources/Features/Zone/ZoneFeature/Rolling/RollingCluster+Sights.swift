@@ -78,7 +78,7 @@ extension RollingCluster {
       guard let received = progress.reports[member.name], progress.now - received.at <= DrainProgress.freshFor,
         received.report.draining.contains(node), let servers = received.report.servers
       else {
-        sight.ailment = "the balancer of \(member.name) does not report the state of this node's servers"
+        sight.ailment = "the balancer of \(member.name) does not report the health of the servers on \(node)"
         continue
       }
       // Older versions tell nothing of checks, and a run may be their upgrade.
