@@ -194,6 +194,17 @@ import Testing
     #expect(note?.kind.needsDecision == (isNoted ? rule.hasPrefix("replace-path") : nil))
   }
 
+  @Test(arguments: [
+    ("if { path_sub .. }", Note.Kind.changed), ("if { path_sub -i ../ %2E%2e }", .changed),
+    (#"unless !{ path_reg \.\.\/ }"#, .changed), ("if { path_sub // }", .open), ("if { path_beg // /a/.. }", .open),
+    (#"if { path_reg (\.\.|//) }"#, .open), ("unless { path_sub .. }", .closed),
+  ])
+  func `refusing odd segments leaves the site reachable`(_ condition: String, _ kind: Note.Kind) throws {
+    let translation = try translate("http-request deny " + condition)
+    #expect(translation.notes.first?.kind == kind)
+    #expect(translation.yaml?.contains("pool: web") == (kind != .closed))
+  }
+
   @Test func `passwords appear only in the file of their group`() throws {
     let translation = try translate("http-request auth unless { http_auth_group(u) admins }")
     #expect(translation.passwordFiles.map(\.path) == ["u-admins.htpasswd"])

@@ -25,6 +25,8 @@ struct ConditionReader {
   /// The value that every counter of a stick table is taken to have.
   var counterValue = 0
   private(set) var counters: [Comparison] = []
+  /// Whether a match of the current test speaks for refusing the request.
+  private(set) var refusesMatch = false
 
   var bounds: Bounds {
     var reader = self
@@ -45,6 +47,7 @@ struct ConditionReader {
       if name.isEmpty { continue }
       let inside = name == "{" ? Array(rest.prefix { $0 != "}" }) : nil
       rest = rest.dropFirst(inside.map { $0.count + 1 } ?? 0)
+      if case .deny = rule.action { refusesMatch = isNegated == (keyword == "unless") }
       let bounds = inside.map { test($0, rule.line) } ?? named(name)
       term = term.and(isNegated ? bounds.negated : bounds)
       isNegated = false
@@ -80,7 +83,7 @@ struct ConditionReader {
   private mutating func test(_ variable: Variable, _ words: [String], _ line: Directive) -> Bounds {
     guard case .sample(let expression, let earlier) = variable else { return Bounds(false) }
     var inner = ConditionReader(rule: rule, bind: bind, isHTTP: isHTTP, book: book, view: earlier)
-    inner.testsResponse = testsResponse
+    (inner.testsResponse, inner.refusesMatch) = (testsResponse, refusesMatch)
     let bounds = inner.test([expression + Sample(words[0]).converters] + words.dropFirst(), line)
     let (sample, method) = (Sample(expression), words.value(after: "-m"))
     let unknown = Bounds(unknown: "\(words[0]) in line \(line.line)")
@@ -284,6 +287,13 @@ struct ConditionReader {
 
   private func path(_ comparison: Comparison) -> Bounds? {
     if let path = view.path { return path.literal.flatMap(comparison.holds(forText:)).map(Bounds.init) }
+    guard refusesMatch, view.rewrite == nil else { return normalisedPath(comparison) }
+    var others = comparison
+    let refused = RefusedPaths(taking: &others, for: rule.line)
+    return normalisedPath(others)?.or(Bounds(.path, refused.patterns))
+  }
+
+  private func normalisedPath(_ comparison: Comparison) -> Bounds? {
     // Afloat compares decoded paths without empty and dot segments, where such values could never fit.
     let marks =
       ["%", "//"]

@@ -74,7 +74,9 @@ extension [Criterion] {
 
   fileprivate var pathDrift: Set<PathPattern.Drift> {
     var drift: Set<PathPattern.Drift> = []
-    for case .pattern(let text) in paths { drift.formUnion(PathPattern(text).drift) }
+    for case .pattern(let text) in paths where !RefusedPaths.isTraversal(.pattern(text)) {
+      drift.formUnion(PathPattern(text).drift)
+    }
     return drift
   }
 }
