@@ -87,6 +87,14 @@ import Testing
     ("option forwardfor except 192.0.2.1", "not: {source: 192.0.2.1/32}"),
     ("http-request set-header X-Forwarded-For %[src] unless LOCALHOST", "style: none"),
     ("http-request deny unless { src 192.0.2.1 }\nhttp-request set-src hdr(a)", "not: {peer: 192.0.2.1/32}"),
+    (
+      "option forwardfor if-none\nhttp-request set-header X-Forwarded-For %[src]",
+      #"set: {X-Forwarded-For: {template: "{source}"}}"#
+    ),
+    (
+      "option forwardfor if-none\nhttp-request del-header X-Forwarded-For",
+      #"set: {X-Forwarded-For: {template: "{source}"}}"#
+    ),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)

@@ -215,6 +215,8 @@ struct ConditionReader {
       return path(comparison)?.or(
         Bounds(unknown: "the query string of `url` (line \(line.line); use `path` if the query does not matter)"))
     case "hdr", "fhdr":
+      // `option forwardfor if-none` runs after all edits.
+      if rule.phase == .fallback, let isSent = view.isSent[name] { return Bounds(isSent) }
       guard view.shows(header: name) else { return nil }
       if name == "host" { return host(comparison, line) }
       // `hdr` compares each part of a list.

@@ -7,6 +7,8 @@ struct MessageView {
   var alteredInResponse: Set<String> = []
   /// By edited header: the original responses that have it by now.
   var presence: [String: Bounds] = [:]
+  /// By edited header: whether the route gives it to the server.
+  var isSent: [String: Bool] = [:]
   var rewrite: PrefixRewrite?
   /// A whole new path.
   var path: Template?

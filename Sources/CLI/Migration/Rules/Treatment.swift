@@ -23,6 +23,7 @@ struct Treatment {
     let name = edit.name.lowercased()
     guard edit.isOfResponse else {
       view.altered.insert(.header(name))
+      view.isSent[name] = value != nil
       return request.append(edit, value: value)
     }
     guard response.append(edit, value: value) else { return false }
