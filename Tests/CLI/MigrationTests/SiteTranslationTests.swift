@@ -213,6 +213,18 @@ import Testing
     #expect(translation.yaml?.contains("pool: web") == (kind != .closed))
   }
 
+  @Test(arguments: [
+    ("http-request set-src hdr(x-forwarded-for,1) if LOCALHOST", "last address"),
+    ("http-request set-src urlp(a) if LOCALHOST", "only a header"),
+    ("http-request set-src hdr(a) if LOCALHOST METH_GET", "its condition"),
+    ("http-request track-sc0 src\nhttp-request set-src hdr(a) if LOCALHOST", "line 5 runs first"),
+    ("default_backend x\(canary)\nhttp-request set-src hdr(a) if LOCALHOST", "of the frontend"),
+    ("http-request set-src hdr(a)\nhttp-request set-src hdr(b)", "only one header"),
+  ])
+  func `a lost set-src names its own obstacle`(_ lines: String, _ cause: String) throws {
+    #expect(try translate(lines).notes.contains { $0.kind == .incomplete && $0.advice.contains(cause) })
+  }
+
   @Test func `passwords appear only in the file of their group`() throws {
     let translation = try translate("http-request auth unless { http_auth_group(u) admins }")
     #expect(translation.passwordFiles.map(\.path) == ["u-admins.htpasswd"])

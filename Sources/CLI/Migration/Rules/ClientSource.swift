@@ -3,10 +3,14 @@
 import Primitives
 
 struct ClientSource {
-  static let advice =
-    "This rule is left out. To take the client's address from a header, set the listener's `forwarded.client`, "
-    + "and list your proxies in `forwarded.trust`. Or restrict the rule with `if { src PROXIES }`, and import again."
-  static let secondAdvice =
+  /// The reason why a rule cannot become `forwarded.client`, with its remedy.
+  struct Obstacle: Error {
+    let advice: String
+
+    init(_ text: String) { advice = "This rule is left out, because " + text }
+  }
+
+  private static let secondAdvice =
     "This rule is left out, because a listener takes the client's address from only one header. "
     + "Join rules for the same header into one, or give these proxies a frontend of their own, and import again."
 
@@ -20,26 +24,56 @@ struct ClientSource {
   init?(_ frontend: Section, _ bind: Bind, _ book: RuleBook) {
     let rules = book.rules(of: frontend)
     guard let rule = rules.first(where: { $0.line.words.starts(with: ["http-request", "set-src"]) }) else { return nil }
+    try? self.init(rule, frontend, bind, book)
+  }
+
+  /// For a rule that has not become `forwarded.client`.
+  static func advice(on rule: Rule, _ frontend: Section, _ bind: Bind, _ book: RuleBook) -> String {
+    guard rule.line[0] == "http-request", rule.proxy.head === frontend.head else {
+      return Obstacle(
+        "Afloat determines the client's address once for a listener. "
+          + "Write it as an `http-request` rule of the frontend, and import again."
+      ).advice
+    }
+    guard frontend.lines.all("http-request", "set-src").first === rule.line else { return secondAdvice }
+    do { _ = try ClientSource(rule, frontend, bind, book) } catch { return error.advice }
+    return secondAdvice
+  }
+
+  private init(_ rule: Rule, _ frontend: Section, _ bind: Bind, _ book: RuleBook) throws(Obstacle) {
     let sample = Sample(rule.line[2])
     let arguments = sample.argument.lowercased().parts(",")
     (line, header) = (rule.line, arguments[0])
     let earlier = frontend.lines.all("tcp-request") + frontend.lines.all("http-request").prefix { $0 !== rule.line }
-    let interferes = earlier.contains { other in
+    let interfering = earlier.first { other in
       other[1] == "allow" || other[2].lowercased() == arguments[0] || other.words.contains { $0.hasPrefix("track-sc") }
     }
     let bounds = ConditionReader(rule: rule, bind: bind, isHTTP: true, book: book).bounds
-    guard sample.name.isOne(of: "hdr hdr_ip fhdr"), sample.converters.isEmpty, header.isMade(of: "-"), !interferes,
-      bounds.doubt == nil, bounds.surely.count == 1, bounds.surely[0].excluded.isEmpty
-    else { return nil }
+    guard sample.name.isOne(of: "hdr hdr_ip fhdr"), sample.converters.isEmpty, header.isMade(of: "-") else {
+      throw Obstacle("`forwarded.client` reads only a header, without converters. Use `hdr(NAME)`, and import again.")
+    }
+    if let interfering {
+      throw Obstacle(
+        "line \(interfering.line) runs first, and may skip it, change its header or track the proxy's address. "
+          + "Make that line an `http-request` rule after this one, and import again.")
+    }
+    let condition = Obstacle(
+      "its condition does not fit `forwarded.trust`. "
+        + "Use only `if { src PROXIES }` with at most \(Criterion.maximumValues) networks, and import again.")
+    guard bounds.doubt == nil, bounds.surely.count == 1, bounds.surely[0].excluded.isEmpty else { throw condition }
     for criterion in bounds.surely[0].required
     where criterion != Criterion(subject: .header(header), values: [.pattern("^")]) {
-      guard criterion.subject == .source, criterion.values.count <= Criterion.maximumValues else { return nil }
+      guard criterion.subject == .source, criterion.values.count <= Criterion.maximumValues else { throw condition }
       proxies = criterion.values.map(\.text)
     }
     // Afloat takes the leftmost address if it trusts everybody, and a client can prepend one to X-Forwarded-For.
     let trustsAll = proxies.isEmpty || proxies.contains { $0.hasSuffix("/0") }
     let positions = !trustsAll ? "-1" : header == "x-forwarded-for" ? "1" : "1 -1"
-    guard (arguments[at: 1] ?? "-1").isOne(of: positions) else { return nil }
+    guard (arguments[at: 1] ?? "-1").isOne(of: positions) else {
+      throw Obstacle(
+        "Afloat takes the header's last address that is not a trusted proxy. "
+          + "Write `set-src hdr(\(header)) if { src PROXIES }`, list all your proxies, and import again.")
+    }
     let trustsNetworks = proxies.compactMap(\.addressPrefix).contains { $0.length < $0.address.bitCount }
     readsFurtherLeft = trustsAll ? arguments[at: 1] != "1" : header == "x-forwarded-for" && trustsNetworks
     line.note(

@@ -251,7 +251,7 @@ final class RouteCompiler {
     case .unsetVariable(let name): treatment.variables[name] = .unset
     case .setSource where rule.line === forwarding.client?.line: treatment.view.seesPeer = false
     case .setSource:
-      rule.line.note(.incomplete, forwarding.client == nil ? ClientSource.advice : ClientSource.secondAdvice)
+      rule.line.note(.incomplete, ClientSource.advice(on: rule, frontend, bind, book))
       treatment.view.altered.insert(.source)
     case .log(let isSilent): treatment.isSilent = isSilent
     case .intercept(let interception): treatment.interceptions.append(interception)
