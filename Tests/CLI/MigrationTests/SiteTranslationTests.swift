@@ -225,6 +225,19 @@ import Testing
     #expect(try translate(lines).notes.contains { $0.kind == .incomplete && $0.advice.contains(cause) })
   }
 
+  @Test(arguments: [
+    ("http-response add-header Set-Cookie S=", ", split: {x: 5, y: 95}}"),
+    ("cookie S insert\nserver c 192.0.2.28:80 cookie ", "- {split: {x: 5, y: 95}}"),
+  ])
+  func `a canary that a cookie pins keeps its share`(_ pin: String, _ route: String) throws {
+    let rules =
+      "use_backend x if { cook(S) x }\nuse_backend x if !{ cook(S) -m found } { rand(100) lt 5 }\ndefault_backend y"
+    let translation = try translate(
+      "\(rules)\(Self.canary)\n\(pin)x\nbackend y\nmode http\nserver y 192.0.2.27:80\n\(pin)y")
+    #expect(translation.yaml?.contains(route) == true)
+    #expect(translation.notes.first?.kind == .incomplete)
+  }
+
   @Test func `passwords appear only in the file of their group`() throws {
     let translation = try translate("http-request auth unless { http_auth_group(u) admins }")
     #expect(translation.passwordFiles.map(\.path) == ["u-admins.htpasswd"])

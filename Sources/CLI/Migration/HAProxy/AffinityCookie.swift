@@ -1,7 +1,7 @@
 // A cookie that gets other values from Afloat than from HAProxy, so lines that read its value stop working.
 
 struct AffinityCookie {
-  private let name: String
+  let name: String
   private let serverValues: [String]
 
   init?(of backend: Section) {
@@ -34,7 +34,7 @@ struct AffinityCookie {
     }
   }
 
-  private func readsValue(_ line: Directive) -> Bool {
+  func readsValue(_ line: Directive) -> Bool {
     line.words.indices.contains { place in
       let (word, operands) = (line[place], Array(line.words(from: place + 1).prefix { !$0.isOne(of: "{ } if unless") }))
       if operands.value(after: "-m") == "found" { return false }

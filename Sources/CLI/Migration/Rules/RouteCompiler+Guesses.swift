@@ -29,13 +29,47 @@ extension RouteCompiler {
       always.doubt == nil,
       always.surely.allSatisfy({ match in chosen.surely.contains { $0.covers(match) } })
     else { return nil }
-    return [(always.surely, .backend(backend)), (chosen.surely, .canary(backend, share: hit.chances[0]))]
+    let drawn = withReturningClients(chosen.surely, of: backend, start)
+    return [(always.surely, .backend(backend)), (drawn, .canary(backend, share: hit.chances[0]))]
+  }
+
+  /// HAProxy drew only for clients without the affinity cookie, and routed the others by its value. No rule knows Afloat's
+  /// values, so those clients must take the split again, or they would leave the canary after one request.
+  private func withReturningClients(_ matches: [Match], of backend: String, _ start: ConditionReader) -> [Match] {
+    guard let cookie = book.translator.backends[backend].flatMap(AffinityCookie.init),
+      frontend.lines.contains(where: cookie.readsValue)
+    else { return matches }
+    var reader = start
+    let present = reader.test(["cook(\(cookie.name))", "-m", "found"], start.rule.line).surely.flatMap(\.required)
+    return matches.map { Match(required: $0.required, excluded: $0.excluded.filter { !present.contains($0) }) }
+  }
+
+  /// Whether a backend's rule sets a cookie that the frontend tests, to keep a client on its side of a canary.
+  private func pinsClient(_ line: Directive) -> Bool {
+    guard line[0] == "http-response", line[1].isOne(of: "add-header set-header"), line[2].lowercased() == "set-cookie"
+    else { return false }
+    let name = line[3].parts("=")[0]
+    return frontend.lines.flatMap(\.words).contains { $0.contains("cook") && Sample($0).argument == name }
+  }
+
+  /// The rules that a split leaves out: it has one set of headers, so one side's cookie would pin the clients of both.
+  func lostPins(of shares: Mapping) -> [Directive] {
+    let sides = book.backends(of: frontend).filter { shares[book.translator.pools[$0.name] ?? ""] != nil }
+    let pins = sides.map { ownRules(of: $0).map(\.line).filter(pinsClient) }
+    guard pins.map({ $0.map(\.words) }).distinct.count > 1 else { return [] }
+    for line in pins.joined() {
+      line.note(
+        .incomplete,
+        "Clients of the `split` no longer get this cookie; their address keeps them in one pool instead. "
+          + "If they must stay there when their address changes, let the servers set the cookie.")
+    }
+    return pins.flatMap { $0 }
   }
 
   /// The percentages of the pools that share the requests for `backend`.
   func shares(of backend: Section, pool: String, _ treatment: Treatment) -> Mapping {
     func terms(_ proxy: Section) -> [[String]] {
-      let rules = ownRules(of: proxy).map(\.line)
+      let rules = ownRules(of: proxy).map(\.line).filter { !pinsClient($0) }
       let settings = proxy.lines.filter {
         $0[0] == "acl" && !rules.isEmpty || $0[0] == "compression" || $0.words.contains("forwardfor")
       }

@@ -202,6 +202,8 @@ final class RouteCompiler {
       run.origin = run.origin ?? rule.line
       if let backend = book.translator.backends[name], let pool = book.translator.pools[name] {
         run.shares = shares(of: backend, pool: pool, run.treatment)
+        let pins = run.shares.entries.count > 1 ? lostPins(of: run.shares) : []
+        run.rules.removeAll { rule in pins.contains { $0 === rule.line } }
       }
       return true
     case .deny(let answer), .answer(let answer): ending = (answer, rule.line.origin)
