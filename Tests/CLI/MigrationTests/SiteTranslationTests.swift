@@ -95,6 +95,7 @@ import Testing
       "option forwardfor if-none\nhttp-request del-header X-Forwarded-For",
       #"set: {X-Forwarded-For: {template: "{source}"}}"#
     ),
+    ("http-response add-header A 1 unless { res.hdr_cnt(a) gt 0 }", #"not: {header: {a: "*"}}"#),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)
@@ -163,6 +164,7 @@ import Testing
     ("server b 192.0.2.22:80 check\nstick on hdr(a)\nstick on src", .incomplete),
     ("server b 192.0.2.22:80 check\nstick on req.cook(a)", .incomplete),
     ("redirect location /a if { hdr(host) a.example }\nhttp-request deny if { hdr(host) a.example:81 }", .incomplete),
+    ("http-response add-header A 1 if { res.hdr_cnt(a) gt 1 }", .incomplete),
   ])
   func `a near miss needs a decision`(_ lines: String, _ kind: Note.Kind) throws {
     #expect(try translate(lines).notes.first?.kind == kind)
@@ -236,6 +238,12 @@ import Testing
       "\(rules)\(Self.canary)\n\(pin)x\nbackend y\nmode http\nserver y 192.0.2.27:80\n\(pin)y")
     #expect(translation.yaml?.contains(route) == true)
     #expect(translation.notes.first?.kind == .incomplete)
+  }
+
+  @Test func `an external check keeps its search path`() throws {
+    let scripts = try translate("option external-check\nexternal-check path /opt/bin\nexternal-check command /c")
+      .scripts
+    #expect(scripts.first?.text.contains("export PATH=/opt/bin\n") == true)
   }
 
   @Test func `passwords appear only in the file of their group`() throws {

@@ -26,6 +26,7 @@ import Testing
   @Test(
     "HAProxy's lines become these keys",
     arguments: [
+      ("stick on payload_lv(43,1)\nserver b 192.0.2.22:80", "affinity: source"),
       ("srvtimeout 90000", "response: 90s"),
       ("cookie JSESSIONID prefix\nserver b 192.0.2.22:80 cookie b", "{name: JSESSIONID, set_by: server}"),
       ("balance hdr(X-User)", "{hash: {header: X-User}}"),
@@ -96,6 +97,10 @@ import Testing
     arguments: ["novel 1", "option novel", "bind :81 novel", "server b b.example:1 novel 1"])
   func unknown(_ line: String) throws {
     #expect(try translate(site(line)).notes.contains { $0.line == 5 && $0.kind == .incomplete })
+  }
+
+  @Test func `a byte order mark is skipped`() throws {
+    #expect(try translate("\u{feff}" + site("")).yaml == translate(site("")).yaml)
   }
 
   @Test func `a bundle of certificates is listed file by file`() throws {

@@ -125,12 +125,13 @@ struct CheckTranslator {
       .changed,
       "This check becomes `check.script`: a generated script runs the command as the user `afloat`, "
         + "and passes it the server's name, address and port.")
+    let path = backend.lines.take("external-check", "path").map { ["export PATH=" + $0[2].quotedForShell] } ?? []
     let lines = [
       #"export HAPROXY_PROXY_NAME="$AFLOAT_POOL" HAPROXY_SERVER_NAME="$AFLOAT_SERVER""#,
       #"export HAPROXY_SERVER_ADDR="$AFLOAT_ADDRESS" HAPROXY_SERVER_PORT="$AFLOAT_PORT""#,
       #"exec \#(command[2].quotedForShell) NOT_USED NOT_USED "$AFLOAT_ADDRESS" "$AFLOAT_PORT""#,
     ]
-    return Mapping(["script": draft.script("check-\(backend.name)", lines, isPrivate: false)])
+    return Mapping(["script": draft.script("check-\(backend.name)", path + lines, isPrivate: false)])
   }
 
   /// The steps on the first connection. A backend's own steps replace those of its defaults.

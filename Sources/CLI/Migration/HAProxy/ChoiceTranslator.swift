@@ -189,6 +189,16 @@ struct ChoiceTranslator {
       }
       return isCookie ? Self.cookieOfServer(sample.argument) : "source"
     }
+    if !rules.isEmpty, rules.allSatisfy({ $0[2].hasSuffix("payload_lv(43,1)") }) {
+      for rule in rules {
+        rule.note(
+          loss,
+          "Afloat cannot stick on the TLS session ID, so the pool gets `affinity: source`. "
+            + "A client that changes its address may reach another server, and clients behind one address share a server."
+        )
+      }
+      return "source"
+    }
     for rule in rules {
       rule.note(
         .incomplete,

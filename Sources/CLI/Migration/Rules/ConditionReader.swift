@@ -197,6 +197,9 @@ struct ConditionReader {
     case "res.hdr", "res.fhdr", "shdr":
       guard comparison.method == "found", name.isToken, !name.isOne(of: ActionReader.ofOneHop) else { return nil }
       return view.responses(with: name)
+    case "res.hdr_cnt", "res.fhdr_cnt", "shdr_cnt":
+      guard name.isToken, !name.isOne(of: ActionReader.ofOneHop) else { return nil }
+      return count(comparison, present: view.responses(with: name))
     default: return nil
     }
   }
@@ -225,20 +228,22 @@ struct ConditionReader {
         ? comparison.patterns(start: #"(?:^|,\s*)"#, end: #"\s*(?:,|$)"#) : comparison.patterns()
       return patterns.map { Bounds(.header(name), $0) }
     case "hdr_cnt", "fhdr_cnt":
+      guard view.shows(header: name) else { return nil }
       // Afloat refuses a request with two of these fields.
-      let counts =
-        name.isOne(of: "host content-length")
-        ? [1] : [1, .max] + comparison.values.compactMap { Int($0) }.filter { $0 > 0 }
-      let results = counts.map(comparison.holds).distinct
-      guard view.shows(header: name), results.count == 1, let withField = results[0],
-        !comparison.values.joined().contains(":")
-      else { return nil }
-      if withField == comparison.holds(for: 0) { return Bounds(withField) }
-      let present = Bounds(.header(name), [.pattern("^")])
-      return withField ? present : present.negated
+      return count(
+        comparison, present: Bounds(.header(name), [.pattern("^")]), isSingle: name.isOne(of: "host content-length"))
     case "cook", "cookie": return name.isToken && view.shows(header: "cookie") ? cookie(comparison) : nil
     default: return nil
     }
+  }
+
+  /// Nil unless the comparison of a header's count depends only on whether the header is present.
+  private func count(_ comparison: Comparison, present: Bounds, isSingle: Bool = false) -> Bounds? {
+    let counts = isSingle ? [1] : [1, .max] + comparison.values.compactMap { Int($0) }.filter { $0 > 0 }
+    let results = counts.map(comparison.holds).distinct
+    guard results.count == 1, let withField = results[0], !comparison.values.joined().contains(":") else { return nil }
+    if withField == comparison.holds(for: 0) { return Bounds(withField) }
+    return withField ? present : present.negated
   }
 
   /// A pattern on the header also finds a cookie behind a comma, as HAProxy does.
