@@ -96,6 +96,10 @@ import Testing
       #"set: {X-Forwarded-For: {template: "{source}"}}"#
     ),
     ("http-response add-header A 1 unless { res.hdr_cnt(a) gt 0 }", #"not: {header: {a: "*"}}"#),
+    (
+      "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver c 192.0.2.21:1\nserver d 192.0.2.22:1",
+      "{a: 192.0.2.21:1, b: 192.0.2.22:1}"
+    ),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)

@@ -186,7 +186,7 @@ import Testing
       ("server b 192.0.2.22:80 check\nbalance url_param id", "source"),
       ("server b 192.0.2.22:80 check cookie b\ncookie S insert domain example.org", "domain"),
       (
-        "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver a 192.0.2.21:1\nserver c 192.0.2.22:1",
+        "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver c 192.0.2.22:1\nserver a 192.0.2.21:1",
         "affinity_group"
       ),
       ("server b 192.0.2.22:80\noption httpchk", "all servers"), ("server b 192.0.2.22:80 track x/b", "script"),

@@ -3,8 +3,12 @@
 struct ChoiceTranslator {
   let backend: Section
   let servers: [Server]
+  let sections: [Section]
+
   /// The other backends of the file that have several servers.
-  let others: [Section]
+  private var others: [Section] {
+    sections.filter { $0.isBackend && $0.head !== backend.head && $0.head.children.all("server").count > 1 }
+  }
 
   func keys() -> Mapping {
     var group: YAML?
@@ -84,8 +88,8 @@ struct ChoiceTranslator {
   private func sharedGroup(_ line: Directive, isBySource: Bool = true, with isPartner: (Section) -> Bool) -> YAML? {
     func hosts(_ section: Section) -> Set<[String?]> {
       Set(
-        section.lines.all("server").map {
-          [$0[1], SocketAddress($0[2])?.host, $0.words.value(after: "weight"), "\($0.words.contains("backup"))"]
+        zip(section.lines.all("server"), section.serverNames(among: sections)).map {
+          [$1, SocketAddress($0[2])?.host, $0.words.value(after: "weight"), "\($0.words.contains("backup"))"]
         })
     }
     let partners = servers.count > 1 ? others.filter(isPartner) : []

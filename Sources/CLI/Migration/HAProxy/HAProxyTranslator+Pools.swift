@@ -73,10 +73,7 @@ extension HAProxyTranslator {
       pool["servers"] = entries(servers, of: backend)
     }
     pool["check"] = CheckTranslator(backend: backend, servers: servers, global: global, draft: draft).check()
-    let others = sections.filter {
-      $0.isBackend && $0.head !== backend.head && $0.head.children.all("server").count > 1
-    }
-    pool.merge(ChoiceTranslator(backend: backend, servers: servers, others: others).keys())
+    pool.merge(ChoiceTranslator(backend: backend, servers: servers, sections: sections).keys())
     pool.merge(FailureTranslator(backend: backend, servers: servers).keys())
     if backend.isHTTP { pool.merge(connections(backend, servers)) }
     pool["when_all_down"] = fallback
@@ -144,6 +141,7 @@ extension HAProxyTranslator {
       return "0"
     }
     let host = backend.lines.last { $0.fixedHost != nil }?.take().fixedHost
+    let names = zip(backend.lines.all("server"), backend.serverNames(among: sections))
     var entries = Mapping()
     for (server, weight) in zip(servers, weights) {
       if server.line[0] == "server-template" {
@@ -179,7 +177,12 @@ extension HAProxyTranslator {
           "After `set-src`, this server's PROXY header now names the proxy in front, not the client. "
             + "Let the server read the client's address from a header that a route sets to `{source}`.")
       }
-      entries.add(server.name, entry.entries.count == 1 ? address : .map(entry))
+      let name = names.first { $0.0 === server.line }?.1 ?? server.name
+      if name != server.name {
+        server.line.note(
+          .changed, "This server is now called \(name), because an `affinity_group` pairs servers by name.")
+      }
+      entries.add(name, entry.entries.count == 1 ? address : .map(entry))
     }
     return entries.value
   }
