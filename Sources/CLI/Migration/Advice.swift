@@ -64,7 +64,7 @@ struct Advice {
       .needless, "description id node localpeer zero-warning strict-limits profiling.* cluster-secret",
       "This line is ignored, because it does not affect traffic."),
     Advice(
-      .needless, "stats+socket stats+timeout stats+maxconn",
+      .needless, "stats+socket stats+timeout stats+maxconn stats+bind-process",
       "Afloat's own admin socket replaces HAProxy's stats socket. "
         + "Use `afloat pools` to view servers and `afloat server` to change them."),
     Advice(.missing, "stats option+contstats option+socket-stats", statistics),
@@ -101,7 +101,7 @@ struct Advice {
       "This section is not imported: Afloat does not forward logs or run helper programs. "
         + "Set up the forwarder or program as a separate service."),
     Advice(
-      .changed, "log-send-hostname",
+      .changed, "log-send-hostname*",
       "Afloat always sends the machine's host name to a remote syslog server, and cannot send another name. "
         + "A local syslog daemon adds the name itself."),
     Advice(

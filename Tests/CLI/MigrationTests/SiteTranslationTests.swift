@@ -100,6 +100,7 @@ import Testing
       "server b 192.0.2.22:80 check\nbalance source\nbackend x\nbalance source\nserver c 192.0.2.21:1\nserver d 192.0.2.22:1",
       "{a: 192.0.2.21:1, b: 192.0.2.22:1}"
     ),
+    ("global\nstats bind-process 1\nlog-send-hostname lb", "pool: web"),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)
@@ -169,6 +170,7 @@ import Testing
     ("server b 192.0.2.22:80 check\nstick on req.cook(a)", .incomplete),
     ("redirect location /a if { hdr(host) a.example }\nhttp-request deny if { hdr(host) a.example:81 }", .incomplete),
     ("http-response add-header A 1 if { res.hdr_cnt(a) gt 1 }", .incomplete),
+    ("log stdout local0\noption httplog clf", .incomplete),
   ])
   func `a near miss needs a decision`(_ lines: String, _ kind: Note.Kind) throws {
     #expect(try translate(lines).notes.first?.kind == kind)
@@ -248,6 +250,15 @@ import Testing
     let scripts = try translate("option external-check\nexternal-check path /opt/bin\nexternal-check command /c")
       .scripts
     #expect(scripts.first?.text.contains("export PATH=/opt/bin\n") == true)
+  }
+
+  @Test(arguments: [
+    ("redirect scheme https unless { ssl_fc }", Note.Kind.needless), ("http-request lua.guard", .missing),
+    ("redirect scheme https unless { ssl_fc }\nbind :443 ssl crt-list /absent", .missing),
+  ])
+  func `an unreached rule is a loss only if HAProxy could reach it`(_ lines: String, _ kind: Note.Kind) throws {
+    let notes = try translate("frontend f\nuse_backend web if METH_GET\nmode http\nbind :81\n" + lines).notes
+    #expect(notes.filter { $0.line == 6 }.map(\.kind) == [kind])
   }
 
   @Test func `passwords appear only in the file of their group`() throws {

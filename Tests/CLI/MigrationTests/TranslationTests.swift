@@ -178,7 +178,7 @@ import Testing
   @Test(
     "a serious loss is incomplete, and names the nearest equal",
     arguments: [
-      ("stick on dst", "backup"), ("bind :21,:30000-32767", "split"),
+      ("bind quic4@:443 ssl crt /s.pem", "Alt-Svc"), ("stick on dst", "backup"), ("bind :21,:30000-32767", "split"),
       ("http-request set-header X-Network %[src,ipmask(24)]", "placeholders"),
       ("server b /run/b.sock", "IP address"), ("server b 192.0.2.22 check", "port"),
       ("server b 192.0.2.22:80 check id 1\nbalance first", "Reorder"),

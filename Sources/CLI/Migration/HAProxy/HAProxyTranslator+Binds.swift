@@ -49,6 +49,11 @@ extension HAProxyTranslator {
       defer { options.noteTheRest() }
       let offersHTTP2 = tls == nil ? nil : offersHTTP2(options, line, isHTTP: isHTTP)
       return line[place].parts(",").flatMap { text -> [Bind] in
+        if text.hasPrefix("quic4@") || text.hasPrefix("quic6@") {
+          line.note(
+            .incomplete, "This bind is left out: Afloat has no HTTP/3. Remove any Alt-Svc header that advertises it.")
+          return []
+        }
         guard let address = SocketAddress(text), let ports = Bind.ports(address.port), tls == nil || ports.count <= 16,
           let host = ["*": "*", "localhost": "127.0.0.1"][address.host] ?? IPAddress(address.host)?.description
         else {

@@ -82,6 +82,10 @@ struct LogTranslator {
       $0[0] == "log-format" || $0[0] == "option" && $0[1].isOne(of: "httplog tcplog httpslog")
     }
     guard let choice = choices.map({ $0.take() }).last else { return nil }
+    if choice.words == ["option", "httplog", "clf"] {
+      choice.note(
+        .incomplete, "The log no longer has the CLF layout. `log.access.format: combined` starts with the same fields.")
+    }
     let isCustom = choice[0] == "log-format"
     let capture = frontend.isHTTP && choice[1] != "tcplog" ? (captures.request + captures.response).first?.line : nil
     var text = (isCustom ? choice[1] : Self.httpFormat).replacing("HAPROXY_HTTP_LOG_FMT", with: Self.httpFormat)
