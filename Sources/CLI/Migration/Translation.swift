@@ -14,7 +14,7 @@ package struct Translation {
 
     package init(path: String, text: String) {
       self.path = path
-      self.text = text.after("\u{feff}") ?? text
+      self.text = text
     }
   }
 

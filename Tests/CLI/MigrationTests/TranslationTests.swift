@@ -99,10 +99,6 @@ import Testing
     #expect(try translate(site(line)).notes.contains { $0.line == 5 && $0.kind == .incomplete })
   }
 
-  @Test func `a byte order mark is skipped`() throws {
-    #expect(try translate("\u{feff}" + site("")).yaml == translate(site("")).yaml)
-  }
-
   @Test func `a bundle of certificates is listed file by file`() throws {
     let yaml = try translate(site("bind :443 ssl crt /s.pem"), files: ["/s.pem.rsa": "", "/s.pem.ecdsa": ""]).yaml
     #expect(yaml.contains("[/s.pem.ecdsa, /s.pem.rsa]"))
