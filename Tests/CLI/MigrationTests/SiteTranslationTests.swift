@@ -101,6 +101,11 @@ import Testing
       "{a: 192.0.2.21:1, b: 192.0.2.22:1}"
     ),
     ("global\nstats bind-process 1\nlog-send-hostname lb", "pool: web"),
+    ("http-request deny if", "pool: web"),
+    (
+      "option forwardfor\nhttp-request set-header X-Forwarded-For %[src]",
+      #"[{template: "{source}"}, {template: "{source}"}]"#
+    ),
   ])
   func `these lines become keys without a loss`(_ lines: String, _ expected: String) throws {
     let translation = try translate(lines)

@@ -17,6 +17,7 @@ struct Compression {
       line.note(
         line.words.contains("gzip") ? .changed : .incomplete,
         "This line becomes `compress` with gzip; Afloat has no deflate. Event streams stay uncompressed. "
+          + "Compressible responses always get Vary: Accept-Encoding. "
           + "Remove `with` to offer zstd and Brotli too.")
     }
     let types = lines("type type-res").flatMap { $0.words(from: 2) }.map { $0.parts(";")[0].lowercased() }

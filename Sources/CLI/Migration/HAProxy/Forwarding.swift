@@ -23,7 +23,11 @@ struct Forwarding {
     }
     let hasCondition = proxies.flatMap(\.lines).contains { Self.writes("for", $0) && $0.words.count > 4 }
     let isForSome = !Self.addsClient(frontend) && backends.map(Self.addsClient).distinct.count > 1
-    isByRoutes = !isAfloats && (client != nil || hasOptions || hasCondition || isForSome)
+    // The listener adds the address once, whereas a rule and the option each add it.
+    let addsTwice =
+      proxies.contains { Self.option(of: $0) != nil }
+      && proxies.flatMap(\.lines).contains { Self.writes("for", $0) && Self.isOwnValue($0[3], of: $0[2]) }
+    isByRoutes = !isAfloats && (client != nil || addsTwice || hasOptions || hasCondition || isForSome)
   }
 
   /// `option forwardfor` as a rule, unless the listener fulfils it. HAProxy adds one header, under the backend's name for it.
@@ -34,7 +38,11 @@ struct Forwarding {
     var tests = options.compactMap { $0.words.value(after: "except") }.flatMap { ["!{", "src", $0, "}"] }
     if options.allSatisfy({ $0.words.contains("if-none") }) { tests += ["!{", "hdr(\(name))", "-m", "found", "}"] }
     let edit = HeaderEdit(isOfResponse: false, name: name, format: "%[src]", replaces: false)
-    return [Rule(line: line, proxy: backend, phase: .fallback, condition: ["if"] + tests, action: .edit(edit))]
+    return [
+      Rule(
+        line: line, proxy: backend, phase: .fallback, condition: tests.isEmpty ? [] : ["if"] + tests,
+        action: .edit(edit))
+    ]
   }
 
   private static func hasUsualName(_ option: Directive) -> Bool {

@@ -36,6 +36,8 @@ struct ConditionReader {
   mutating func read() -> Bounds {
     guard let keyword = rule.condition.first else { return Bounds(true) }
     var rest = rule.condition.dropFirst()
+    // HAProxy accepts a bare `if`, and never runs the rule.
+    if rest.isEmpty { return Bounds(keyword == "unless") }
     var (whole, term, isNegated) = (Bounds(false), Bounds(true), false)
     while let word = rest.popFirst() {
       if word == "||" || word.lowercased() == "or" {
