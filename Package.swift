@@ -81,7 +81,8 @@ let targets: [[Target]] = [
   layer(
     "C",
     [
-      .target(name: "CLinux", dependencies: ["CNetlink"], linkerSettings: [.linkedLibrary("cap")]),
+      .target(
+        name: "CLinux", dependencies: ["CNetlink"], linkerSettings: [.linkedLibrary("cap"), .linkedLibrary("resolv")]),
       .target(
         name: "CGate", dependencies: ["CNetlink"], exclude: ["kernel"], linkerSettings: [.linkedLibrary("bpf")]),
       .systemLibrary(name: "CNetlink", pkgConfig: "libnl-route-3.0", providers: [.apt(["libnl-route-3-dev"])]),

@@ -16,4 +16,5 @@ pools:
     when_all_down: {static: {root: /srv/sorry}}
   api:
     servers: {dns: api.app.example, port: 8080, refresh: 5s}    # each address of the name becomes a server
+    resolvers: [192.0.2.53:8600]       # optional: ask this name server, not the system's resolver
     balance: least_connections

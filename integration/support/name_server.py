@@ -10,15 +10,15 @@ A = 1
 
 
 class Resolver:
-    """On UDP port 53 of a host. `names`: name → list of IPv4 addresses; others do not exist. `silent`: it answers nobody."""
+    """On a UDP port of a host. `names`: name → list of IPv4 addresses; others do not exist. `silent`: it answers nobody."""
 
-    def __init__(self, host, **names):
+    def __init__(self, host, port=53, **names):
         self.names = {}
         self.silent = False
         self.asked = []
         self.host = host
         self.socket = host.socket(socket.SOCK_DGRAM)
-        self.socket.bind((host.address, 53))
+        self.socket.bind((host.address, port))
         threading.Thread(target=self._serve, daemon=True).start()
 
     def _serve(self):

@@ -13,9 +13,19 @@ package enum NameLookup {
 
   /// Addresses of hosts, in a stable order: IPv4 first, then by their bytes. Never none: then it fails, in words.
   /// `trustsHostsFile` admits the loopback addresses that /etc/hosts gives the name, as Debian's does for the host itself.
-  package static func addresses(of name: String, trustsHostsFile: Bool = false) -> Result<NameAnswer, NameFault> {
+  /// With `resolvers`, only those name servers are asked.
+  package static func addresses(of name: String, at resolvers: [Endpoint] = [], trustsHostsFile: Bool = false)
+    -> Result<NameAnswer, NameFault>
+  {
     var list = [afloat_name_address](repeating: afloat_name_address(), count: largestCount)
-    let count = afloat_look_up(name, &list, Int32(largestCount))
+    let servers = resolvers.map {
+      afloat_name_server(
+        high: $0.address.high, low: $0.address.low, port: $0.port, family: $0.address.family == .v4 ? 4 : 6)
+    }
+    let count =
+      servers.isEmpty
+      ? afloat_look_up(name, &list, Int32(largestCount))
+      : afloat_look_up_at(name, servers, Int32(servers.count), &list, Int32(largestCount))
     guard count >= 0 else {
       return .failure(NameFault(words: afloat_look_up_words(count).map { String(cString: $0) } ?? "the lookup failed"))
     }

@@ -241,6 +241,8 @@ package struct PoolConfiguration: Codable, Equatable, Sendable {
   package var interceptErrors: [ClosedRange<Int>]?
   /// Pools of one group give a client the server of the same name.
   package var affinityGroup: String?
+  /// The name servers for this pool's host names; nil: the system's resolver.
+  package var resolvers: [Endpoint]?
   /// Nil: connections to servers are reused where that is safe.
   package var reuse: Reuse?
   /// Nil: the servers speak HTTP/1.1.

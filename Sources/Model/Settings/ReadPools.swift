@@ -10,7 +10,7 @@ extension Reader {
     [
       "balance", "affinity", "servers", "check", "retry", "sticky_grace", "timeouts", "slow_start", "queue",
       "when_all_down", "passive", "keepalive", "tls", "reuse", "on_down", "port", "protocol", "when_unreachable",
-      "error_pages", "intercept_errors", "affinity_group",
+      "error_pages", "intercept_errors", "affinity_group", "resolvers",
     ])
 
   func pools(_ field: Field, _ references: inout References) -> [PoolConfiguration] {
@@ -19,7 +19,9 @@ extension Reader {
     references.pools = entries.map(\.name)
     var pools: [PoolConfiguration] = []
     for entry in entries {
-      if let pool = pool(entry.name, entry.field, &references) { pools.append(pool) }
+      guard let pool = pool(entry.name, entry.field, &references) else { continue }
+      checkResolvers(of: pool, beside: pools, at: entry.field.position)
+      pools.append(pool)
     }
     checkFallbacks(pools, &references)
     return pools
@@ -55,6 +57,7 @@ extension Reader {
     pool.cookieSetByServer = isSetByServer
     pool.cookiePrivate = isPrivate
     pool.affinityGroup = self.name(fields["affinity_group"], "group")
+    pool.resolvers = fields["resolvers"].flatMap(resolvers)
     pool.errorPages = fields["error_pages"].map(errorPages)
     pool.interceptErrors = fields["intercept_errors"].map { field in
       alternatives(field, item: "404, 5xx") { errorStatuses($0.text ?? "", at: $0.position, in: field) }

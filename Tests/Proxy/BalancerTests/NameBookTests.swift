@@ -36,16 +36,16 @@ struct NameBookTests {
 
   @Test func `each name is asked for once a round`() {
     var book = NameBook()
-    #expect(book.configure(configuration("b", "a", nil, "b"), now: start) == ["a", "b"])
+    #expect(book.configure(configuration("b", "a", nil, "b"), now: start).map(\.name) == ["a", "b"])
     #expect(book.nextRound == start + NameBook.interval)
-    #expect(book.beginRound(start + .seconds(11)) == ["a", "b"])
+    #expect(book.beginRound(start + .seconds(11)).map(\.name) == ["a", "b"])
     #expect(book.nextRound == start + .seconds(11) + NameBook.interval)
   }
 
   @Test func `a name that is new begins with the address that the server has`() {
     var book = NameBook()
     book.inherit(configuration("a"), from: configuration(nil))
-    #expect(book.configure(configuration("a"), now: start) == ["a"])
+    #expect(book.configure(configuration("a"), now: start).map(\.name) == ["a"])
     #expect(book.addresses == ["a": one])
     #expect(book.take("a", found(two)) == "a resolves to 192.0.2.2 now, instead of 192.0.2.1")
     book.inherit(configuration("a"), from: configuration(nil))
@@ -62,7 +62,7 @@ struct NameBookTests {
     next.pools[0].discovery = PoolConfiguration.Discovery(name: "new", port: 80)
     var book = NameBook()
     book.inherit(next, from: before)
-    #expect(book.configure(next, now: start) == ["new"])
+    #expect(book.configure(next, now: start).map(\.name) == ["new"])
     #expect(book.allAddresses == ["new": [one, two]])
   }
 
@@ -79,7 +79,7 @@ struct NameBookTests {
       var book = NameBook()
       book.inherit(before, from: before)
       #expect(book.allAddresses == ["app": [one, two]] && book.addresses == ["app": two])
-      #expect(book.configure(before, now: start) == ["app"])
+      #expect(book.configure(before, now: start).map(\.name) == ["app"])
       _ = book.take("app", found(two))
       book.inherit(before, from: before)
       #expect(book.allAddresses == ["app": [two]], "what is known is better")
@@ -107,7 +107,7 @@ struct NameBookTests {
     #expect(book.entries["a"]?.failure == "cannot resolve a: Name or service not known")
     _ = book.configure(configuration("a"), now: start)
     #expect(book.addresses == ["a": one], "known over a reload")
-    #expect(book.configure(configuration("b"), now: start) == ["b"] && book.addresses.isEmpty)
+    #expect(book.configure(configuration("b"), now: start).map(\.name) == ["b"] && book.addresses.isEmpty)
   }
 
   @Test func `a server has the address of its name, and is another one with another address`() throws {
@@ -132,8 +132,8 @@ struct NameBookTests {
     file.pools[0].discovery = PoolConfiguration.Discovery(name: "all", port: 81)
     file.pools[0].discovery?.refresh = .seconds(2)
     var book = NameBook()
-    #expect(book.configure(file, now: start) == ["all"] && book.nextRound == start + .seconds(2))
-    #expect(book.beginRound(start + .seconds(1)).isEmpty && book.beginRound(start + .seconds(2)) == ["all"])
+    #expect(book.configure(file, now: start).map(\.name) == ["all"] && book.nextRound == start + .seconds(2))
+    #expect(book.beginRound(start + .seconds(1)).isEmpty && book.beginRound(start + .seconds(2)).map(\.name) == ["all"])
     _ = book.take("all", .failure(NameFault(words: "none")))
     #expect(book.warnings == ["pool app has no servers: cannot resolve all: none"])
     let other = IPAddress("2001:db8::2")!

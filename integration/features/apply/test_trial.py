@@ -5,7 +5,7 @@ from contextlib import closing
 from lab import Traffic, wait_until
 from lab.pki import replace
 from lab.zone import refused, succeeded
-from support.name_server import Names
+from support.name_server import Names, Resolver
 from support.proxy.peers import Server, request_loop
 
 
@@ -125,3 +125,18 @@ def test_the_previous_file_gets_a_whole_trial_unless_it_is_a_rollback(members):
             wait_until(lambda: cluster["n1"].query("pools")[0]["servers"][0]["requests"] > 20, 20, "clients")
             assert "with status 4xx or 5xx" in undone(cluster, green)
             succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "1s"))
+
+
+def test_a_pool_asks_its_own_resolvers_and_a_wrong_one_fails_the_trial(members):
+    cluster = members(count=1)
+    one = cluster.lan.backends[0]
+    with closing(Resolver(one, port=8600)) as resolver:
+        resolver.names["app.example"] = [one.address]
+        text = cluster.text.replace(one.address, "app.example").replace("\n  app:\n", "\n  app:\n    resolvers: LIST\n")
+        good = text.replace("LIST", f'["[::1]:9", {one.address}:8600]')
+        succeeded(cluster.apply(good))
+        assert "app.example" in resolver.asked
+        assert "cannot resolve app.example" in undone(cluster, text.replace("LIST", one.address))
+        for wrong, words in ((good + "  more: {servers: {s: app.example:80}}\n", "different resolvers"),
+                             (text.replace("LIST", "[]"), "list 1 to 3")):
+            assert words in cluster.apply(wrong).stderr

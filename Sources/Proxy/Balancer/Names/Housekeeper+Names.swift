@@ -14,8 +14,8 @@ extension Housekeeper {
   mutating func takeNames(_ now: Instant) {
     var news: [String: String] = [:]
     let before = names.entries
-    for (name, result) in resolver.takeAll() {
-      if let words = names.take(name, result) { news[name] = words }
+    for (query, result) in resolver.takeAll() where query.resolvers == before[query.name]?.resolvers {
+      if let words = names.take(query.name, result) { news[query.name] = words }
     }
     let isOther = before.contains { name, entry in
       names.entries[name].map { $0.address != entry.address || $0.all != entry.all } ?? false

@@ -24,8 +24,10 @@ struct NameBook {
     var since = Instant(nanoseconds: 0)
     var interval = NameBook.interval
     var due = Instant.distantFuture
-    /// The addresses come from an earlier name or literal address, and no look-up of this name has succeeded yet.
+    /// The addresses come from an earlier name, resolver or literal address, and no look-up has succeeded since.
     var isBorrowed = false
+    /// Nil until the name is configured.
+    var resolvers: [Endpoint]?
   }
 
   private(set) var entries: [String: Entry] = [:]
@@ -62,17 +64,19 @@ struct NameBook {
   }
 
   /// The names of a configuration; what is known of those that stay is kept. All are to be looked up now.
-  mutating func configure(_ configuration: BalancerConfiguration, now: Instant) -> [String] {
+  mutating func configure(_ configuration: BalancerConfiguration, now: Instant) -> [NameResolver.Query] {
     var next: [String: Entry] = [:]
-    func use(_ name: String, _ interval: TimeSpan) {
+    func use(_ name: String, _ interval: TimeSpan, _ resolvers: [Endpoint]) {
       var entry = next[name] ?? entries[name] ?? Entry(since: now)
       entry.interval = next[name].map { min($0.interval, interval) } ?? interval
       entry.due = now
+      if entry.resolvers ?? resolvers != resolvers, entry.address != nil { entry.isBorrowed = true }
+      entry.resolvers = resolvers
       next[name] = entry
     }
     for pool in configuration.pools {
-      for case let name? in pool.servers.map(\.hostName) { use(name, Self.interval) }
-      if let discovery = pool.discovery { use(discovery.name, discovery.refresh) }
+      for case let name? in pool.servers.map(\.hostName) { use(name, Self.interval, pool.resolvers ?? []) }
+      if let discovery = pool.discovery { use(discovery.name, discovery.refresh, pool.resolvers ?? []) }
     }
     entries = next
     discovered = configuration.pools.compactMap { pool in pool.discovery.map { (pool.name, $0.name) } }
@@ -82,10 +86,10 @@ struct NameBook {
   var nextRound: Instant { entries.values.reduce(.distantFuture) { min($0, $1.due) } }
 
   /// The names that are to be looked up now.
-  mutating func beginRound(_ now: Instant) -> [String] {
+  mutating func beginRound(_ now: Instant) -> [NameResolver.Query] {
     let due = entries.filter { $0.value.due <= now }
     for (name, entry) in due { entries[name]?.due = now + entry.interval }
-    return due.keys.sorted()
+    return due.keys.sorted().map { NameResolver.Query(name: $0, resolvers: due[$0]?.resolvers ?? []) }
   }
 
   /// An answer has come. Returns what its servers have to do with it, in words; nil if nothing changes for them.

@@ -6,15 +6,21 @@ internal import Primitives
 internal import Synchronization
 
 final class NameResolver: Sendable {
-  typealias Answer = (name: String, result: Result<NameAnswer, NameFault>)
+  struct Query: Hashable, Sendable {
+    let name: String
+    /// Empty: the system's resolver.
+    let resolvers: [Endpoint]
+  }
+
+  typealias Answer = (query: Query, result: Result<NameAnswer, NameFault>)
 
   /// Names that are looked up at once: those that nobody answers for hold up the others only when there are so many.
   private static let threadCount = 4
 
   private struct State {
     /// Asked for and not answered; a name is in it once.
-    var asked: Set<String> = []
-    var queue: [String] = []
+    var asked: Set<Query> = []
+    var queue: [Query] = []
     var threads = 0
     var answers: [Answer] = []
   }
@@ -26,9 +32,9 @@ final class NameResolver: Sendable {
   init() throws(SystemError) { wakeUp = try WakeUp() }
 
   /// Those that are being looked up already are not asked for twice.
-  func ask(_ names: [String]) {
+  func ask(_ queries: [Query]) {
     let starts = state.withLock { state in
-      for name in names where state.asked.insert(name).inserted { state.queue.append(name) }
+      for query in queries where state.asked.insert(query).inserted { state.queue.append(query) }
       let starts = min(Self.threadCount - state.threads, state.queue.count)
       state.threads += starts
       return starts
@@ -52,17 +58,17 @@ final class NameResolver: Sendable {
   }
 
   private func work() {
-    while let name = next() {
-      let result = NameLookup.addresses(of: name, trustsHostsFile: true)
+    while let query = next() {
+      let result = NameLookup.addresses(of: query.name, at: query.resolvers, trustsHostsFile: true)
       state.withLock { state in
-        state.asked.remove(name)
-        state.answers.append((name, result))
+        state.asked.remove(query)
+        state.answers.append((query, result))
       }
       wakeUp.signal()
     }
   }
 
-  private func next() -> String? {
+  private func next() -> Query? {
     state.withLock { state in
       if state.queue.isEmpty {
         state.threads -= 1

@@ -24,7 +24,7 @@ struct UnprovenServers: Sendable {
       guard let old = before.first(where: { $0.name == pool.name }), old != pool,
         let running = status?.pools.first(where: { $0.name == pool.name })
       else { continue }
-      let changesAll = old.check != pool.check || old.discovery != pool.discovery
+      let changesAll = old.check != pool.check || old.discovery != pool.discovery || old.resolvers != pool.resolvers
       let changed = Set(pool.servers.filter { !old.servers.contains($0) }.map(\.name))
       let healthy = Set(running.servers.filter { $0.passedAt != nil }.map(\.name))
       watched[pool.name] = (changesAll ? healthy : healthy.intersection(changed), pool.check.timeout)
