@@ -34,7 +34,7 @@ struct Advice {
     "Afloat's own TLS settings replace this one: it supports only TLS 1.2 and 1.3, "
     + "and `tls` can set only `min_version`, `ciphers` and `ciphersuites`."
   private static let resolver =
-    "This DNS setting is ignored: Afloat resolves server names through the system resolver, every 10 s."
+    "This DNS setting is ignored: Afloat resolves server names every 10 s, by the pool's `resolvers` or the system resolver."
   private static let ownSource =
     "This setting is ignored, so servers see connections coming from the Afloat node's address. "
     + "They can get the client's address from X-Forwarded-For or the PROXY protocol (`proxy_protocol`)."

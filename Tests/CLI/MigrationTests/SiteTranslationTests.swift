@@ -76,6 +76,10 @@ import Testing
     (#"http-request deny if { path_reg ^/d/\S+/[^?]*/[^\ ]+$ }"#, #""(?s)^/d/.+/.*/.+$""#),
     (#"http-request replace-path ^/d/([^/?\s]+)/(\S+)$ /\2/\1"#, #""(?s)^/d/([^/]+)/(.+)$""#),
     ("http-request deny unless { path_dir a }", "(?:^|[/])a(?:[/]|$)"),
+    (
+      "server b b.example:80 check resolvers r\nresolvers r\nnameserver n 192.0.2.9:8600",
+      "resolvers: [192.0.2.9:8600]"
+    ),
     ("bind :7780\nstats uri /s", "listen: 127.0.0.1:7781"),
     (
       "http-request deny unless LOCALHOST\nhttp-request use-service prometheus-exporter if { path /m }",
@@ -264,6 +268,12 @@ import Testing
   func `an unreached rule is a loss only if HAProxy could reach it`(_ lines: String, _ kind: Note.Kind) throws {
     let notes = try translate("frontend f\nuse_backend web if METH_GET\nmode http\nbind :81\n" + lines).notes
     #expect(notes.filter { $0.line == 6 }.map(\.kind) == [kind])
+  }
+
+  @Test func `a pool whose names have different resolvers needs a decision`() throws {
+    let servers = "server b b.example:80 check resolvers r\nserver c c.example:80 check\n"
+    let translation = try translate(servers + "resolvers r\nnameserver n 192.0.2.9:53")
+    #expect(translation.notes.contains { $0.line == 7 && $0.kind == .incomplete })
   }
 
   @Test func `passwords appear only in the file of their group`() throws {

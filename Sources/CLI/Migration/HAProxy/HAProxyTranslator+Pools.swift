@@ -23,8 +23,11 @@ extension HAProxyTranslator {
     var fallback: YAML?
     for rank in ranks.dropFirst().reversed() {
       let pool = pool(of: rank, backend, fallback: fallback)
-      fallback = .of(["pool": .text(draft.pools.add("\(name)-\(rank[0].name)", pool))])
+      let added = draft.pools.add("\(name)-\(rank[0].name)", pool)
+      fallback = .of(["pool": .text(added)])
+      nameServers.add(rank, of: added)
     }
+    nameServers.add(ranks[0], of: name)
     draft.pools[name] = pool(of: ranks[0], backend, fallback: fallback)
     return name
   }

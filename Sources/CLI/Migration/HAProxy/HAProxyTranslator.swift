@@ -16,6 +16,7 @@ final class HAProxyTranslator {
   var statisticsFrontends: [Directive] = []
   /// Values of `isHTTP` whose general differences are in the report.
   var notedModes: Set<Bool> = []
+  var nameServers = NameServers()
 
   init(sections: [Section], draft: Draft) {
     self.sections = sections
@@ -51,22 +52,7 @@ final class HAProxyTranslator {
     let serving = proxies.filter { proxy in proxy.isFrontend && !statisticsFrontends.contains { $0 === proxy.head } }
     draft.others["log"] = .of(["access": LogTranslator(translator: self).access(serving)])
     for cookie in proxies.compactMap(AffinityCookie.init) { proxies.forEach(cookie.noteReaders) }
-    noteNameServers()
-  }
-
-  /// Names that only HAProxy's own name servers know would leave their servers without an address.
-  private func noteNameServers() {
-    let system = draft.surroundings.read("/etc/resolv.conf")?.fields ?? []
-    for section in sections where section.kind == "resolvers" {
-      let addresses = section.lines.all("nameserver").map { SocketAddress($0[2].after("udp@") ?? $0[2]) }
-      if !addresses.allSatisfy({ ["", "53"].contains($0?.port) && system.contains($0?.host ?? "") }) {
-        section.head.noteBlock(
-          .incomplete,
-          "This section is ignored: Afloat uses the system resolver, which has different name servers. "
-            + "Make sure that the system resolver can look up the servers' names."
-        )
-      }
-    }
+    nameServers.translate(sections, into: draft)
   }
 
   /// `base` is crt-base or ca-base.
