@@ -32,7 +32,7 @@ package struct Bundle: Codable, Equatable, Sendable {
   package var owned: [String] = []
   /// These names are symbolic links on the author's member. The other members keep what they have there.
   package var links: [String]?
-  /// Its trial allows the errors that the earlier version had.
+  /// Its trial allows the errors that the earlier version had. Nil from an older release.
   package var isRollback: Bool?
   /// The hashes of the last configuration files that authors' members ran. No member takes one of those for a hand edit.
   package var replaces: [UInt64] = []

@@ -340,7 +340,7 @@ actor ApplyWorker: ClusterReading {
     var next = await TrialWatch(
       place, from: running, trying: try? Configuration.parse(bundle.main.bytes, file: place.directory.file),
       changed: try bundle.files.filter { try place.directory.read($0.key) != $0.value }.map(\.key), edited: edited,
-      isRollback: bundle.isRollback == true, agent)
+      isRollback: bundle.isRollback, agent)
     next.isCatchingUp = isCommitted
     next.newCertificates = Set(
       bundle.files.filter { installed?.files[$0.key]?.bytes != $0.value.bytes && $0.value.isPEM }.keys)

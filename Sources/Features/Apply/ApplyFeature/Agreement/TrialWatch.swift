@@ -55,7 +55,7 @@ struct TrialWatch: Sendable {
   /// `edited` names those that the version changes or removes, even if this member has that change already.
   init(
     _ place: ApplyPlace, from running: FileContents, trying next: Configuration?, changed: [String], edited: [String],
-    isRollback: Bool, _ agent: any RunningAgent
+    isRollback stated: Bool?, _ agent: any RunningAgent
   ) async {
     // The loaded configuration holds the contents of password files and error pages, so it never equals a parsed one.
     let before = (try? Configuration.parse(running.bytes, file: place.directory.file)) ?? place.board.configuration
@@ -74,6 +74,8 @@ struct TrialWatch: Sendable {
     handshakeErrors = ErrorRate(
       from: .init(nil), to: .init(handshakesOf: second), countsRefusals: true, highestShare: hadClients ? 0.3 : 1)
     changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
+    let isPrevious = place.store.installed?.replaces.first == next?.digest
+    let isRollback = stated ?? isPrevious
     // A rollback is meant to bring the earlier responses back.
     let watched = isRollback ? [] : Self.watchedPools(before, next ?? before)
     // The pool behind a new sign-in is meant to respond with 401.
@@ -89,8 +91,9 @@ struct TrialWatch: Sendable {
       signIns: isRollback ? [] : Self.changedSignIns(before, next ?? before),
       tunnels: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode != .http }.map(\.name) ?? []))
     // The previous file is meant to close the ports that the last version has opened.
-    let goesBack = isRollback || place.store.installed?.replaces.first == next?.digest
-    let moved = (goesBack ? nil : next).map { Self.movedListeners(from: place.board.configuration, to: $0) }
+    let moved = (isRollback || isPrevious ? nil : next).map {
+      Self.movedListeners(from: place.board.configuration, to: $0)
+    }
     clients = LostClients(from: first, to: second, moved: moved ?? [], now: Clock.monotonic)
     let sources = await agent.sources()
     servers = UnprovenServers(from: before.pools, to: next?.pools ?? [], sources.view.balancer, allowsDown: isRollback)

@@ -292,7 +292,7 @@ struct ApplyOrders: ClusterReading, Sendable {
       bundle.files = bundle.files.filter { !installed.removes($0.key) }
     }
     bundle.files.merge(draft.files) { $1 }
-    if draft.isRollback { bundle.isRollback = true }
+    bundle.isRollback = draft.isRollback
     bundle.owned += draft.removed
     for name in draft.removed { bundle.files[name] = nil }
     for path in named.generated.subtracting(known.generated) where !Files.exists(path) {
