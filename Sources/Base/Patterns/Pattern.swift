@@ -26,7 +26,9 @@ package struct Pattern: @unchecked Sendable {
   package static let maximumByteCount = 1024
 
   /// Perl's syntax. Bytes, not characters: "." is one byte. "$" is the very end. Groups without names capture only on request.
-  package init(_ text: String, captures: Bool = false, ignoresCase: Bool = false) throws(PatternFault) {
+  package init(_ text: String, captures: Bool = false, ignoresCase: Bool = false, dotMatchesAll: Bool = false)
+    throws(PatternFault)
+  {
     let bytes = Array(text.utf8)
     guard bytes.count <= Self.maximumByteCount else {
       throw PatternFault(offset: Self.maximumByteCount, message: "it is longer than \(Self.maximumByteCount) bytes")
@@ -35,7 +37,7 @@ package struct Pattern: @unchecked Sendable {
     var offset = 0
     // The text is any bytes, so the pattern must not ask for UTF.
     let chosen: UInt32 = (captures ? 0 : PCRE2_NO_AUTO_CAPTURE) | (ignoresCase ? PCRE2_CASELESS : 0)
-    let options = PCRE2_DOLLAR_ENDONLY | chosen | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP
+    let options = PCRE2_DOLLAR_ENDONLY | chosen | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP | (dotMatchesAll ? PCRE2_DOTALL : 0)
     let compiled = pcre2_compile_8(bytes, bytes.count, options, &code, &offset, nil)
     guard let compiled else {
       var words = [UInt8](repeating: 0, count: 256)

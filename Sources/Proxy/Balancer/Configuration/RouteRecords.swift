@@ -185,7 +185,9 @@ struct RouteBuilder {
     var patterns: [Pattern] = []
     for text in texts {
       do throws(PatternFault) {
-        patterns.append(memory.pattern(try Pattern(text, captures: captures, ignoresCase: ignoresCase)))
+        // Otherwise "%0A" would lead a path past `^/admin/.*$`.
+        patterns.append(
+          memory.pattern(try Pattern(text, captures: captures, ignoresCase: ignoresCase, dotMatchesAll: true)))
       } catch {
         throw BalancerFault("route \(route): \(text) is not a valid regular expression: \(error.message)")
       }

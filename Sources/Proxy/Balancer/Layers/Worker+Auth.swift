@@ -56,21 +56,38 @@ extension Worker {
       guard let path = reading.read(sent, into: targetArea) else { return mayBeProtected(request, client, matches) }
       var (whole, stem) = (request, request)
       (whole.path.text, stem.path.text) = (path, PathReading.stem(of: path) ?? .empty)
+      var leavesScriptOpen = false
       // Other open routes would not get this request, so they exempt nothing.
       for place in routes.indices where place == own || routes[place].protects {
         // npm asks for /@scope%2fname, which a route for /@scope is meant to take from a catch-all.
         if reading == .encodedSlashes, place != own, !routes[place].match.looksAtPath { continue }
         if place != own, own >= 0, routes[own].isAsStrict(as: routes[place]) { continue }
-        if matches[place].verdict(on: whole, patternMatcher) != .differs {
-          if place == own { break }
-          return true
+        if !leavesScriptOpen, matches[place].verdict(on: whole, patternMatcher) != .differs {
+          guard place == own else { return true }
+          leavesScriptOpen = ignoresScript(whole, stem) { matches[own].verdict(on: $0, patternMatcher) != .differs }
+          if !leavesScriptOpen { break }
         }
+        guard place != own, !stem.path.text.isEmpty else { continue }
         // Without its slash, `/public/` would escape an exception for `^/public/`.
-        guard place != own, !stem.path.text.isEmpty, !matches[place].excepts(whole, patternMatcher) else { continue }
+        if matches[place].excepts(whole, patternMatcher),
+          !ignoresScript(whole, stem, { matches[place].excepts($0, patternMatcher) })
+        {
+          continue
+        }
         if matches[place].verdict(on: stem, patternMatcher) != .differs { return true }
       }
     }
     return false
+  }
+
+  /// Whether a rule for `/a.php/x.css` holds only for the rest behind the script, unlike a rule that names `/index.php/public`.
+  /// Both paths lie in the target area.
+  private func ignoresScript(_ whole: RouteRequest, _ stem: RouteRequest, _ holds: (RouteRequest) -> Bool) -> Bool {
+    guard stem.path.text.suffix(4).elementsEqual(Text(".php")), !holds(stem) else { return false }
+    let last = targetArea + (stem.path.text.count - 1)
+    last.pointee = UInt8(ascii: "x")
+    defer { last.pointee = UInt8(ascii: "p") }
+    return holds(whole)
   }
 
   /// Whether the route protects this path on a server that keeps "%2F" within a name, where `[^/]+` matches it.
