@@ -19,6 +19,7 @@ extension APIRoutes {
   /// A move is carried out by the holder, wherever it was asked for.
   static func move(_ request: APIMoveRequest, _ environment: APIEnvironment) async throws -> APIMoveAnswer {
     var answer: APIMoveAnswer
+    let earlier = await environment.sources().keptVIPs.filter { $0.value.contains(request.vip) }.keys.map(\.text)
     switch try mover(request, environment) {
     case .service(let service, let services):
       return try await services.move(service, request, await environment.sources())
@@ -29,6 +30,10 @@ extension APIRoutes {
     }
     answer.warnings = await environment.sources().network.closedPorts.first { $0.key.text == request.to }.map {
       [$0.value]
+    }
+    // A holder forwards segments only to its direct predecessor.
+    for node in earlier.sorted() where node != answer.to && node != answer.from && answer.from != answer.to {
+      answer.warnings = (answer.warnings ?? []) + ["connections that \(node) kept from an earlier move are reset"]
     }
     return answer
   }

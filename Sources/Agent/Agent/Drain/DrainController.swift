@@ -218,6 +218,10 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     var steps: [String] = []
     for vip in controls.view.elector?.vips ?? [] where vip.holder == node {
       steps.append("\(node) hands VIP \(vip.name) over")
+      for earlier in freshReports.filter({ $0.key != node && $0.value.vipsKept?.contains(vip.name) == true }).keys {
+        steps.append(
+          "warning: connections that \(earlier) kept from an earlier move are reset, unless the VIP returns there")
+      }
     }
     steps += plan.services.filter { services?.leader(of: $0.name) == node }.map {
       "\(node) hands service \($0.name) over"

@@ -37,6 +37,7 @@ actor ReportLoop: AgentPart, ClusterReading {
   private func takeStep() async {
     let node = plan.node
     var step = ClusterStep(node: node, intents: intents)
+    if case let kept = controls.view.keptVIPs, !kept.isEmpty { step.report.vipsKept = kept.sorted() }
     step.report.vipsHeld = controls.view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
     for part in parts { await part.step(&step) }
     step.report.keyIDs = keyIDs
@@ -72,6 +73,7 @@ actor ReportLoop: AgentPart, ClusterReading {
     let (skews, node) = (cluster.state.clockSkews, sources.node)
     sources.conditions += peers.link.conditions + skews.conditions
     sources.clocksAhead = skews.ahead
+    sources.keptVIPs = freshReports.compactMapValues(\.vipsKept)
     sources.electorsRunElsewhere = freshReports.contains { $0.key != node && $0.value.vipsHeld != nil }
   }
 }

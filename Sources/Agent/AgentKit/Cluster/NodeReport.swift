@@ -42,6 +42,8 @@ package struct NodeReport: Codable, Equatable, Sendable {
   package var draining: [NodeName]
   /// Nil while the elector does not report.
   package var vipsHeld: [String]?
+  /// It has handed these over, and still serves their earlier connections.
+  package var vipsKept: [String]?
   /// Nil while the balancer does not serve.
   package var servers: [Server]?
   /// By VIP: members that say to hold it besides another one, as this node's elector hears or sees. Nil from versions that do not
