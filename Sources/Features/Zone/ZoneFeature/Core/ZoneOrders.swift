@@ -103,11 +103,17 @@ actor ZoneOrders: AgentPart, ClusterReading {
       warnings: kept + emptiedPools(by: Set(records.flatMap(\.labels.value))) + Self.words(missing))
   }
 
-  /// Warnings about the pools of these labels that have no server without a drain left.
+  /// Warnings about the pools of these labels whose remaining servers are all drained or down.
   private func emptiedPools(by labels: Set<String>) -> [String] {
-    let unserved = labels.subtracting(zone.register.servers.filter { $0.drain.value == nil }.flatMap(\.labels.value))
-    return (plan.balancer?.pools ?? []).filter {
-      unserved.contains($0.labelled?.label ?? "") && $0.labelled?.members == nil
+    let (servers, checked) = (zone.register.servers, controls.view.balancer?.pools ?? [])
+    return (plan.balancer?.pools ?? []).filter { pool in
+      guard let label = pool.labelled?.label, labels.contains(label), pool.labelled?.members == nil else {
+        return false
+      }
+      let down = Set((checked.first { $0.name == pool.name }?.servers ?? []).filter { $0.state == .down }.map(\.name))
+      return !servers.contains {
+        $0.drain.value == nil && $0.labels.value.contains(label) && !down.contains($0.name.text)
+      }
     }.map {
       "pool \($0.name) has no server left for its clients"
     }
