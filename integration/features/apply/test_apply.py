@@ -83,6 +83,7 @@ def test_a_new_vip_passes_on_two_members(members):
     succeeded(cluster.apply(cluster.text.replace("listeners:", "  mail: {addresses: [192.0.2.101/24]}\nlisteners:"), "--watch", "6s"))
     cluster.wait_until_calm()
     assert "instead of 192.0.2.101:80" in refused(cluster.apply(cluster.file("n1").read_text().replace(".101/", ".111/")))
+    assert "stop serving 192.0.2.100:80" in refused(cluster.apply(cluster.file("n1").read_text().replace("*:80", "192.0.2.101:80")))
     assert "stops serving 192.0.2.101:80" in cluster.apply(cluster.text, "--check").stderr
 
 
@@ -134,6 +135,7 @@ def test_refusals_change_nothing(members):
              (cluster.text.replace("192.0.2.100/24", f"{cluster.lan.client.address}/24"), 3, "is already in use by"),
              (cluster.text.replace("pool: app}", "routes: [{static: {root: /nonexistent}}]}"), 3, "cannot serve files from"),
              (cluster.text.replace("*:80", "192.0.2.11:80"), 3, "no longer listen on any VIP"),
+             (cluster.text.replace(".100/", ".109/"), 3, "instead of 192.0.2.100:80"),
              (cluster.text.replace("*:80", "*:81"), 3, "n3: ")]
     with cluster["n3"].host.socket() as taken:
         taken.bind(("0.0.0.0", 81))

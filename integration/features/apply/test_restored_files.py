@@ -33,3 +33,16 @@ def test_outdated_files_are_reported_but_edits_and_renewals_are_not(members):
     cluster.file("n2", "certs/a.pem").unlink()
     succeeded(cluster.apply(text, "--watch", "0"))
     assert not problems() and cluster.file("n2", "certs/a.pem").read_bytes() == applied["certs/a.pem"]
+
+
+def test_a_start_with_an_earlier_configuration_is_reported(members):
+    cluster = members(count=2)
+    text = cluster.text + "balancer: {stop_timeout: 7s}\n"
+    succeeded(cluster.apply(text, "--watch", "0"))
+    cluster["n2"].stop()
+    cluster["n2"].write(cluster.text)
+    cluster["n2"].start()
+    wait_until(lambda: "DEGRADED: n2 runs a configuration file that differs" in cluster["n1"].afloat("status").stdout, 30, "the condition")
+    succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
+    cluster.wait_until_calm()
+    assert cluster.have(text)

@@ -31,7 +31,25 @@ struct FileDrift: Sendable {
   /// By name: the hashes of its contents in the stored versions. Read only when needed.
   private var history: [String: Set<UInt64>]?
 
-  init(_ store: BundleStore) { versionAtStart = store.entries.last?.version.id }
+  /// The digest of the running configuration, and the time from which it counts if it is not the applied one.
+  private var running: (digest: UInt64, at: Instant)
+
+  init(_ place: ApplyPlace, now: Instant) {
+    versionAtStart = place.store.entries.last?.version.id
+    running = (place.board.configuration.digest, now)
+  }
+
+  /// A start loads whichever configuration file is on the disk, without a trial.
+  mutating func unappliedConfiguration(_ place: ApplyPlace, now: Instant) -> Condition? {
+    // An install loads its file before it notes the version.
+    let (entry, digest, node) = (place.store.entries.last, place.board.configuration.digest, place.plan.node)
+    if digest != running.digest { running = (digest, now + Self.editingTime) }
+    guard let entry, entry.configuration != digest, now >= running.at else { return nil }
+    return Condition(
+      .degraded, .hostProblem, .node(node.text),
+      "\(node) runs a configuration file that differs from the applied version \(entry.version.serial)",
+      remedy: "to restore that version, run afloat apply on another member; to keep the file, run it on \(node)")
+  }
 
   /// Waits for the disk. Nil without a version, and while one is being installed.
   mutating func report(_ place: ApplyPlace, now: Instant) -> Report? {

@@ -25,6 +25,7 @@ struct HostReport: Codable, Sendable {
   /// The static routes at VIPs whose roots the balancer cannot read. Nil on a member that holds no VIPs.
   var rootlessRoutes: [String]?
   var files: FileDrift.Report?
+  var unappliedConfiguration: Condition?
   /// See `BalancerStatus.failingServers`. Only a member with clients notices them.
   var failingServers: [String: String]?
 

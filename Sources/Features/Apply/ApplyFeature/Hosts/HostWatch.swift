@@ -35,7 +35,7 @@ final class HostWatch: AgentPart, ClusterReading {
 
   init(_ place: ApplyPlace, _ driver: ApplyDriver) {
     (self.place, self.driver) = (place, driver)
-    drift = Mutex(FileDrift(place.store))
+    drift = Mutex(FileDrift(place, now: Clock.monotonic))
   }
 
   var cluster: Cluster { place.cluster }
@@ -68,6 +68,9 @@ final class HostWatch: AgentPart, ClusterReading {
     }
     if !isInTrial, place.board.configuration.cluster?.apply == true, place.board.configuration.mayHoldVIPs(node) {
       report.files = drift.withLock { $0.report(place, now: Clock.monotonic) }
+      if driver.worker.restartReason == nil {
+        report.unappliedConfiguration = drift.withLock { $0.unappliedConfiguration(place, now: Clock.monotonic) }
+      }
     }
     if let diskProblem { report.conditions.append(Condition(.degraded, .hostProblem, .node(node.text), diskProblem)) }
     peers.send(Message.hostReport(report), to: nil)
@@ -123,7 +126,12 @@ final class HostWatch: AgentPart, ClusterReading {
   }
 
   func contribute(to sources: inout APISources) {
-    let current = hosts.withLock { $0 }.filter { $0.value.digest == sources.configuration.digest }
+    let all = hosts.withLock { $0 }
+    let current = all.filter { $0.value.digest == sources.configuration.digest }
+    // Members with one and the same file are fine, whichever tool has copied it.
+    if Set(all.values.map(\.digest)).count > 1 {
+      sources.conditions += all.keys.sorted().compactMap { all[$0]?.unappliedConfiguration }
+    }
     for member in withOtherPasswords.withLock({ $0 }).sorted() {
       sources.conditions.append(
         Condition(

@@ -9,9 +9,11 @@ struct LostEndpoints {
   /// By listener: its endpoints at VIPs.
   private let before: [String: Set<Endpoint>]
   private let after: [String: Set<Endpoint>]
+  private let remainingVIPs: Set<IPAddress>
 
   init(from before: Configuration, to after: Configuration) {
     (self.before, self.after) = (Self.served(before), Self.served(after))
+    remainingVIPs = Set(after.vips.flatMap(\.addresses).map(\.address))
   }
 
   private static func served(_ configuration: Configuration) -> [String: Set<Endpoint>] {
@@ -47,7 +49,16 @@ struct LostEndpoints {
           .conflict, "listener \(name) would no longer listen on any VIP, so the clients of \(list(lost)) would fail",
           advice: "correct its `bind`, or override with --force", override: "--force")
       }
-      guard case let gained = new.subtracting(old), !gained.isEmpty, gained != new else { continue }
+      // A port that stays open hides the loss of an address, because other clients or a monitor still arrive there.
+      let (gained, ports) = (new.subtracting(old), Set(new.map(\.port)))
+      let hidden = lost.filter { ports.contains($0.port) }
+      if gained.isEmpty, hidden.contains(where: { remainingVIPs.contains($0.address) }) {
+        throw Refusal(
+          .conflict,
+          "listener \(name) would stop serving \(list(hidden)), and a trial would not notice the lost clients",
+          advice: "correct its `bind`, or override with --force", override: "--force")
+      }
+      guard !gained.isEmpty, gained != new || !hidden.isEmpty else { continue }
       throw Refusal(
         .conflict,
         "listener \(name) would serve \(list(gained)) instead of \(list(lost)), and a trial cannot tell whether clients follow",

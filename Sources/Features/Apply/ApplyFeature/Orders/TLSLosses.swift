@@ -9,6 +9,8 @@ internal import Primitives
 internal import Settings
 
 struct TLSLosses {
+  private static let orderedNames: String = "acme.names"
+
   private let directory: ConfigurationDirectory
   private let installed: Bundle
   private let bundle: Bundle
@@ -42,7 +44,7 @@ struct TLSLosses {
         // A wrong replacement goes on to the trial, which also restores this member's file.
         try note(
           "listener \(old.name) loses its certificate for \(names.shortList), which was in \(file)",
-          "keep that file", isAccepted: draft.watch == .zero || served[file] != nil)
+          advice(keeping: file, of: names, tls), isAccepted: draft.watch == .zero || served[file] != nil)
       }
       if case let serials = readmitted(from: was, to: tls), !serials.isEmpty {
         try note(
@@ -58,6 +60,12 @@ struct TLSLosses {
       }
     }
     return warnings.fittingFrame
+  }
+
+  private func advice(keeping place: String, of names: [String], _ tls: ListenerTLS) -> String {
+    if place == Self.orderedNames { return "keep that name" }
+    return Set(tls.acme?.names ?? []).isDisjoint(with: names.flatMap(APICertificate.names(covering:)))
+      ? "keep that file" : "keep that file beside `acme` in `certificates` until the new certificate is issued"
   }
 
   private func files(of tls: ListenerTLS, in bundle: Bundle) -> [String: [UInt8]] {
@@ -78,17 +86,26 @@ struct TLSLosses {
     let gone = files(of: old, in: installed).filter {
       next[$0.key] != $0.value && isSent("\(directory.root)/\($0.key)")
     }
+    let wanted = Set(new.acme?.names ?? [])
+    let issued = Set(rows.filter { $0.state != .expired && $0.serial != nil }.compactMap(\.acmeName))
+    // Between exact names and their wildcard, the earlier certificates serve until the new ones arrive.
+    let dropped = issued.intersection(old.acme?.names ?? []).subtracting(
+      wanted.flatMap(APICertificate.names(covering:))
+    )
+    .filter { wanted.isDisjoint(with: APICertificate.names(covering: $0)) }
     // The names below a new path that no bundle carries are unknown.
-    guard !gone.isEmpty, Set(new.paths).subtracting(old.paths).allSatisfy(isSent) else { return [] }
+    guard !gone.isEmpty || !dropped.isEmpty, Set(new.paths).subtracting(old.paths).allSatisfy(isSent) else { return [] }
     let newPlaces = Set(new.paths).subtracting(old.paths).compactMap(directory.name)
     if (bundle.links ?? []).contains(where: { newPlaces.contains(where: $0.isAtOrBelow) }) { return [] }
-    var covered = Set(next.flatMap { names($0, new) }).union(new.acme?.names ?? [])
+    var covered = Set(next.flatMap { names($0, new) }).union(wanted.intersection(issued))
     for row in rows where row.use == .listener && row.listener == listener && row.state != .expired {
       if !isSent(row.file), new.paths.contains(where: row.file.isAtOrBelow) { covered.formUnion(row.names) }
     }
-    return gone.sorted { $0.key < $1.key }.compactMap { file -> (String, [String])? in
-      let lost = names(file, old).filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }
-      return lost.isEmpty ? nil : (file.key, lost)
+    let places =
+      gone.sorted { $0.key < $1.key }.map { ($0.key, names($0, old)) } + [(Self.orderedNames, dropped.sorted())]
+    return places.compactMap { place, names -> (String, [String])? in
+      let lost = names.filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }
+      return lost.isEmpty ? nil : (place, lost)
     }
   }
 
