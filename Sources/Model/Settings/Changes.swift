@@ -168,6 +168,7 @@ enum Changes {
     if let span = value as? TimeSpan { return Quantities.text(span) }
     if case .after(let span)? = value as? Failback { return Quantities.text(span) }
     if value as? Failback == .atOnce { return "at_once" }
+    if case .hash(let subject)? = value as? BalanceAlgorithm { return "hash of \(words(subject))" }
     let mirror = Mirror(reflecting: value)
     if mirror.displayStyle == .optional { return mirror.children.first.map { words($0.value) } ?? "none" }
     if mirror.displayStyle == .collection {

@@ -290,7 +290,7 @@ def test_a_file_that_turns_all_clients_away_is_undone(members):
         # A connection that is open already keeps its port and its protocol.
         clients = cluster.lan.client.start("curl", "-s", "-m", "1", "-H", "Connection: close", "--rate", "50/s",
                                            "http://192.0.2.100/?[1-3000]", log="curl.log")
-        done = cluster.apply(cluster.text.replace(old, new), "--watch", "3s")
+        done = cluster.apply(cluster.text.replace(old, new), "--watch", "3s", *(["--force"] if "/24" in old else []))
         clients.terminate()
         assert (done.returncode, words in done.stderr) == (4, True), done.stdout + done.stderr
         assert cluster.have(cluster.text)

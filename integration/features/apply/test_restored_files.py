@@ -1,7 +1,9 @@
 """A member whose configuration directory comes from a backup does not pass for healthy."""
 
+import os
+
 from lab import pki, wait_until
-from lab.zone import ask, succeeded
+from lab.zone import ask, refused, succeeded
 
 
 def test_outdated_files_are_reported_but_edits_and_renewals_are_not(members):
@@ -46,3 +48,14 @@ def test_a_start_with_an_earlier_configuration_is_reported(members):
     succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
     cluster.wait_until_calm()
     assert cluster.have(text)
+
+
+def test_an_outdated_compressed_copy_is_not_sent(members):
+    cluster = members(count=1)
+    root = cluster.file("n1", "www")
+    for name in ("a.js", "a.js.gz"):
+        pki.replace(root / name, name.encode(), 0o644)
+    text = cluster.text.replace("pool: app}", f"compress: yes, routes: [{{static: {{root: {root}}}}}]}}")
+    succeeded(cluster.apply(text, "--check"))
+    os.utime(root / "a.js.gz", (1, 1))
+    assert "would serve them: www/a.js.gz" in refused(cluster.apply(text))

@@ -11,10 +11,12 @@ struct StaticContent {
   private let bundle: Bundle
   private let directory: ConfigurationDirectory
   private let roots: [String]
+  private let compresses: Bool
 
   init(of bundle: Bundle, _ configuration: Configuration, in directory: ConfigurationDirectory) {
     (self.bundle, self.directory) = (bundle, directory)
     roots = configuration.staticRoutes.map(\.root).compactMap(directory.name)
+    compresses = configuration.listeners.contains(where: \.compresses)
   }
 
   private func isServed(_ name: String) -> Bool { roots.contains { name == $0 || name.hasPrefix($0 + "/") } }
@@ -26,6 +28,20 @@ struct StaticContent {
     roots.first { root in
       let had = (earlier?.bundle.files ?? [:]).keys.filter { $0.hasPrefix(root + "/") }
       return had.contains(where: bundle.removes) && !bundle.files.keys.contains { $0.hasPrefix(root + "/") }
+    }
+  }
+
+  /// Precompressed copies that this member ignores for their age. A bundle carries no times, so other members would serve them.
+  func outdatedCopies(since earlier: Self?) -> [String] {
+    guard compresses else { return [] }
+    func time(_ name: String) -> Int64 { (try? FileStamp(path: "\(directory.root)/\(name)"))?.modifiedUnixSeconds ?? 0 }
+    func isNew(_ name: String) -> Bool {
+      earlier?.compresses != true || earlier?.bundle.files[name] != bundle.files[name]
+    }
+    return bundle.files.keys.filter(isServed).sorted().flatMap { original in
+      [".gz", ".br", ".zst"].map { original + $0 }.filter { copy in
+        bundle.files[copy] != nil && (isNew(original) || isNew(copy)) && time(copy) + 2 < time(original)
+      }
     }
   }
 

@@ -182,7 +182,14 @@ struct ApplyOrders: ClusterReading, Sendable {
       }
       warnings.append(problem)
     }
-    if !draft.terms.isForced, !draft.isRollback, draft.base == nil, let root = content.emptiedRoot(since: earlier) {
+    guard !draft.terms.isForced, !draft.isRollback, draft.base == nil else { return warnings }
+    if case let outdated = content.outdatedCopies(since: earlier), !outdated.isEmpty {
+      throw Refusal(
+        .conflict,
+        "these compressed copies are older than their originals, yet other members would serve them: \(outdated.shortList)",
+        advice: "compress them again or delete them, or override with --force", override: "--force")
+    }
+    if let root = content.emptiedRoot(since: earlier) {
       throw Refusal(
         .conflict, "the static root \(root) has no files left, so clients would get 404",
         advice: "restore its files by running afloat apply on another member, or override with --force",
