@@ -141,8 +141,8 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
 
 
 def test_apply_takes_no_name_its_last_certificate(stage, authority_on):
-    def apply(*names, certificates="acme"):
-        configure(cluster, json.dumps(json.loads(authority.tls(*names)) | {"certificates": certificates}))
+    def apply(name):
+        configure(cluster, authority.tls(name))
         return agent.afloat("apply", "--watch", "1s")
 
     cluster = stage.cluster(nodes=1, backends=1, start=False, cluster={"apply": "yes"})
@@ -153,8 +153,10 @@ def test_apply_takes_no_name_its_last_certificate(stage, authority_on):
     configure(cluster, "{certificates: bought.pem}")
     agent.start()
     wait_until(lambda: agent.afloat("apply", "--watch", "0").returncode == 0, 20, "the first version")
+    bought = Path(agent.directory, "bought.pem")
+    aside = bought.rename(bought.with_name("aside"))
     assert "until the new certificate is issued" in apply(NAME).stderr
-    assert apply(NAME, certificates=["acme", "bought.pem"]).returncode == 0
-    wait_until(lambda: any(row["acme_name"] and row["serial"] for row in agent.query("certificates")), 60, "the order")
+    aside.rename(bought)
     assert apply(NAME).returncode == 0
+    wait_until(lambda: any(row["acme_name"] and row["serial"] for row in agent.query("certificates")), 60, "the order")
     assert f"loses its certificate for {NAME}, which was in acme.names" in apply("example.org").stderr

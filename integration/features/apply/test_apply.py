@@ -284,6 +284,7 @@ def test_a_file_that_turns_all_clients_away_is_undone(members):
     cases = [("pool: app}", "routes: [{match: {host: wwww.example.org}, pool: app}]}", "has refused"),
              ('"*:80"', '{address: "*:80", proxy_protocol: yes}', "has refused"),
              (cluster.text.split("pools:")[1], wrong_pool, "4xx or 5xx"),
+             ("pool: app}", "routes: [{match: {source: 198.51.100.0/24}, pool: app}, {respond: {status: 403}}]}", "has served only"),
              ("*:80", "*:81", "has stopped receiving traffic"),
              ("192.0.2.100/24", "192.0.2.110/24", "has stopped receiving traffic")]
     for old, new, words in cases:

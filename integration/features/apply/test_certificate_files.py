@@ -19,6 +19,7 @@ def test_an_added_certificate_can_be_rolled_back_and_no_name_is_lost_unnoticed(m
     text, site = with_https(cluster), pki.self_signed("example.org", "www.example.org")
     site.write(cluster.file("n1", "certs/site.pem"))
     succeeded(cluster.apply(text, "--watch", "0"))
+    assert "stay open without TLS" in refused(cluster.apply(text.replace(", tls: {certificates: certs}", "")))
     pki.self_signed("blog.example.org").write(cluster.file("n1", "certs/blog.pem"))
     succeeded(cluster.apply(text, "--watch", "0"))
     assert "loses its certificate for blog.example.org" in refused(cluster["n2"].afloat("config", "rollback", "--all"))

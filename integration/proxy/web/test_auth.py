@@ -26,6 +26,7 @@ listeners:
       - {match: {path_regex: ["^/Reports/[0-9]+$$", "^/a[.]php$$"]}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path_prefix: /tools/public}, pool: app}
       - {match: {host: staff.example.org, path_regex: ["^/w/.*[.]css$$", "^/w/i[.]php/s/"]}, pool: app}
+      - {match: {path_prefix: /w/theme.php}, pool: app}
       - {match: {path_regex: "^/v/.*$$", not: {path_regex: "[.]css$$"}}, respond: {status: 403}}
       - {match: {path_prefix: /admin}, auth: {basic: "file:$dir/users", realm: Staff}, pool: app,
          headers: {request: {set: {X-User: {template: "{user}"}}}}}
@@ -134,8 +135,8 @@ def test_no_spelling_of_a_path_gets_past(site, ask):
 
 
 def test_a_public_ending_or_a_line_break_opens_no_script(ask):
-    paths = ("/w/b.php/x.css", "/w/x.css", "/w/i.php/s/share")
-    assert [ask(path, host="staff.example.org").status for path in paths] == [400, 200, 200]
+    paths = ("/w/b.php/x.css", "/w/x.css", "/w/i.php/s/share", "/w/theme.php/x.css")
+    assert [ask(path, host="staff.example.org").status for path in paths] == [400, 200, 200, 200]
     assert [ask(path).status for path in ("/v/b.php/x.css", "/v/x.css", "/v/x%0Ay")] == [400, 200, 403]
 
 

@@ -65,7 +65,7 @@ extension Worker {
         if !leavesScriptOpen, matches[place].verdict(on: whole, patternMatcher) != .differs {
           guard place == own else { return true }
           leavesScriptOpen = ignoresScript(whole, stem) { matches[own].verdict(on: $0, patternMatcher) != .differs }
-          if !leavesScriptOpen { break }
+          if !leavesScriptOpen || laterRouteOpens(request, whole, stem, client, matches) { break }
         }
         guard place != own, !stem.path.text.isEmpty else { continue }
         // Without its slash, `/public/` would escape an exception for `^/public/`.
@@ -75,6 +75,26 @@ extension Worker {
           continue
         }
         if matches[place].verdict(on: stem, patternMatcher) != .differs { return true }
+      }
+    }
+    return false
+  }
+
+  /// Whether the request would also reach its pool without the routes that ignore its script.
+  private func laterRouteOpens(
+    _ request: RouteRequest, _ whole: RouteRequest, _ stem: RouteRequest, _ client: Client,
+    _ matches: UnsafeBufferPointer<RouteMatch>
+  ) -> Bool {
+    let routes = snapshot.listeners[Int(client.pointee.listener)].routes
+    for place in routes.indices.dropFirst(Int(client.pointee.exchange.route) + 1) {
+      func holds(_ reading: RouteRequest) -> Bool { matches[place].verdict(on: reading, patternMatcher) != .differs }
+      if routes[place].protects {
+        if holds(whole) || holds(stem) { return false }
+      } else if routes[place].hasPool(where: { $0 == client.pointee.exchange.pool }),
+        routes[place].match.verdict(on: request, patternMatcher) == .matches, holds(whole),
+        !ignoresScript(whole, stem, holds)
+      {
+        return true
       }
     }
     return false

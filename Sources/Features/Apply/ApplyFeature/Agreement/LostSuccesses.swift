@@ -10,6 +10,8 @@ package struct LostSuccesses: Sendable {
     case pool(String)
     case listener(String)
     case signIn(listener: String)
+    /// A request succeeds with a status below 400.
+    case access(listener: String)
     /// Ended connections in mode tcp. One succeeds if its server has sent anything.
     case tunnels(listener: String)
   }
@@ -20,10 +22,10 @@ package struct LostSuccesses: Sendable {
   /// Watches the named pools, listeners and listeners' sign-ins, where most attempts succeeded between the two snapshots.
   package init(
     from first: BalancerFigures?, to second: BalancerFigures?, pools: Set<String>, listeners: Set<String>,
-    signIns: Set<String>, tunnels: Set<String> = []
+    signIns: Set<String>, tunnels: Set<String> = [], guarded: Set<String> = []
   ) {
     var watched = Set(pools.map(Subject.pool) + listeners.map(Subject.listener) + signIns.map(Subject.signIn))
-    watched.formUnion(tunnels.map(Subject.tunnels))
+    watched.formUnion(tunnels.map(Subject.tunnels) + guarded.map(Subject.access))
     let before = Self.tallies(first)
     start = Self.tallies(second).filter { subject, now in
       guard watched.contains(subject), let earlier = before[subject] else { return false }
@@ -42,6 +44,7 @@ package struct LostSuccesses: Sendable {
         case .pool(let name): "pool \(name) has responded to"
         case .listener(let name): "listener \(name) has responded to"
         case .tunnels(let name): "the servers of listener \(name) have responded to"
+        case .access(let name): "listener \(name) has served"
         case .signIn(let name): "the authentication of listener \(name) has admitted"
         }
       let unit: String = if case .tunnels = subject { "connections" } else { "requests" }
@@ -61,6 +64,9 @@ package struct LostSuccesses: Sendable {
     }
     for listener in figures?.listeners ?? [] {
       all[.listener(listener.name)] = (Double(listener.requests), Double(listener.traffic.responses.reduce(0, +)))
+      all[.access(listener: listener.name)] = (
+        Double(listener.traffic.responses.reduce(0, +)), Double(listener.traffic.responses.prefix(3).reduce(0, +))
+      )
       all[.tunnels(listener: listener.name)] = (
         Double(listener.traffic.total.count), Double(listener.traffic.firstByte.count)
       )

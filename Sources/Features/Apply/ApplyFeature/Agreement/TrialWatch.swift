@@ -37,6 +37,7 @@ struct TrialWatch: Sendable {
   private let known: Set<Key>
   private let lostNames: [String: String]
   private let changesOnlyFiles: Bool
+  private let closesPorts: Bool
   private let hadPeers: Bool
   private let vips: Set<String>
   private let errors: ErrorRate
@@ -73,6 +74,8 @@ struct TrialWatch: Sendable {
     let hadClients = second?.listeners.contains { $0.handshakes?["full"] ?? 0 >= 10 } == true
     handshakeErrors = ErrorRate(
       from: .init(nil), to: .init(handshakesOf: second), countsRefusals: true, highestShare: hadClients ? 0.3 : 1)
+    closesPorts = !Set(before.listeners.flatMap(\.bind).map(\.port)).isSubset(
+      of: (next ?? before).listeners.flatMap(\.bind).map(\.port))
     changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
     let isPrevious = place.store.installed?.replaces.first == next?.digest
     let isRollback = stated ?? isPrevious
@@ -89,7 +92,8 @@ struct TrialWatch: Sendable {
       from: first, to: second, pools: Set(watched.compactMap(\.self)),
       listeners: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode == .http }.map(\.name) ?? []),
       signIns: isRollback ? [] : Self.changedSignIns(before, next ?? before),
-      tunnels: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode != .http }.map(\.name) ?? []))
+      tunnels: Set(watched.isEmpty ? [] : next?.listeners.filter { $0.mode != .http }.map(\.name) ?? []),
+      guarded: isRollback || !keepsAuth ? [] : Self.changedAccessRules(before, next ?? before))
     // The previous file is meant to close the ports that the last version has opened.
     let moved = (isRollback || isPrevious ? nil : next).map {
       Self.movedListeners(from: place.board.configuration, to: $0)
@@ -136,6 +140,15 @@ struct TrialWatch: Sendable {
     return Set(changed.map(\.name))
   }
 
+  /// The changed listeners with a route that responds with an error. The balancer does not count those responses as refusals.
+  private static func changedAccessRules(_ before: Configuration, _ next: Configuration) -> Set<String> {
+    let changed = next.listeners.filter { listener in
+      !before.listeners.contains(listener)
+        && listener.routes.contains { if case .respond(let status, _, _) = $0.action { status >= 400 } else { false } }
+    }
+    return Set(changed.map(\.name))
+  }
+
   private static func movedListeners(from before: Configuration, to after: Configuration) -> Set<String> {
     func addresses(_ one: Configuration) -> Set<IPAddress> { Set(one.vips.flatMap(\.addresses).map(\.address)) }
     let (lost, binds) = (addresses(before).subtracting(addresses(after)), Set(after.listeners.flatMap(\.bind)))
@@ -172,13 +185,16 @@ struct TrialWatch: Sendable {
   mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
     let sources = await agent.sources()
     let (all, now) = (agent.status(of: sources).conditions, Clock.monotonic)
-    let excused = excusedSubjects(sources, isStaged: all.contains { $0.code == .configurationDiffers })
+    let isStaged = all.contains { $0.code == .configurationDiffers }
+    let excused = excusedSubjects(sources, isStaged: isStaged)
     let new = all.filter {
       !known.contains(Key($0)) && !excused.contains($0.subject) && !followsFromRepair($0, among: all)
     }
     var bad = new.filter {
       $0.severity == .critical || Self.ofClients.contains($0.code) || !isCatchingUp && Self.ofMembers.contains($0.code)
     }
+    // The standbys lack a port for as long as only the holder still has it.
+    if isStaged, closesPorts { bad.removeAll { $0.code == .vipNoStandby } }
     let others = sources.view.elector?.members.filter { $0.name != sources.node } ?? []
     if hadPeers, place.reachable.isEmpty || !others.isEmpty && others.allSatisfy({ $0.state == .dead }) {
       bad.append(Condition(.critical, .agentUnreachable, .cluster, "it is cut off from the other members"))

@@ -16,7 +16,11 @@ struct StaticContent {
   init(of bundle: Bundle, _ configuration: Configuration, in directory: ConfigurationDirectory) {
     (self.bundle, self.directory) = (bundle, directory)
     roots = configuration.staticRoutes.map(\.root).compactMap(directory.name)
-    compresses = configuration.listeners.contains(where: \.compresses)
+    compresses = configuration.listeners.contains { listener in
+      listener.routes.contains {
+        if case .files = $0.action { ($0.compress ?? listener.compress)?.with.isEmpty == false } else { false }
+      }
+    }
   }
 
   private func isServed(_ name: String) -> Bool { roots.contains { name == $0 || name.hasPrefix($0 + "/") } }

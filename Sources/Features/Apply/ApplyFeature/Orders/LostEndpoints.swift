@@ -10,9 +10,16 @@ struct LostEndpoints {
   private let before: [String: Set<Endpoint>]
   private let after: [String: Set<Endpoint>]
   private let remainingVIPs: Set<IPAddress>
+  /// These had TLS, and now expect plain HTTP.
+  private let unencrypted: Set<Endpoint>
 
   init(from before: Configuration, to after: Configuration) {
     (self.before, self.after) = (Self.served(before), Self.served(after))
+    func binds(_ listeners: [ListenerConfiguration], hasTLS: Bool) -> Set<Endpoint> {
+      Set(listeners.flatMap { one in one.bind.filter { (one.tls?.ports.contains($0.port) == true) == hasTLS } })
+    }
+    unencrypted = binds(before.listeners, hasTLS: true).intersection(
+      binds(after.listeners.filter { $0.mode == .http }, hasTLS: false))
     remainingVIPs = Set(after.vips.flatMap(\.addresses).map(\.address))
   }
 
@@ -40,6 +47,11 @@ struct LostEndpoints {
   }
 
   func refuseLikelyMistakes() throws {
+    guard unencrypted.isEmpty else {
+      throw Refusal(
+        .conflict, "\(list(unencrypted)) would stay open without TLS, so HTTPS clients would fail",
+        advice: "keep `tls`, or remove the port from `bind`, or override with --force", override: "--force")
+    }
     for (name, old) in before.sorted(by: { $0.key < $1.key }) {
       guard let new = after[name], case let lost = old.subtracting(after.values.joined()), !lost.isEmpty else {
         continue

@@ -65,7 +65,7 @@ struct TLSLosses {
   private func advice(keeping place: String, of names: [String], _ tls: ListenerTLS) -> String {
     if place == Self.orderedNames { return "keep that name" }
     return Set(tls.acme?.names ?? []).isDisjoint(with: names.flatMap(APICertificate.names(covering:)))
-      ? "keep that file" : "keep that file beside `acme` in `certificates` until the new certificate is issued"
+      ? "keep that file" : "keep that file until the new certificate is issued"
   }
 
   private func files(of tls: ListenerTLS, in bundle: Bundle) -> [String: [UInt8]] {
@@ -104,7 +104,11 @@ struct TLSLosses {
     let places =
       gone.sorted { $0.key < $1.key }.map { ($0.key, names($0, old)) } + [(Self.orderedNames, dropped.sorted())]
     return places.compactMap { place, names -> (String, [String])? in
-      let lost = names.filter { covered.isDisjoint(with: APICertificate.names(covering: $0)) }
+      // The agent keeps the certificates of a path that leaves the configuration until ACME replaces them.
+      let isKept =
+        (try? directory.read(place)) != nil && !new.paths.compactMap(directory.name).contains(where: place.isAtOrBelow)
+      let replaced = isKept ? covered.union(wanted) : covered
+      let lost = names.filter { replaced.isDisjoint(with: APICertificate.names(covering: $0)) }
       return lost.isEmpty ? nil : (place, lost)
     }
   }
