@@ -140,23 +140,28 @@ def test_acme_does_not_hide_the_loss_of_a_bought_certificate(stage, authority_on
     wait_until(lambda: last.name in first.query("vips")[0]["eligible"], 20, "the node's eligibility")
 
 
-def test_apply_takes_no_name_its_last_certificate(stage, authority_on):
-    def apply(name):
-        configure(cluster, authority.tls(name))
+def test_apply_takes_no_name_its_last_certificate(stage, authority_on, tmp_path, monkeypatch):
+    def apply(name, *files):
+        configure(cluster, json.dumps(json.loads(authority.tls(name)) | {"certificates": ["acme", *files]}))
         return agent.afloat("apply", "--watch", "1s")
 
     cluster = stage.cluster(nodes=1, backends=1, start=False, cluster={"apply": "yes"})
     authority, (agent,) = authority_on(cluster.lan), cluster.agents
     authority.resolver.names[NAME] = [cluster.vip]
     pki.replace(Path(agent.directory, "apply.key"), keygen().encode(), 0o600)
-    pki.self_signed(NAME).write(Path(agent.directory, "bought.pem"))
+    root = pki.authority()
+    monkeypatch.setenv("SSL_CERT_FILE", root.write_certificate(tmp_path / "system.crt"))
+    root.issue(NAME).write(Path(agent.directory, "bought.pem"))
     configure(cluster, "{certificates: bought.pem}")
     agent.start()
     wait_until(lambda: agent.afloat("apply", "--watch", "0").returncode == 0, 20, "the first version")
     bought = Path(agent.directory, "bought.pem")
     aside = bought.rename(bought.with_name("aside"))
-    assert "until the new certificate is issued" in apply(NAME).stderr
+    assert "until ACME has issued" in apply(NAME).stderr
     aside.rename(bought)
     assert apply(NAME).returncode == 0
     wait_until(lambda: any(row["acme_name"] and row["serial"] for row in agent.query("certificates")), 60, "the order")
     assert f"loses its certificate for {NAME}, which was in acme.names" in apply("example.org").stderr
+    # The system does not trust the lab's ACME authority.
+    assert apply(NAME, "bought.pem").returncode == 0
+    assert "equally trusted" in apply(NAME).stderr

@@ -115,6 +115,10 @@ final class CredentialReader {
     return (all ?? []).filter(\.facts.isSelfSigned).map(\.facts.issuerHash)
   }
 
+  func issuers(in bytes: [UInt8]) -> [UInt] {
+    ((try? certificates(in: PEMFile(bytes, path: ""), path: "")) ?? []).map(\.facts.issuerHash)
+  }
+
   private func certificates(in file: PEMFile, path: String) throws(CertificateFault) -> [Parsed] {
     var all: [Parsed] = []
     var seen: Set<String> = []

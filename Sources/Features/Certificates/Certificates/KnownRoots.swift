@@ -19,7 +19,7 @@ final class KnownRoots {
   init(_ stock: CertificateStock) { self.stock = stock }
 
   /// As OpenSSL finds it: the environment may name another file.
-  private static var systemPath: String {
+  static var systemPath: String {
     getenv(X509_get_default_cert_file_env()).map { String(cString: $0) }
       ?? String(cString: X509_get_default_cert_file())
   }

@@ -24,6 +24,13 @@ package struct PEMSummary {
     hasExpired = ends.max() ?? .max <= now
   }
 
+  /// Issuers are compared by name, as in `KnownRoots`.
+  package static func arePubliclyTrusted(_ files: [[UInt8]]) -> [Bool] {
+    let reader = CredentialReader()
+    let roots = Set(reader.roots(in: KnownRoots.systemPath))
+    return files.map { !roots.isDisjoint(with: reader.issuers(in: $0)) }
+  }
+
   private static func serials(in block: PEMBlock) -> Set<String> {
     guard let list = block.decoded(by: { d2i_X509_CRL(nil, $0, $1) }) else { return [] }
     defer { X509_CRL_free(list) }

@@ -311,6 +311,8 @@ final class CertificateKeeper: AgentPart {
 }
 
 extension CertificateKeeper: TLSFileReader {
+  func arePubliclyTrusted(_ files: [[UInt8]]) -> [Bool] { PEMSummary.arePubliclyTrusted(files) }
+
   func facts(of bytes: [UInt8], entry: String?) -> TLSFileFacts {
     let summary = PEMSummary(bytes, entry: entry, now: CertificatePlan.now)
     var facts = TLSFileFacts()

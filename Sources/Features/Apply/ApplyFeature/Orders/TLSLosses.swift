@@ -65,7 +65,7 @@ struct TLSLosses {
   private func advice(keeping place: String, of names: [String], _ tls: ListenerTLS) -> String {
     if place == Self.orderedNames { return "keep that name" }
     return Set(tls.acme?.names ?? []).isDisjoint(with: names.flatMap(APICertificate.names(covering:)))
-      ? "keep that file" : "keep that file until the new certificate is issued"
+      ? "keep that file" : "keep that file until ACME has issued an equally trusted certificate"
   }
 
   private func files(of tls: ListenerTLS, in bundle: Bundle) -> [String: [UInt8]] {
@@ -97,20 +97,35 @@ struct TLSLosses {
     guard !gone.isEmpty || !dropped.isEmpty, Set(new.paths).subtracting(old.paths).allSatisfy(isSent) else { return [] }
     let newPlaces = Set(new.paths).subtracting(old.paths).compactMap(directory.name)
     if (bundle.links ?? []).contains(where: { newPlaces.contains(where: $0.isAtOrBelow) }) { return [] }
-    var covered = Set(next.flatMap { names($0, new) }).union(wanted.intersection(issued))
+    var covered = Set(next.flatMap { names($0, new) })
     for row in rows where row.use == .listener && row.listener == listener && row.state != .expired {
       if !isSent(row.file), new.paths.contains(where: row.file.isAtOrBelow) { covered.formUnion(row.names) }
     }
+    // A certificate of a staging CA replaces no publicly trusted one.
+    let trustedFiles = wanted.isEmpty ? [] : publiclyTrusted(gone)
+    let untrusted = trustedFiles.isEmpty ? [] : issued.subtracting(publiclyTrusted(orderedFiles))
     let places =
       gone.sorted { $0.key < $1.key }.map { ($0.key, names($0, old)) } + [(Self.orderedNames, dropped.sorted())]
     return places.compactMap { place, names -> (String, [String])? in
       // The agent keeps the certificates of a path that leaves the configuration until ACME replaces them.
       let isKept =
         (try? directory.read(place)) != nil && !new.paths.compactMap(directory.name).contains(where: place.isAtOrBelow)
-      let replaced = isKept ? covered.union(wanted) : covered
+      let ordered = isKept ? wanted : wanted.intersection(issued)
+      let replaced = covered.union(trustedFiles.contains(place) ? ordered.subtracting(untrusted) : ordered)
       let lost = names.filter { replaced.isDisjoint(with: APICertificate.names(covering: $0)) }
       return lost.isEmpty ? nil : (place, lost)
     }
+  }
+
+  /// By entry of `acme.names`.
+  private var orderedFiles: [String: [UInt8]] {
+    rows.reduce(into: [:]) { all, row in
+      if let name = row.acmeName { all[name] = try? ConfigurationFiles.read(row.file).bytes }
+    }
+  }
+
+  private func publiclyTrusted(_ files: [String: [UInt8]]) -> Set<String> {
+    Set(zip(files.keys, reader.arePubliclyTrusted(Array(files.values))).filter(\.1).map(\.0))
   }
 
   /// None of the earlier authorities remains, so their list may go with them.
