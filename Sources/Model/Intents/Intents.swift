@@ -98,6 +98,15 @@ package struct Intents: Equatable, Sendable {
     registers[key.text] = IntentRegister(stamp: IntentStamp(counter: counter + 1, author: author), value: value)
   }
 
+  /// Raises the counter of a fresh write to its time, so that it also beats earlier writes that this document has not seen.
+  package mutating func date(_ key: IntentKey, unixSeconds: Int64) {
+    // A wrong clock must not make a step that other members refuse.
+    let time = min(UInt64(clamping: unixSeconds), Self.maximumCounterStep / 8 * 7)
+    guard let register = registers[key.text], register.stamp.counter < time else { return }
+    registers[key.text] = IntentRegister(
+      stamp: IntentStamp(counter: time, author: register.stamp.author), value: register.value)
+  }
+
   /// Puts one register of a document that is being read; the later of two wins.
   mutating func insert(_ register: IntentRegister, at key: IntentKey) throws(IntentsFault) {
     guard register.stamp.counter > 0, register.stamp.counter <= Self.maximumCounter else {

@@ -1,6 +1,8 @@
 """Canaries: shares that all nodes agree on, `afloat switch --to`, and a side that fails."""
 
 import json
+import time
+from pathlib import Path
 
 import pytest
 
@@ -171,3 +173,22 @@ listeners:
     for network, seen in (("198.51.100", b"proxy"), ("192.0.2", b"client"), ("198.51.100", b"proxy")):
         fresh.reload(text.replace("198.51.100", network))
         assert get(wire, "/", "X-Forwarded-For: 203.0.113.7\r\n")[1] == seen
+
+
+def test_the_later_switch_wins_after_a_partition(stage):
+    cluster = stage.cluster(nodes=2, backends=1, start=False)
+    first, second = cluster.agents
+    for agent in cluster.agents:
+        agent.write(cluster.configuration() + f"  canary: {{servers: {{s: {cluster.backends[0].address}}}}}\n")
+    second.start()
+    wait_until(lambda: second.afloat("switch", "web", "--to", "canary=30").returncode == 0, 20, "the canary")
+    succeeded(second.afloat("switch", "web", "--to", "canary=70"))
+    second.stop()
+    # The order of commands is kept in whole seconds.
+    time.sleep(2)
+    first.start()
+    wait_until(lambda: first.afloat("switch", "web", "app").returncode == 0, 20, "the abort")
+    files = [Path(agent.directory, "state/intents") for agent in cluster.agents]
+    second.start()
+    wait_until(lambda: files[0].read_text() == files[1].read_text(), 20, "the merge")
+    assert "canary" not in files[1].read_text()
