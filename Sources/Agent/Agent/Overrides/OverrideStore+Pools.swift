@@ -44,6 +44,7 @@ extension OverrideStore: PoolOverrides {
     }
     let missing = try await record(try key { () throws(IntentsFault) in try .route(route) }) { [author = node] in
       try $0.setRoute(route, to: intent, author: author)
+      $0.date(try .route(route), unixSeconds: Clock.unixNanoseconds / 1_000_000_000)
     }
     controls.record("route_switched", subject: route, cause: RouteSwitch.words(to: change?.target, by: by))
     var answer = APISwitchAnswer(

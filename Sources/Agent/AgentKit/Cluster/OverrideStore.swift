@@ -56,13 +56,8 @@ package final class OverrideStore: AgentPart {
 
   /// Writes one register here and on every member that can be reached. Returns the members that have not confirmed.
   package func record(
-    _ key: IntentKey, _ write: @escaping @Sendable (inout Intents) throws -> Void
+    _ key: IntentKey, _ change: @escaping @Sendable (inout Intents) throws -> Void
   ) async throws -> [Unconfirmed] {
-    @Sendable func change(_ intents: inout Intents) throws {
-      let before = intents.registers[key.text]
-      try write(&intents)
-      if intents.registers[key.text] != before { intents.date(key, unixSeconds: Clock.unixNanoseconds / 1_000_000_000) }
-    }
     let intents: Intents
     do { intents = try await update(change) } catch {
       throw Refusal(.unavailable, "the change could not be recorded: \(error)")
