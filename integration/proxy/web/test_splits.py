@@ -181,13 +181,13 @@ def test_the_later_switch_wins_after_a_partition(stage):
     for agent in cluster.agents:
         agent.write(cluster.configuration() + f"  canary: {{servers: {{s: {cluster.backends[0].address}}}}}\n")
     second.start()
-    wait_until(lambda: second.afloat("switch", "web", "--to", "canary=30").returncode == 0, 20, "the canary")
-    succeeded(second.afloat("switch", "web", "--to", "canary=70"))
+    wait_until(lambda: second.afloat("switch", "web/default", "--to", "canary=30").returncode == 0, 20, "the canary")
+    succeeded(second.afloat("switch", "web/default", "--to", "canary=70"))
     second.stop()
     # The order of commands is kept in whole seconds.
     time.sleep(2)
     first.start()
-    wait_until(lambda: first.afloat("switch", "web", "app").returncode == 0, 20, "the abort")
+    wait_until(lambda: first.afloat("switch", "web/default", "app").returncode == 0, 20, "the abort")
     files = [Path(agent.directory, "state/intents") for agent in cluster.agents]
     second.start()
     wait_until(lambda: files[0].read_text() == files[1].read_text(), 20, "the merge")
