@@ -47,7 +47,8 @@ def test_a_drained_server_gets_no_request_of_any_pool_and_no_client_notices(zone
 
 def test_a_server_cannot_rewrite_an_operators_drain_and_is_told_whose_it_lifts(zone, servers):
     succeeded(zone["n1"].afloat("drain", "s2", "--reason", "hw-broken", "--detach"))
-    assert "@n1 (hw-broken) stays" in succeeded(zone["s2"].afloat("drain", "--until-reboot", "--reason", "kernel", "--detach"))
+    words = succeeded(zone["s2"].afloat("drain", "--until-reboot", "--reason", "kernel", "--detach"))
+    assert "@n1 (hw-broken) was not changed" in words
     (drain,) = ask(zone["n1"], "drains")
     assert (drain["reason"], drain["until_reboot"]) == ("hw-broken", False)
     assert "@n1 (hw-broken)" in succeeded(zone["s2"].afloat("undrain"))
