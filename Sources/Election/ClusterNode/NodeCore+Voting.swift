@@ -180,7 +180,8 @@ extension NodeCore {
     view.named = voting.named
     view.counted = electorate.old | electorate.new
     view.heard = voting.heard
-    view.grantors = voting.leases.grantors(boot: voting.boot(now))
+    // A dead voter's last grant still runs, but it will not be renewed.
+    if let granting = voting.leases.grantors(boot: voting.boot(now)) { view.grantors = granting & voting.heard }
     view.missing = electorate.missing(of: voting.heard)
     view.cutOffSince = voting.cutOffSince
     return view
