@@ -282,6 +282,11 @@ let targets: [[Target]] = [
       tests("AlertsTests", ["Alerts", "AlertDelivery", "Simulator", "Primitives"]),
     ]),
   layer(
+    "Features/Cloud",
+    [
+      module("Cloud", ["Primitives"])
+    ]),
+  layer(
     "Features/Adoption",
     [
       module(

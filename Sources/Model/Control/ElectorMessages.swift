@@ -54,6 +54,8 @@ package struct VIPConfiguration: Codable, Hashable, Sendable {
   package var announce: TimeSpan
   /// The agent's hook: a program that is run when the VIP comes or goes.
   package var onChange: String?
+  /// Nil: by ARP and neighbour discovery.
+  package var reach: VIPReach?
 
   package init(
     name: String, addresses: [AddressPrefix], interface: String, prefer: [NodeName]?, failback: Failback,

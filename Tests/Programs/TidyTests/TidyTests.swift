@@ -21,6 +21,7 @@ import Testing
     "Alerts": ["Primitives"],
     "AlertDelivery": ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Apply": ["Primitives"],
+    "Cloud": ["Primitives"],
     "Zone": ["Primitives", "Intents"],
     "Sites": ["Primitives", "Quorum"],
     "DNS": ["Primitives"],
@@ -90,7 +91,7 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply", "Templates",
+    "DNS", "Apply", "Templates", "Cloud",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
