@@ -88,6 +88,7 @@ package struct Configuration: Equatable, Sendable {
   /// The place where each path under a `tls:` is first named.
   package var tlsPositions: [String: [APICertificate.Use: Position]] = [:]
   package var alerts: [Receiver] = []
+  package var cloud: CloudConfiguration?
   package var dns: DNSConfiguration?
   package var siteKeyFiles: [KeyFile] = []
   package var log = Log()

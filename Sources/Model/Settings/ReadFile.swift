@@ -8,7 +8,7 @@ extension Reader {
   private static let topLevel = Keys(
     [
       "node", "cluster", "balancer", "vips", "services", "listeners", "pools", "log", "api", "defaults", "alerts",
-      "sites", "dns",
+      "sites", "dns", "cloud",
     ])
 
   func read(_ root: YAMLValue, into configuration: inout Configuration) {
@@ -31,6 +31,7 @@ extension Reader {
       configuration.cluster = self.cluster(field, &references)
     }
     if let field = fields["balancer"] { configuration.balancer = balancer(field) }
+    if let field = fields["cloud"] { configuration.cloud = cloud(field, references) }
     if let field = fields["alerts"] { configuration.alerts = alerts(field) }
     if let field = fields["log"] { configuration.log = log(field) }
     if let field = fields["pools"] { configuration.pools = pools(field, &references) }

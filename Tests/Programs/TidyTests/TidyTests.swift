@@ -53,6 +53,7 @@ import Testing
     ],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
+    "WebAPI": ["CCurl", "CExpat", "Control", "Kernel", "Primitives"],
     "Elector": [
       "Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Kernel", "Cryptography", "Control",
     ],
@@ -114,6 +115,7 @@ import Testing
     "AlertDelivery": ["FoundationEssentials"],
     "DNSClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
+    "WebAPI": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],
     "Commands": ["ArgumentParser", "FoundationEssentials", "Foundation"],
     "afloat": ["ArgumentParser"],
