@@ -54,6 +54,24 @@ package struct APIDNS: Codable, Equatable, Sendable {
     }
   }
 
+  /// The stored choice of a site, for a name with `failover: manual`.
+  package struct Manual: Codable, Equatable, Sendable {
+    /// Null until a site has been chosen.
+    @OrNull package var site: String? = nil
+    package var serial: Int
+    /// Two sites were chosen under this serial number.
+    package var conflict = false
+    /// The name is not served, and a move to this healthy site would end that.
+    @OrNull package var suggestedSite: String? = nil
+
+    package init(serial: Int) { self.serial = serial }
+
+    enum CodingKeys: String, CodingKey {
+      case site, serial, conflict
+      case suggestedSite = "suggested_site"
+    }
+  }
+
   package struct Name: Codable, Equatable, Sendable {
     /// `all_down`: no site is fit, and the answer is the best site all the same. `waiting`, `unknown`: there is no answer.
     package enum State: String, Codable, Sendable {
@@ -75,6 +93,10 @@ package struct APIDNS: Codable, Equatable, Sendable {
     @OrNull package var forwardedTo: String? = nil
     /// In the order of `prefer`.
     package var candidates: [Candidate] = []
+    /// Absent for a name with automatic failover.
+    package var manual: Manual?
+    /// Absent unless a planned move is under way.
+    package var movingTo: String?
 
     package init(name: String, fullName: String) {
       self.name = name
@@ -82,7 +104,8 @@ package struct APIDNS: Codable, Equatable, Sendable {
     }
 
     enum CodingKeys: String, CodingKey {
-      case name, state, site, answer, reason, candidates
+      case name, state, site, answer, reason, candidates, manual
+      case movingTo = "moving_to"
       case fullName = "full_name"
       case ttlSeconds = "ttl_seconds"
       case forwardedTo = "forwarded_to"

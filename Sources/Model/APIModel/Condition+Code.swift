@@ -72,6 +72,8 @@ extension Condition {
     case serverDrained = "server_drained"
     // Sites
     case nameOutage = "name_outage"
+    case nameConflict = "name_conflict"
+    case nameNeedsMove = "name_needs_move"
     case nameWaiting = "name_waiting"
     case dnsUpdateFailing = "dns_update_failing"
     case siteUnreachable = "site_unreachable"

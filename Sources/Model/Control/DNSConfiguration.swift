@@ -3,15 +3,17 @@
 package import Primitives
 
 package struct DNSConfiguration: Codable, Equatable, Sendable {
-  /// These two limits keep a site's report in one datagram.
+  /// A configuration with more is refused.
   package static let maximumSiteCount = 4
-  package static let maximumNameCount = 32
+  package static let maximumNameCount = 256
   /// The value of `dns.site` on the third voter. No site may have this name.
   package static let witnessName = "witness"
   /// HTTP listeners answer this path, and `/NAME` below it, for the health checks of DNS hosts.
   package static let healthPath = "/.well-known/afloat/health"
 
   package enum WhenSplit: String, Codable, Sendable { case serve, majority }
+
+  package enum Failover: String, Codable, Sendable { case automatic, manual }
 
   package struct Site: Codable, Equatable, Sendable {
     package var name: String
@@ -48,12 +50,13 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     /// All sites, the best first.
     package var prefer: [String] = []
     package var requires: [Requirement] = []
-    /// The pools that serve its clients: the required ones, or with a majority and without any, all.
+    /// The pools that serve its clients: the required ones, or for an exclusive name without any, all.
     package var pools: [String] = []
-    /// With a majority: the full name of an earlier name that has the same pools.
+    /// For an exclusive name: the full name of an earlier name that has the same pools.
     package var leader: String?
     package var ttl = TimeSpan.seconds(30)
     package var failback = Failback.after(.seconds(600))
+    package var failover = Failover.automatic
     package var lastResort: Target?
     /// These domains redirect to `alias`.
     package var bare: [String] = []
@@ -123,6 +126,9 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   }
 
   package var isWitness: Bool { site == Self.witnessName }
+
+  /// The name's pools serve only at its active site.
+  package func isExclusive(_ name: Name) -> Bool { whenSplit == .majority || name.failover == .manual }
 
   /// The name server's addresses on this machine.
   package var endpoints: [Endpoint] {

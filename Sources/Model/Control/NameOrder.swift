@@ -18,8 +18,10 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var isBrief = false
   /// The pools of this site may serve the name's clients, and its health path says 200.
   package var servesHere = false
-  /// The site that gets the clients otherwise.
+  /// The site that gets the clients otherwise. While the name is leaving both are set, and only returned requests are served.
   package var forwardTo: String?
+  /// The name is about to arrive, so its clients wait in the queues of its pools.
+  package var holdsClients = false
   /// No other site can take the clients, and a requirement other than its pools forbids this site to serve them.
   package var isWithheld = false
   /// The answer names another site, which lived at this moment of the boot clock. Later questions wait for newer proof.

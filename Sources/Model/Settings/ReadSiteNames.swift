@@ -5,7 +5,7 @@ import Primitives
 
 extension Reader {
   private static let nameKeys = Keys([
-    "prefer", "requires", "ttl", "failback", "last_resort", "alias", "bare", "forward",
+    "prefer", "requires", "ttl", "failover", "failback", "last_resort", "alias", "bare", "forward",
   ])
   private static let nameShape = "www: {prefer: [berlin, helsinki], requires: [{pool: app}]}"
   private static let maximumBareDomains = 16
@@ -30,8 +30,14 @@ extension Reader {
       fill(&name, keys, dns, references)
       let way = forwarding(keys["forward"], alias: name.alias)
       name.pools = name.requires.compactMap { if case .pool(let pool, _) = $0.kind { pool } else { nil } }
-      if dns.whenSplit == .majority { fence(&name, entry, dns, configuration) }
+      if dns.isExclusive(name) { fence(&name, entry, dns, configuration) }
       let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }
+      if let other = sharers.first(where: { $0.failover != name.failover }) {
+        add(
+          entry.keyPosition,
+          "\(entry.path) shares a pool with \(other.name), but only one of them has `failover: manual`",
+          "give both the same `failover`, or use a separate pool in each name's `requires`")
+      }
       if let other = sharers.first(where: { (forwarded[$0.name] == nil) != (way == nil) }), problems.isEmpty {
         add(
           entry.keyPosition,
@@ -52,12 +58,13 @@ extension Reader {
     }
   }
 
-  /// With a majority, a pool serves only at the active site of its names.
+  /// With a majority or manual failover, a pool serves only at the active site of its names.
   private func fence(
     _ name: inout DNSConfiguration.Name, _ entry: Field, _ dns: DNSConfiguration, _ configuration: Configuration
   ) {
     if name.pools.isEmpty { name.pools = Set(configuration.listeners.flatMap(\.pools)).sorted() }
     guard let leader = dns.names.first(where: { $0.pools.contains(where: name.pools.contains) }) else { return }
+    guard leader.failover == name.failover else { return }
     name.leader = leader.fullName
     if (leader.prefer, Set(leader.requires), leader.failback) == (name.prefer, Set(name.requires), name.failback) {
       return
@@ -96,8 +103,9 @@ extension Reader {
     _ name: inout DNSConfiguration.Name, _ keys: Fields, _ dns: DNSConfiguration, _ references: References
   ) {
     name.prefer = keys["prefer"].flatMap { preferredSites($0, dns) } ?? dns.sites.map(\.name)
+    name.failover = choice(keys["failover"], ["automatic": .automatic, "manual": .manual]) ?? .automatic
     name.requires = requires(keys["requires"], references)
-    if name.requires.isEmpty, keys["requires"] == nil {
+    if name.requires.isEmpty, keys["requires"] == nil, name.failover == .automatic {
       remarks.append(
         "DNS name \(name.name) has no requirements, so it fails over only when a whole site is unreachable "
           + "(add `requires`)")
@@ -110,6 +118,12 @@ extension Reader {
       name.ttl = ttl
     }
     if let field = keys["failback"] { name.failback = failback(field) }
+    if name.failover == .manual {
+      if let field = keys["failback"], name.failback != .never {
+        add(field.position, "\(field.path): a name with `failover: manual` never fails back", "remove `failback`")
+      }
+      name.failback = .never
+    }
     if let field = keys["alias"] { name.alias = domain(field, example: "www.example.com") ?? name.alias }
     name.lastResort = keys["last_resort"].flatMap { lastResort($0, name, dns) }
     guard let field = keys["bare"], let items = list(field, orOne: true, item: "example.com") else { return }

@@ -46,6 +46,7 @@ extension Housekeeper {
     let ways = sites.orders.filter { $0.challenges == nil }.map { order in
       var way = NameOrder(name: order.name)
       (way.servesHere, way.forwardTo, way.isWithheld) = (order.servesHere, order.forwardTo, order.isWithheld)
+      way.holdsClients = order.holdsClients
       return way
     }
     if ways != sites.ways { sites.ways = adjust(now) { _ in } ? ways : nil }
@@ -61,12 +62,13 @@ extension Housekeeper {
       zone: dns.zone, servers: dns.sites.map { (dns.nameServer(of: $0.name), $0.addresses) },
       names: dns.names.map(\.fullName), negativeTTL: dns.names.map(seconds).min() ?? 30,
       until: sites.firstOrdersDue ?? Instant(nanoseconds: 0))
+    let names = Dictionary(dns.names.map { ($0.name, $0) }) { first, _ in first }
     for order in sites.orders {
       if let values = order.challenges {
         table.challenges = values.map { Array($0.utf8) }
         continue
       }
-      guard let name = dns.names.first(where: { $0.name == order.name }) else { continue }
+      guard let name = names[order.name] else { continue }
       let ttl = order.isBrief ? 1 : seconds(name)
       let content: ZoneTable.Content =
         switch dns.target(of: order.answer, for: name) {

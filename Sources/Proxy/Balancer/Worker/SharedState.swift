@@ -140,7 +140,7 @@ struct SharedState: @unchecked Sendable {
   let serverLoads: UnsafeMutablePointer<ServerLoad>
   /// Open client connections by listener.
   let listenerConnections: UnsafeMutablePointer<Atomic<Int>>
-  /// By pool: the end of this site's lease, in nanoseconds of the boot clock.
+  /// By pool: the end of this site's lease, in nanoseconds of the boot clock. Negated: clients wait for the lease until then.
   let leaseEnds: UnsafeMutablePointer<Atomic<Int64>>
   let poolQueues: UnsafeMutablePointer<PoolQueue>
   /// Since when the first in each worker's queues has waited, in nanoseconds: by pool for those who wait for any server,
