@@ -97,6 +97,8 @@ package struct APIDNS: Codable, Equatable, Sendable {
     package var manual: Manual?
     /// Absent unless a planned move is under way.
     package var movingTo: String?
+    /// The service whose leader decides the site; absent for other names.
+    package var follows: String?
 
     package init(name: String, fullName: String) {
       self.name = name
@@ -104,7 +106,7 @@ package struct APIDNS: Codable, Equatable, Sendable {
     }
 
     enum CodingKeys: String, CodingKey {
-      case name, state, site, answer, reason, candidates, manual
+      case name, state, site, answer, reason, candidates, manual, follows
       case movingTo = "moving_to"
       case fullName = "full_name"
       case ttlSeconds = "ttl_seconds"

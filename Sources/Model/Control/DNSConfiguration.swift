@@ -60,6 +60,8 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     package var lastResort: Target?
     /// These domains redirect to `alias`.
     package var bare: [String] = []
+    /// The name points at the site of this service's last leader, whatever the sites elect.
+    package var follows: String?
 
     package init(name: String, fullName: String, alias: String) {
       self.name = name
@@ -110,6 +112,8 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   package var localAddresses: [IPAddress] = []
   /// In a cluster, the holder of this VIP speaks for the site.
   package var vip: String?
+  /// True if the sites are the members of one cluster. Each member then acts on the link like a standalone node.
+  package var isOneCluster: Bool?
   /// Nil: Afloat answers no questions itself.
   package var port: UInt16? = 53
   package var linkPort: UInt16 = 7078

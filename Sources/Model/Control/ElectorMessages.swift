@@ -12,6 +12,8 @@ package struct MemberConfiguration: Codable, Hashable, Sendable {
   /// One for each of the cluster's interfaces, in their order.
   package var addresses: [IPAddress]
   package var role: Role
+  /// Its location, in a cluster that spans sites.
+  package var site: String?
 
   package init(name: NodeName, addresses: [IPAddress], role: Role) {
     self.name = name

@@ -103,7 +103,9 @@ extension Configuration {
     if own.isEmpty { return [] }
     let brought =
       vips.flatMap { $0.addresses.map(\.address) } + (cluster?.members ?? []).flatMap(\.addresses) + own
-    let ofSite = (dns?.localAddresses ?? []).filter { !$0.isLoopback && !brought.contains($0) }.map {
+    let ofSite = (siteVariants.isEmpty ? dns?.localAddresses ?? [] : []).filter {
+      !$0.isLoopback && !brought.contains($0)
+    }.map {
       "address \($0) of site \(dns?.site ?? "") is not an address of this machine (check dns.site; behind NAT, set dns.address)"
     }
     let ofAPI: [String] = api.listen.flatMap { $0.endpoints(own: []) }.filter {

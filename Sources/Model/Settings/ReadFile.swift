@@ -73,7 +73,8 @@ extension Reader {
     }
     if let field = fields["api"] { api(field, &configuration, hasCluster: references.hasCluster) }
     remarkOnDoubleTLS(configuration.listeners, configuration.pools)
-    sitesAndDNS(fields, &configuration, references)
+    checkSpan(fields, configuration)
+    sitesAndDNSOfMembers(fields, &configuration, references)
     checkChallengeSites(configuration, fields)
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions

@@ -5,7 +5,7 @@ import Primitives
 
 extension Reader {
   private static let nameKeys = Keys([
-    "prefer", "requires", "ttl", "failover", "failback", "last_resort", "alias", "bare", "forward",
+    "prefer", "requires", "ttl", "failover", "failback", "last_resort", "alias", "bare", "forward", "follows",
   ])
   private static let nameShape = "www: {prefer: [berlin, helsinki], requires: [{pool: app}]}"
   private static let maximumBareDomains = 16
@@ -30,6 +30,7 @@ extension Reader {
       fill(&name, keys, dns, references)
       let way = forwarding(keys["forward"], alias: name.alias)
       name.pools = name.requires.compactMap { if case .pool(let pool, _) = $0.kind { pool } else { nil } }
+      follows(&name, keys, dns, configuration)
       if dns.isExclusive(name) { fence(&name, entry, dns, configuration) }
       let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }
       if let other = sharers.first(where: { $0.failover != name.failover }) {
@@ -105,7 +106,7 @@ extension Reader {
     name.prefer = keys["prefer"].flatMap { preferredSites($0, dns) } ?? dns.sites.map(\.name)
     name.failover = choice(keys["failover"], ["automatic": .automatic, "manual": .manual]) ?? .automatic
     name.requires = requires(keys["requires"], references)
-    if name.requires.isEmpty, keys["requires"] == nil, name.failover == .automatic {
+    if name.requires.isEmpty, keys["requires"] == nil, keys["follows"] == nil, name.failover == .automatic {
       remarks.append(
         "DNS name \(name.name) has no requirements, so it fails over only when a whole site is unreachable "
           + "(add `requires`)")

@@ -131,6 +131,7 @@ extension Reader {
   private func ownSite(
     _ fields: Fields, _ sites: [DNSConfiguration.Site], _ cluster: Configuration.Cluster?, _ references: References
   ) -> String? {
+    if let site = references.site { return site }
     let known = sites.map(\.name) + (fields["witness"] == nil ? [] : [DNSConfiguration.witnessName])
     let choices = "write site: \(known.joined(separator: " or "))"
     guard let field = fields["site"] else {
@@ -205,7 +206,7 @@ extension Reader {
       guard let rival else { continue }
       add(position, "dns and listener \(rival.name) both listen on \(endpoint)", "bind the listener to another address")
     }
-    guard let cluster = configuration.cluster else { return }
+    guard let cluster = configuration.cluster, !cluster.spansSites else { return }
     let vip = configuration.vips.first { $0.addresses.contains { $0.address == first } }
     dns.vip = vip?.name
     if vip == nil, problems.isEmpty {

@@ -85,14 +85,8 @@ package struct DrainProgress: Sendable {
         block(.node, member.name.text, 0, "no status from its elector")
       }
       for service in report.services ?? [] {
-        if service.phase != .following {
-          let isPaused = service.isPaused
-          block(.service, service.name, 0, isPaused ? "paused (run afloat resume \(service.name))" : "still the leader")
-        } else if service.leader == node || service.hasHandedOver == true || isSomewhere(.promoting, service.name),
-          !isSomewhere(.leading, service.name)
-        {
-          block(.service, service.name, 0, "no other node leads it yet")
-        }
+        let obstacle = service.obstacle(toDrainOf: node) { isSomewhere($0, service.name) }
+        if let obstacle { block(.service, service.name, 0, obstacle) }
       }
       let others = (report.otherClients ?? [:]).sorted { $0.key < $1.key }
       let rest = others.reduce(report.clientConnections) { $0 - $1.value }
