@@ -36,6 +36,7 @@ function title({ kind, node, subject }) {
     case "site_lost": return `${subject} is unreachable`;
     case "site_back": return `${subject} is reachable again`;
     case "dns_answer": return `${subject}: new DNS answer`;
+    case "dns_move": return `DNS names move to ${subject}`;
     case "dns_forwarding": return `${subject}: forwarding changed`;
     case "dns_updated": return `${subject}: DNS updated`;
     case "dns_update_failed": return `${subject}: DNS update failed`;

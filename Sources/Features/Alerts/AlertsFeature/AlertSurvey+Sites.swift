@@ -5,6 +5,18 @@ internal import Alerts
 internal import Control
 
 extension APIDNS {
+  /// A site's failure hits all its names, and their alerts would bury the one that matters.
+  private static func folding(_ facts: [Fact], _ kind: AlertKind, group: String, are: String) -> [Fact] {
+    func belongs(_ fact: Fact) -> Bool { fact.kind == kind.rawValue && fact.subject.hasPrefix(group + "/") }
+    let folded = Fact.folding(facts.filter(belongs), kind, group: group, noun: "DNS names", are: are).map { fact in
+      // A site's own name is the subject of its absence.
+      var fact = fact
+      if fact.subject == group { fact.subject += ":all" }
+      return fact
+    }
+    return facts.filter { !belongs($0) } + folded
+  }
+
   /// `mayJudgeOutages` is false in the agent's first seconds.
   func facts(mayJudgeOutages: Bool) -> [Fact] {
     var facts = sites.compactMap { site -> Fact? in
@@ -23,13 +35,29 @@ extension APIDNS {
         // A site that is back already cannot tell why it lost the name.
         let better = name.candidates.prefix { !$0.active }
         let cause = !better.isEmpty && better.allSatisfy { $0.health == .fit } ? "" : name.reason
-        facts.append(.held(.siteChanged, name.fullName, by: answer, cause: cause))
+        facts.append(.held(.siteChanged, name.fullName, by: answer, cause: cause, isPlanned: name.movingTo != nil))
       }
       if !mayJudgeOutages || name.state == .waiting {
         facts.append(.unknown(.critical, "name/\(name.name)"))
       } else if let outage = name.outage {
         facts.append(Fact(.critical, "name/\(name.name)", text: outage, recovery: "\(name.fullName) is served again"))
       }
+    }
+    if !mayJudgeOutages || names.contains(where: { $0.manual != nil && $0.state == .waiting }) {
+      facts.append(.unknown(.critical, "dns/move"))
+    } else if let neededMove {
+      facts.append(
+        Fact(.critical, "dns/move", text: neededMove, recovery: "no DNS name waits for `afloat dns move` any more"))
+    }
+    let conflicts = names.compactMap(\.conflict)
+    if let first = conflicts.first {
+      let text = (conflicts.count > 1 ? "\(conflicts.count) DNS names are in conflict: " : "") + first
+      facts.append(
+        Fact(.critical, "dns/conflict", text: text, recovery: "the sites agree on the site of each DNS name again"))
+    }
+    facts = Self.folding(facts, .critical, group: "name", are: "down")
+    for site in sites {
+      facts = Self.folding(facts, .siteDown, group: site.name, are: "unhealthy at site \(site.name)")
     }
     guard let failure = updates?.failure else { return facts }
     return facts + [

@@ -4,7 +4,10 @@ internal import APIModel
 
 extension APIDNS {
   var conditions: [Condition] {
-    var found = names.compactMap { name in name.outage.map { Condition(.critical, .nameOutage, .name(name.name), $0) } }
+    var found = neededMove.map { [Condition(.critical, .nameNeedsMove, .dns, $0)] } ?? []
+    found += names.compactMap { name in name.conflict.map { Condition(.critical, .nameConflict, .name(name.name), $0) }
+    }
+    found += names.compactMap { name in name.outage.map { Condition(.critical, .nameOutage, .name(name.name), $0) } }
     if let failure = updates?.failure {
       found.append(Condition(isStandby ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
     }

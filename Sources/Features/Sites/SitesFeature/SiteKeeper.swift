@@ -24,6 +24,7 @@ final class SiteKeeper: AgentPart {
   let hurry: WakeUp
   let updater: ZoneUpdater
   let tenures: TenureStore
+  let mover = NameMover()
   let challenges: ChallengeLink
   private let setup = Mutex<Setup?>(nil)
   /// The setup of the start, until the agent runs.
@@ -74,13 +75,16 @@ final class SiteKeeper: AgentPart {
   }
 
   func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {
-    table.get(Endpoints.dns) { _ in
-      if let shown = self.shown { return shown }
-      guard self.board.configuration.dns != nil else {
-        throw Refusal(.notFound, "the configuration has no `sites:` and `dns:` sections (see docs/guides/sites.md)")
-      }
-      throw Refusal(.unavailable, "the link to the other sites is not running (see afloat status)")
+    table.get(Endpoints.dns) { _ in try self.running().shown }
+    table.post(Endpoints.moveDNS) { request, _ in try await self.mover.move(request, self) }
+  }
+
+  func running() throws(Refusal) -> (plan: SitePlan, shown: APIDNS) {
+    if let shown, let current { return (current.plan, shown) }
+    guard board.configuration.dns != nil else {
+      throw Refusal(.notFound, "the configuration has no `sites:` and `dns:` sections (see docs/guides/sites.md)")
     }
+    throw Refusal(.unavailable, "the link to the other sites is not running (see afloat status)")
   }
 
   func contribute(to sources: inout APISources) {

@@ -11,9 +11,6 @@ internal import Sites
 internal import Synchronization
 
 final class SiteLoop {
-  /// Between two asks, however many questions wait for one.
-  static let shortestPause = TimeSpan.milliseconds(20)
-
   private struct Running {
     var setup: SiteKeeper.Setup
     var node: SiteNode
@@ -33,6 +30,8 @@ final class SiteLoop {
   private var updateCount = 0
   private var lookups: UInt64 = 0
   private var lastOrders: [NameOrder] = []
+  private var lastRevision = 0
+  private var nextJudgement = Instant(nanoseconds: 0)
   private var lastAsk = Instant(nanoseconds: 0)
   private var nextAsk = Instant(nanoseconds: 0)
   private var nextPicture = Instant(nanoseconds: 0)
@@ -58,7 +57,7 @@ final class SiteLoop {
           hasPlan = true
         } else if raw == keeper.hurry.descriptor.raw {
           keeper.hurry.clear()
-          nextAsk = min(nextAsk, lastAsk + Self.shortestPause)
+          nextAsk = min(nextAsk, lastAsk + (running?.setup.plan.terms.shortestPause ?? .zero))
         } else {
           receive(raw, view)
         }
@@ -88,7 +87,7 @@ final class SiteLoop {
     watch?.watch(kinds)
     keeper.keepAnswers(of: kinds)
     patience.reload(from: running?.setup.plan, to: next?.plan)
-    (nextAsk, nextPicture) = (now, now)
+    (nextAsk, nextPicture, nextJudgement) = (now, now, now)
     guard let next else {
       (running, fitness, news, keeper.shown) = (nil, nil, SiteNews(), nil)
       return keeper.updater.want([], at: nil, epoch: [], isContested: false)
@@ -111,7 +110,10 @@ final class SiteLoop {
     if waited > max(plan.dns.deadAfter, .seconds(2)) { view.balancerReady = false }
     let judged = patience.fitness(plan, view, keeper.outside, now: now)
     fitness = judged
-    for (name, rule) in zip(plan.dns.names, plan.terms.names) {
+    // A report with many names has many datagrams, and each one wakes the loop.
+    let isDue = now >= nextJudgement || plan.dns.names.count <= SiteTerms.maximumNamesPerDatagram
+    if isDue { nextJudgement = now + plan.terms.shortestPause * 3 / 4 }
+    for (name, rule) in zip(plan.dns.names, plan.terms.names) where isDue {
       let health = patience.health(of: name, judged, now: now)
       running?.node.note(health, of: rule.id)
     }
@@ -155,6 +157,7 @@ final class SiteLoop {
     let (plan, now) = (setup.plan, Clock.boot)
     (lastAsk, nextAsk) = (now, now + plan.terms.interval)
     keeper.challenges.step(setup, view)
+    if let (names, site) = keeper.mover.takeCommand() { running?.node.move(names, to: site, now: now) }
     for ask in running?.node.step(now: now) ?? [] {
       if let peer = plan.peers[ask.to] {
         let refusal = DatagramSocket.send(plan.sealed(ask.bytes), from: setup.sockets.link, to: SocketAddress(peer))
@@ -173,11 +176,14 @@ final class SiteLoop {
   private func publish() {
     guard let running, let fitness else { return }
     let (plan, now) = (running.setup.plan, Clock.boot)
-    let standings = plan.terms.names.map { running.node.standing(of: $0, now: now) }
+    guard exchange(&lastRevision, with: running.node.revision) != running.node.revision || now >= nextPicture else {
+      return
+    }
+    let standings = running.node.standings(now: now)
     let orders = zip(plan.dns.names, standings).map { plan.order(for: $0, $1, fitness) }
     let isNews = !orders.elementsEqual(lastOrders) {
-      ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo, $0.isWithheld) == (
-        $1.answer, $1.isBrief, $1.servesHere, $1.forwardTo, $1.isWithheld
+      ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo, $0.isWithheld, $0.holdsClients) == (
+        $1.answer, $1.isBrief, $1.servesHere, $1.forwardTo, $1.isWithheld, $1.holdsClients
       )
     }
     let isDue = isNews || now >= nextPicture
@@ -185,7 +191,8 @@ final class SiteLoop {
     lastOrders = orders
     if !orders.isEmpty { keeper.controls.setNames(orders + [keeper.challenges.order].compactMap(\.self)) }
     guard isDue else { return }
-    nextPicture = now + plan.terms.interval
+    // With the next ask, so that one pass serves both.
+    nextPicture = max(now, lastAsk + plan.terms.interval)
     let tenures = running.node.tenures
     keeper.tenures.keep(plan.dns.names.reduce(into: [:]) { $0[$1.fullName] = tenures[NameID($1.fullName)] })
     var shown = SitePicture(
@@ -198,6 +205,8 @@ final class SiteLoop {
       epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"],
       isContested: !silent.isEmpty && plan.dns.whenSplit == .serve)
     shown.updates = keeper.updater.shown
+    keeper.mover.noteOlderSites(
+      plan.dns.sites.map(\.name).filter { running.node.link(to: SiteID($0), now: now).speaksOnlyVersion1 })
     keeper.shown = shown
     for event in news.take(shown) {
       keeper.events.record(

@@ -24,10 +24,12 @@ extension SitePlan {
     (order.servesHere, order.forwardTo) = (standing.servesHere, standing.forwardTo.map(self.name))
     // A pool that is short of servers still does its best. A file or a script is the operator's word that this site must not serve.
     order.isWithheld =
-      !standing.servesHere && standing.forwardTo == nil
+      (!standing.servesHere || name.failover == .manual) && standing.forwardTo == nil
       && name.requires.contains { $0.kind.isOutside && fitness.answer(to: $0.kind)?.met == false }
+    if order.isWithheld { order.servesHere = false }
+    order.holdsClients = standing.holdsClients
     (order.provenAt, order.until) = (standing.provenAt, standing.until)
-    order.proofTime = (standing.proofTime + SiteLoop.shortestPause) * 2
+    order.proofTime = (standing.proofTime + terms.shortestPause) * 2
     return order
   }
 

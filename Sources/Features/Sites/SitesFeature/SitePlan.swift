@@ -46,7 +46,10 @@ struct SitePlan: Sendable {
       names: dns.names.map {
         .init(id: NameID($0.fullName), prefer: $0.prefer.map(SiteID.init), failback: $0.failbackTime)
       })
-    for (place, name) in dns.names.enumerated() { terms.names[place].leader = name.leader.map(NameID.init) }
+    for (place, name) in dns.names.enumerated() {
+      terms.names[place].leader = name.leader.map(NameID.init)
+      terms.names[place].isManual = name.failover == .manual
+    }
     terms.digest = Self.digest(dns)
     self.terms = terms
   }
@@ -58,7 +61,7 @@ struct SitePlan: Sendable {
     let sites = dns.sites.map { "\($0.name) \($0.addresses.map(\.description).joined(separator: " "))" }
     let names = dns.names.map { name in
       ([name.name, "\(name.ttl.milliseconds)", "\(name.failbackTime?.milliseconds ?? -1)"] + name.prefer
-        + (name.lastResort?.words ?? [])).joined(separator: " ")
+        + (name.lastResort?.words ?? []) + (name.failover == .manual ? ["manual"] : [])).joined(separator: " ")
     }
     return hash(link + sites) << 32 | (dns.isWitness ? 0 : UInt64(StableHash.fold(hash(names))))
   }

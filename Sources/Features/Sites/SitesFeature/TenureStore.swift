@@ -41,6 +41,12 @@ final class TenureStore: Sendable {
     return Clock.monotonic - readAt < Self.damageLifetime ? damage : nil
   }
 
+  /// Waits for the writes so far, and returns the error of the last.
+  func flush() async -> String? {
+    await withCheckedContinuation { done in disk.async { [self] in done.resume(returning: state.withLock { $0.error }) }
+    }
+  }
+
   func keep(_ names: [String: Tenure]) {
     guard state.withLock({ exchange(&$0.wanted, with: names) }) != names else { return }
     disk.async { [self] in
