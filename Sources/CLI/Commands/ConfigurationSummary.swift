@@ -75,7 +75,8 @@ package enum ConfigurationSummary {
 
   package static func lines(of dns: DNSConfiguration) -> [String] {
     let sites = dns.sites.map { site in
-      "\(site.name) (\(site.name == dns.site && dns.isOneCluster != true ? "here, " : "")\(site.addresses.map(\.description).joined(separator: ", ")))"
+      let place = site.name == dns.dynamicSite ? "dynamic" : site.addresses.map(\.description).joined(separator: ", ")
+      return "\(site.name) (\(site.name == dns.site && dns.isOneCluster != true ? "here, " : "")\(place))"
     }
     let witness = dns.witness.map { ["witness (\(dns.isWitness ? "here, " : "")\($0))"] } ?? []
     let places = dns.isOneCluster == true ? ["each site's addresses"] : dns.endpoints.map(\.description)

@@ -67,6 +67,7 @@ final class Hands: @unchecked Sendable {
   /// What the agent said of VIPs with requirements, by name. A VIP of a new configuration may be judged before the node has
   /// given it a slot; it is told again then.
   var standings: [String: VIPStanding] = [:]
+  var watchdog = SpeakerWatchdog()
   var pathWatch = PathWatch()
   /// When the agent was last told who hears whom.
   var linksToldAt = Instant(nanoseconds: 0)
@@ -146,6 +147,7 @@ final class Hands: @unchecked Sendable {
       if readsNetwork { readNetwork() }
       prolongAddresses(now: Clock.monotonic)
       if readsAgent, agentIsThere { readAgent() }
+      if let vip = watchdog.advance(now: Clock.monotonic), let standing = standings[vip] { tellStandings([standing]) }
       while let first = backlog.first, push(first) { backlog.removeFirst() }
       if shared.status.isOffered {
         reportStatus()
@@ -170,7 +172,9 @@ final class Hands: @unchecked Sendable {
   private var patience: TimeSpan? {
     if !backlog.isEmpty || reporter.isWaiting { return .milliseconds(2) }
     let now = Clock.monotonic
-    return [owed.wait(now: now), putBacks.wait(now: now), prolongWait(now: now)].compactMap { $0 }.min()
+    return [owed.wait(now: now), putBacks.wait(now: now), prolongWait(now: now), watchdog.wait(now: now)].compactMap {
+      $0
+    }.min()
   }
 
   private func carryOut(_ order: HandsOrder) {
@@ -243,6 +247,8 @@ final class Hands: @unchecked Sendable {
     case .standings(let told):
       for standing in told { standings[standing.vip] = standing }
       tellStandings(told)
+    case .pulse(let pulse):
+      if let vip = watchdog.take(pulse, now: Clock.monotonic), let known = standings[vip] { tellStandings([known]) }
     case .move(let vip, let member):
       guard let slot = names.vipIndex(vip) else {
         reporter.report(.moveRefused(vip: vip, why: "no such VIP"))
@@ -270,7 +276,7 @@ final class Hands: @unchecked Sendable {
   }
 
   private func tellStandings(_ told: [VIPStanding]) {
-    for standing in told {
+    for standing in told.map(watchdog.applied) {
       guard let slot = names.vipIndex(standing.vip) else { continue }
       tellNode(.command(.requirements(slot, standing.eligible ? .met : .unmet(strict: standing.strict))))
     }

@@ -121,7 +121,8 @@ extension Hands {
 
   /// What the agent says that a VIP misses here.
   private func missing(_ slot: Int) -> String? {
-    guard let standing = names.vips[slot].flatMap({ standings[$0.name] }), !standing.eligible else { return nil }
+    guard let standing = names.vips[slot].flatMap({ standings[$0.name] }).map(watchdog.applied), !standing.eligible
+    else { return nil }
     return standing.cause
   }
 

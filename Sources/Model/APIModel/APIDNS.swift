@@ -17,6 +17,10 @@ package struct APIDNS: Codable, Equatable, Sendable {
     @OrNull package var lastHeardMilliseconds: Double? = nil
     /// A known reason for its silence, or a difference between the sites' files.
     @OrNull package var fault: String? = nil
+    /// Only for a dynamic site, whose `addresses` are empty while none is known to work.
+    package var dynamic: Bool?
+    /// Only at the dynamic site itself: a reason why its address may be wrong, now or after a failover.
+    package var addressWarning: String?
 
     package init(name: String, addresses: [String]) {
       self.name = name
@@ -24,7 +28,8 @@ package struct APIDNS: Codable, Equatable, Sendable {
     }
 
     enum CodingKeys: String, CodingKey {
-      case name, addresses, state, fault
+      case name, addresses, state, fault, dynamic
+      case addressWarning = "address_warning"
       case isWitness = "is_witness"
       case rttMilliseconds = "rtt_ms"
       case lastHeardMilliseconds = "last_heard_ms"

@@ -78,6 +78,7 @@ extension Condition {
     case dnsUpdateFailing = "dns_update_failing"
     case siteUnreachable = "site_unreachable"
     case siteDiffers = "site_differs"
+    case siteAddressUnconfirmed = "site_address_unconfirmed"
     case siteUnhealthy = "site_unhealthy"
     // Rolling runs
     case rollingStopped = "rolling_stopped"

@@ -1,6 +1,8 @@
 // The routes that sites add to listeners: health paths, bare domains, and the way of clients that this site must not serve.
 // They are ordinary routes, so the workers know nothing of sites.
 
+internal import Primitives
+
 extension DNSConfiguration {
   /// A request with this field has been forwarded once, and is not forwarded again.
   package static let forwardedField = "Afloat-Forwarded-By"
@@ -26,8 +28,9 @@ extension DNSConfiguration {
     }
     let withheld = Set(ordered.filter(\.1.isWithheld).flatMap(\.0.pools))
     let own = healthRoutes(ordered.map(\.1)) + names.compactMap(bareRoute)
+    let others = sites.filter { $0.name != site }.flatMap(\.addresses) + (orders.learned?.forwarders ?? [])
     return zip(switched, configured).map { listener, original in
-      var result = diverting(listener, original, closed, withheld: withheld, fenced: fenced)
+      var result = diverting(listener, original, closed, withheld: withheld, fenced: fenced, others: others)
       if result.mode == .http { result.routes = own + result.routes }
       return result
     }
@@ -59,7 +62,7 @@ extension DNSConfiguration {
 
   private func diverting(
     _ listener: ListenerConfiguration, _ original: ListenerConfiguration, _ closed: [String: String?],
-    withheld: Set<String>, fenced: Set<String>
+    withheld: Set<String>, fenced: Set<String>, others: [IPAddress]
   ) -> ListenerConfiguration {
     let written = original.sharesByRoute
     let ways = Dictionary(grouping: detours.filter { $0.listener == listener.name }, by: \.pool)
@@ -69,7 +72,7 @@ extension DNSConfiguration {
         guard let site = closed[pool] else { continue }
         let via = ways[pool]?.first { $0.site == site }?.via
         if via != nil || fenced.contains(pool) || withheld.contains(pool) {
-          return replacements(of: route, via: via, mode: listener.mode, isFenced: fenced.contains(pool))
+          return replacements(of: route, via: via, mode: listener.mode, isFenced: fenced.contains(pool), others: others)
         }
       }
       return nil
@@ -83,7 +86,9 @@ extension DNSConfiguration {
     return result
   }
 
-  private func replacements(of route: RouteConfiguration, via: String?, mode: ProxyMode, isFenced: Bool)
+  private func replacements(
+    of route: RouteConfiguration, via: String?, mode: ProxyMode, isFenced: Bool, others: [IPAddress]
+  )
     -> [RouteConfiguration]
   {
     // In mode tcp a route without a pool resets the connection.
@@ -97,9 +102,14 @@ extension DNSConfiguration {
     var onward = RouteConfiguration(name: "@forwarded:\(stem)", action: .pool(via))
     (onward.match, onward.exception, onward.rateLimit) = (route.match, route.exception, route.rateLimit)
     (onward.compress, onward.log) = (route.compress, route.log)
-    guard mode == .http else { return [onward] }
-    onward.requestFields.set = [FieldText(name: Self.forwardedField, value: site)]
     var returned = isFenced ? refusal : route
+    guard mode == .http else {
+      // TCP has no field for a mark, so a connection from another site counts as forwarded.
+      let matching = others.filter { address in route.match.peers?.contains { $0.contains(address) } ?? true }
+      returned.match.peers = matching.compactMap { AddressPrefix(address: $0, length: $0.bitCount) }
+      return matching.isEmpty ? [onward] : [returned, onward]
+    }
+    onward.requestFields.set = [FieldText(name: Self.forwardedField, value: site)]
     returned.match.fields.append(.init(name: Self.forwardedField, values: []))
     if route.hasOwnName { return [returned, onward] }
     // Requests in flight find a route without a name by its conditions, and need its edits. No new request reaches this one.

@@ -17,7 +17,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
 
   package struct Site: Codable, Equatable, Sendable {
     package var name: String
-    /// Clients get all of them. The link uses the first.
+    /// Clients get all of them. The link uses the first. The dynamic site has none until its address is learned.
     package var addresses: [IPAddress]
 
     package init(name: String, addresses: [IPAddress]) {
@@ -105,6 +105,10 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   /// In lower case, without a final dot.
   package var zone: String
   package var sites: [Site]
+  /// The site whose address changes.
+  package var dynamicSite: String?
+  /// Nil except at that site.
+  package var dynamic: Dynamic?
   package var whenSplit = WhenSplit.serve
   package var witness: IPAddress?
   package var deadAfter = TimeSpan.seconds(1)
@@ -136,7 +140,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
 
   /// The name server's addresses on this machine.
   package var endpoints: [Endpoint] {
-    guard let port, !isWitness else { return [] }
+    guard let port, !isWitness, site != dynamicSite else { return [] }
     return localAddresses.map { Endpoint(address: $0, port: port) }
   }
 
@@ -146,7 +150,7 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
   /// Nil while the answer is not decided.
   package func target(of answer: NameOrder.Answer, for name: Name) -> Target? {
     switch answer {
-    case .site(let site): sites.first { $0.name == site }.map { .addresses($0.addresses) }
+    case .site(let site): sites.first { $0.name == site && !$0.addresses.isEmpty }.map { .addresses($0.addresses) }
     case .lastResort: name.lastResort
     case .waiting, .unknown: nil
     }

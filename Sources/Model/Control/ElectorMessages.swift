@@ -147,6 +147,8 @@ package enum ElectorCommand: Codable, Sendable {
   case draining(Bool)
   /// For VIPs with requirements: whether this node meets them. VIPs that are not named stay as they were.
   case standings([VIPStanding])
+  /// Nil: no further pulses will come.
+  case pulse(SpeakerPulse?)
   /// Planned handover of a VIP that this node holds. Answered by `moveRefused`, or by the events of the handover.
   case move(vip: String, to: NodeName)
   /// The balancer has quietened the VIP: swap now (answer to `ElectorReport.handoverStarting`).

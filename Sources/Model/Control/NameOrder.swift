@@ -32,6 +32,8 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var until = Instant(nanoseconds: 0)
   /// Only in the order named `DNSChallenge.label`: the TXT values for ACME.
   package var challenges: [String]?
+  /// Only in the order named `LearnedAddresses.orderName`.
+  package var learned: LearnedAddresses?
 
   package init(name: String) { self.name = name }
 }

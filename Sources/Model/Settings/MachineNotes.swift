@@ -47,7 +47,9 @@ extension Configuration {
 
   /// Faults of the programs that the file names, on this machine; `fault` says what is wrong with one.
   package func programWarnings(_ fault: (String) -> String?) -> [String] {
-    scriptProblems(fault).map(\.message) + vips.flatMap { programWarnings(of: $0, fault) }
+    var first = scriptProblems(fault).map(\.message)
+    if let path = dns?.dynamic?.lookup, let fault = fault(path) { first.append("dns.dynamic.lookup \(path): \(fault)") }
+    return first + vips.flatMap { programWarnings(of: $0, fault) }
       + (dns?.names ?? []).flatMap { name in
         name.requires.compactMap { requirement -> String? in
           guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }

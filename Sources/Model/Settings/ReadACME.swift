@@ -144,7 +144,7 @@ extension Reader {
 
   /// Needs the listeners and the sites.
   func checkChallengeSites(_ configuration: Configuration, _ top: Fields) {
-    guard problems.isEmpty, configuration.dns?.endpoints.isEmpty ?? true else { return }
+    guard problems.isEmpty, configuration.dns.map({ $0.port == nil || $0.isWitness }) ?? true else { return }
     for listener in configuration.listeners where listener.tls?.acme?.dns?.provider == .sites {
       add(
         top["listeners"]?.value.pairs.first { $0.key == listener.name }?.keyPosition ?? top.position,

@@ -30,6 +30,7 @@ package final class Supervisor: ChildControls {
     case accessLog(OpenedLog?)
     case nameServer((any SharedSockets)?)
     case names([NameOrder])
+    case pulse(SpeakerPulse?)
     /// The running balancer gets `changes`; a later one starts with `whole`.
     case tls(changes: [TLSUpdate], whole: [TLSUpdate])
     case requirement(Requirement.Kind, RequirementAnswer)
@@ -175,6 +176,7 @@ package final class Supervisor: ChildControls {
     unconfirmedNames.withLock { $0 = $0 ?? Clock.boot }
     post(.names(orders))
   }
+  package func pulse(_ pulse: SpeakerPulse?) { post(.pulse(pulse)) }
   package var namesWaitSince: Instant? { unconfirmedNames.withLock { $0 } }
   package func showAdoption(_ adoption: APIAdoption?) { board.update { $0.adoption = adoption } }
   package func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws

@@ -22,6 +22,7 @@ extension Views {
       names = names.prefix(namedNameCount) + ["\(names.count - namedNameCount) more names have problems"]
     }
     if let needed = dns.neededMove { names.insert(needed, at: 0) }
+    names += dns.sites.compactMap(\.addressWarning)
     let unheard = dns.sites.filter { $0.state != .here && $0.state != .heard }
     return names + unheard.map { "\($0.name) is \($0.state == .unknown ? "not seen yet" : $0.state.shown)" }
       + dns.sites.filter { $0.state == .heard }.compactMap { site in site.fault.map { "\(site.name): \($0)" } }

@@ -23,6 +23,11 @@ extension APIDNS {
       if site.state == .unknown { return .unknown(.siteDown, site.name) }
       return site.absence.map { Fact(.siteDown, site.name, text: $0, recovery: "\(site.title) is reachable again") }
     }
+    for site in sites {
+      guard let warning = site.addressWarning else { continue }
+      facts.append(
+        Fact(.siteDown, "\(site.name)@address", text: warning, recovery: "the address of \(site.title) is confirmed"))
+    }
     for name in names {
       for candidate in name.candidates where candidate.health != .fit {
         let subject = "\(candidate.site)/\(name.name)"

@@ -12,6 +12,9 @@ extension APIDNS {
       found.append(Condition(isStandby ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
     }
     for site in sites {
+      if let warning = site.addressWarning {
+        found.append(Condition(.degraded, .siteAddressUnconfirmed, .site(site.name), warning))
+      }
       if let absence = site.absence {
         found.append(Condition(.degraded, .siteUnreachable, .site(site.name), absence))
       } else if let fault = site.fault {

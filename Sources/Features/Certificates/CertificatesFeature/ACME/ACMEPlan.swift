@@ -51,7 +51,7 @@ struct ACMEPlan: Sendable {
     vips = plan.elector?.vips ?? []
     ownZone = plan.balancer?.dns.map { dns in
       ServedZone(
-        name: dns.zone, servers: dns.sites.reduce(into: [:]) { $0[dns.nameServer(of: $1.name)] = $1.addresses })
+        name: dns.zone, servers: dns.fixedSites.reduce(into: [:]) { $0[dns.nameServer(of: $1.name)] = $1.addresses })
     }
     for listener in plan.balancer?.listeners ?? [] {
       guard let settings = listener.tls?.acme else { continue }
