@@ -197,7 +197,10 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
         .conflict,
         "\(request.to) cannot lead \(service.name) (possible leaders: \(leaders.map(\.text).joined(separator: ", ")))")
     }
-    let lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
+    var lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
+    let site = plan.cluster.members.first { $0.name.text == request.to }?.site
+    let following = (sources.dns?.names ?? []).filter { $0.follows == service.name }
+    lost += following.compactMap { name in name.candidates.first { $0.site == site }.flatMap(name.trouble) }.prefix(1)
     var answer = try await moveService(APIMoveRequest(vip: service.name, to: request.to))
     (answer.vip, answer.service, answer.warnings) = (request.vip, service.name, lost.isEmpty ? nil : lost)
     return answer

@@ -31,6 +31,12 @@ struct MovePreflight {
       }
       if state.isSettled(at: site) {
         result.unchanged.append(name.name)
+      } else if let service = name.follows {
+        let words = "names that follow service \(service) move only with its leader (run afloat move \(service) NODE)"
+        guard request.all == true, plan.dns.names.contains(where: { $0.follows == nil }) else {
+          throw Refusal(.conflict, words)
+        }
+        if !result.warnings.contains(words) { result.warnings.append(words) }
       } else if let obstacle = obstacle(name, state, site) {
         throw Refusal(.conflict, "cannot move \(name.name) to \(site), so nothing was moved: \(obstacle)")
       } else {

@@ -18,6 +18,7 @@ final class SiteKeeper: AgentPart {
 
   let controls: any ChildControls
   let events: EventLog
+  let cluster: Cluster?
   private let board: ConfigurationBoard
   let wakeUp: WakeUp
   /// Signalled when the other sites should be asked ahead of time.
@@ -38,6 +39,7 @@ final class SiteKeeper: AgentPart {
     tenures = TenureStore(directory: context.stateDirectory)
     (controls, events, board) = (context.controls, context.events, context.board)
     challenges = ChallengeLink(peers: context.cluster?.peers)
+    cluster = context.cluster
     wakeUp = try WakeUp()
     hurry = try WakeUp()
     updater = ZoneUpdater(user: context.plan.user, events: context.events)
@@ -81,6 +83,9 @@ final class SiteKeeper: AgentPart {
 
   func running() throws(Refusal) -> (plan: SitePlan, shown: APIDNS) {
     if let shown, let current { return (current.plan, shown) }
+    if board.configuration.dns == nil, !board.configuration.siteKeyFiles.isEmpty {
+      throw Refusal(.notFound, "the witness has no DNS names", advice: "run the command at one of the sites")
+    }
     guard board.configuration.dns != nil else {
       throw Refusal(.notFound, "the configuration has no `sites:` and `dns:` sections (see docs/guides/sites.md)")
     }

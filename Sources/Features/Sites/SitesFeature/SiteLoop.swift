@@ -179,8 +179,10 @@ final class SiteLoop {
     guard exchange(&lastRevision, with: running.node.revision) != running.node.revision || now >= nextPicture else {
       return
     }
-    let standings = running.node.standings(now: now)
-    let orders = zip(plan.dns.names, standings).map { plan.order(for: $0, $1, fitness) }
+    let following = FollowingNames(plan.dns, keeper.cluster)
+    let standings = following.standings(replacing: running.node.standings(now: now))
+    let usual = zip(plan.dns.names, standings).map { plan.order(for: $0, $1, fitness) }
+    let orders = following.orders(adjusting: usual, standings)
     let isNews = !orders.elementsEqual(lastOrders) {
       ($0.answer, $0.isBrief, $0.servesHere, $0.forwardTo, $0.isWithheld, $0.holdsClients) == (
         $1.answer, $1.isBrief, $1.servesHere, $1.forwardTo, $1.isWithheld, $1.holdsClients
@@ -199,6 +201,7 @@ final class SiteLoop {
       plan: plan, node: running.node, fitness: fitness,
       faults: faults, now: now
     ).shown(standings, orders)
+    following.explain(&shown)
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
       running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,

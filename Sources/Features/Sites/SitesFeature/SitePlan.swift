@@ -31,8 +31,9 @@ struct SitePlan: Sendable {
     self.node = node
     self.dns = dns
     (listeners, pools) = (configuration.listeners, configuration.pools)
-    members = Dictionary(uniqueKeysWithValues: (configuration.cluster?.members ?? []).map { ($0.name, $0.address) })
-    voters = configuration.cluster?.leaders ?? []
+    let cluster = dns.isOneCluster == true ? nil : configuration.cluster
+    members = Dictionary(uniqueKeysWithValues: (cluster?.members ?? []).map { ($0.name, $0.address) })
+    voters = cluster?.leaders ?? []
     movesVIP = Set(configuration.vips.filter { $0.name == dns.vip }.flatMap(\.requires).map(\.kind))
     keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
     let places =
