@@ -28,6 +28,7 @@ struct Main {
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
       case _ where arguments.contains("--alerts"): argument == "--alerts" || !argument.hasPrefix("-")
+      case "--plant" where arguments.contains("--sites"): SiteSimulation.faults.contains(plant ?? "")
       case _ where arguments.contains("--sites"): argument == "--sites" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--apply"): applyFault != nil
       case _ where arguments.contains("--apply"): argument == "--apply" || !argument.hasPrefix("-")
@@ -53,8 +54,8 @@ struct Main {
                           [--quorum yes|no] [--plant FAULT]
                afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
                afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
-               afloat-sim --alerts|--sites [--seeds N] [--seed FIRST]
-               afloat-sim --apply [--seeds N] [--seed FIRST] [--plant FAULT]
+               afloat-sim --alerts [--seeds N] [--seed FIRST]
+               afloat-sim --sites|--apply [--seeds N] [--seed FIRST] [--plant FAULT]
           --seeds      histories to run: 100, or 1 with --seed
           --seed       the first of them: 1
           --nodes      members of the cluster, else drawn from each seed
@@ -72,13 +73,14 @@ struct Main {
       print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
       print("faults of services: \(ServiceWorld.faults.joined(separator: ", "))")
       print("faults of zones: \(ZoneFault.allCases.map(\.rawValue).joined(separator: ", "))")
+      print("faults of sites: \(SiteSimulation.faults.joined(separator: ", "))")
       print("faults of apply: \(ApplyFault.allCases.map(\.rawValue).joined(separator: ", "))")
       exit(2)
     }
     let first = number("--seed") ?? 1
     let seeds = number("--seeds") ?? (number("--seed") == nil ? 100 : 1)
     if arguments.contains("--alerts") { return search(PlainWorld.alerts, seeds, from: first) }
-    if arguments.contains("--sites") { return search(PlainWorld.sites, seeds, from: first) }
+    if arguments.contains("--sites") { return search(PlainWorld.sites(fault: plant), seeds, from: first) }
     if arguments.contains("--apply") { return search(ApplyHistories(fault: applyFault), seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }

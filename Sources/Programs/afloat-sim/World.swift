@@ -99,9 +99,9 @@ struct PlainWorld: World {
   }
 
   /// Two or three sites, with or without a majority.
-  static var sites: PlainWorld {
+  static func sites(fault: String?) -> PlainWorld {
     PlainWorld(label: "faults") { seed in
-      let outcome = SiteSimulation(seed: seed)
+      let outcome = SiteSimulation(seed: seed, fault: fault)
       return (outcome.violation, outcome.log, outcome.faultCount)
     }
   }

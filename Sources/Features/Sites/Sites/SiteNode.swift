@@ -102,7 +102,7 @@ package struct SiteNode: Sendable {
     case .ask(let ask):
       guard isSpeaker else { return [] }
       // Without a fresh echo the ask may be a recording, so it gets no vote.
-      return replies(to: message, ask, mayVote: echo != nil, now)
+      return replies(to: message, ask, isFresh: echo != nil, now)
     case .move(let move):
       if isSpeaker, echo != nil, !terms.speaksOnlyVersion1 { take(move, fromMember: message.from == terms.own, now) }
       return []
@@ -112,6 +112,7 @@ package struct SiteNode: Sendable {
       else { return [] }
       if let range = reply.range, let report = reply.report {
         let part = ReportParts.Part(range: range, report: report, asked: asked, boot: message.stamp.boot)
+        if isSpeaker, asked > known.asked, range != .allNames { contacts[reply.about]?.ticket = message.stamp }
         guard let whole = parts[reply.about, default: .init()].add(part, known: known.asked, terms: terms, now: now)
         else { return [] }
         (reply.report, asked) = (whole.report, whole.asked)
@@ -144,12 +145,12 @@ package struct SiteNode: Sendable {
     }
   }
 
-  private mutating func replies(to message: SiteMessage, _ ask: SiteMessage.Ask, mayVote: Bool, _ now: Instant)
+  private mutating func replies(to message: SiteMessage, _ ask: SiteMessage.Ask, isFresh: Bool, _ now: Instant)
     -> [SiteMessage]
   {
     let part = terms.speaksOnlyVersion1 ? nil : ask.part
     let granted = (part?.wishes ?? ask.wishes).filter {
-      mayVote && terms.needsMajority && voter.grant($0, to: message.from, lease: ask.lease, now: now)
+      isFresh && terms.needsMajority && voter.grant($0, to: message.from, lease: ask.lease, now: now)
     }
     var report = ownReport(now)
     report.isVersion2 = part != nil
@@ -161,7 +162,9 @@ package struct SiteNode: Sendable {
       }
     }
     replies.append(.init(about: terms.own, report: report))
-    return replies.flatMap { datagrams(of: $0, range: part?.range, for: message.from, granted: granted) }.map {
+    replies = replies.flatMap { datagrams(of: $0, range: part?.range, for: message.from, granted: granted) }
+    // A recorded ask with a forged source must not draw a whole report. One part gives a living site its fresh echo.
+    return replies.prefix(isFresh || message.from == terms.own ? replies.count : 1).map {
       SiteMessage(
         from: terms.own, to: message.from, stamp: .init(boot: boot, time: now), echo: message.stamp, body: .reply($0))
     }

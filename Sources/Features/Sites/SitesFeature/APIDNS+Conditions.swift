@@ -30,6 +30,22 @@ extension APIDNS {
         Condition(
           .degraded, .nameWaiting, .name(name.name), "\(name.fullName) is waiting for an active site: \(name.reason)"))
     }
-    return found
+    return Self.folding(found)
+  }
+
+  /// Further conditions of one code are only counted, or a site's failure would fill the status with its names.
+  private static let maximumSingleCount = 10
+
+  private static func folding(_ all: [Condition]) -> [Condition] {
+    var seen: [Condition.Code: Int] = [:]
+    return all.compactMap { condition in
+      let place = seen[condition.code, default: 0]
+      seen[condition.code] = place + 1
+      guard place == maximumSingleCount else { return place < maximumSingleCount ? condition : nil }
+      var last = condition
+      let more = all.count { $0.code == condition.code } - place - 1
+      if more > 0 { last.message += "; `afloat dns` shows \(more) more like this" }
+      return last
+    }
   }
 }

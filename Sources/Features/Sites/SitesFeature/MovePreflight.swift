@@ -29,7 +29,15 @@ struct MovePreflight {
       guard let state = states[name.name] else {
         throw Refusal(.unavailable, "a reload is under way", advice: "try again")
       }
-      if state.isSettled(at: site) {
+      if let service = name.follows {
+        let (cause, advice) = ("follow service \(service)", "move them with `afloat move \(service) NODE`")
+        guard request.all == true, plan.dns.names.contains(where: { $0.follows == nil }) else {
+          throw Refusal(
+            .conflict, "\(name.name) is among the names that \(cause), so nothing was moved", advice: advice)
+        }
+        let warning = "the names that \(cause) are left out (\(advice))"
+        if !result.warnings.contains(warning) { result.warnings.append(warning) }
+      } else if state.isSettled(at: site) {
         result.unchanged.append(name.name)
       } else if let service = name.follows {
         let words = "names that follow service \(service) move only with its leader (run afloat move \(service) NODE)"
