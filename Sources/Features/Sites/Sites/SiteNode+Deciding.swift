@@ -60,6 +60,10 @@ extension SiteNode {
   func incumbent(_ name: SiteTerms.Name, _ all: [Candidate], _ now: Instant) -> (site: Candidate, isDoubted: Bool)? {
     let active = all.filter(\.report.isActive)
     guard terms.needsMajority else {
+      // After a move, the old site's last report may still call it active.
+      if name.isManual, let chosen = active.first(where: { $0.site == claims[name.id]?.tenure.site }) {
+        return (chosen, false)
+      }
       // Two are active after a split. Both order them alike, and `min` leaves a tie to `prefer`.
       func order(_ site: Candidate) -> Int { (site.isReached ? 0 : 2) + (site.report.isNewcomer ? 1 : 0) }
       return active.min { order($0) < order($1) }.map { ($0, $0.presence == .suspect && $0.site != terms.own) }
