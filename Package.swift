@@ -286,7 +286,8 @@ let targets: [[Target]] = [
   layer(
     "Features/Cloud",
     [
-      module("Cloud", ["Primitives"])
+      module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"]),
+      module("Cloud", ["Primitives"]),
     ]),
   layer(
     "Features/Adoption",

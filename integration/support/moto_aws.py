@@ -1,4 +1,8 @@
-"""moto, an independent imitation of AWS, on a host of the lab. It checks the signature and the permissions of every request."""
+"""moto, an independent imitation of AWS, on a host of the lab. It checks the signature and the permissions of every request.
+
+moto 5.2.1 refuses the signature of a request without a body, even boto3's: it hashes its parsed parameters as the body.
+That affects the reads of Route 53, but no call of EC2.
+"""
 
 import json
 import select
