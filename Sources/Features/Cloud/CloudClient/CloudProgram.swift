@@ -45,7 +45,7 @@ package enum CloudProgram {
         }
       }
     }
-    return CloudCall.perform(job) { [deadline = job.deadline] request, isWrite in
+    return ProviderCall.perform(job) { [deadline = job.deadline] request, isWrite in
       Result { () throws(WebError) in
         // An orphan reads the end of its input, and so writes nothing.
         try client.send(request, until: deadline) { isWrite ? tell(.wantsToWrite) && input(1) == [1] : tell(.reading) }

@@ -13,9 +13,9 @@ final class CloudSession {
 
   let job: CloudJob
   var cache: CloudCache
-  private let transport: CloudCall.Transport
+  private let transport: ProviderCall.Transport
 
-  init(_ job: CloudJob, transport: @escaping CloudCall.Transport) {
+  init(_ job: CloudJob, transport: @escaping ProviderCall.Transport) {
     (self.job, cache, self.transport) = (job, job.cache, transport)
   }
 

@@ -1,4 +1,4 @@
-// One job, carried out for any provider. The transport is an argument, so tests and the fuzzer supply the responses.
+// One job, carried out for any provider. The transport is an argument, so tests can supply the responses.
 
 internal import Cloud
 internal import Control
@@ -6,7 +6,7 @@ internal import Kernel
 internal import Primitives
 package import WebAPI
 
-package struct CloudCall {
+package struct ProviderCall {
   package typealias Transport = (WebRequest, _ isWrite: Bool) -> Result<WebResponse, WebError>
 
   private let session: CloudSession
@@ -22,7 +22,7 @@ package struct CloudCall {
       case .hetzner: Hetzner(session: session)
       case .digitalocean: DigitalOcean(session: session)
       }
-    var call = CloudCall(session: session, provider: provider, report: CloudReport(job))
+    var call = ProviderCall(session: session, provider: provider, report: CloudReport(job))
     do throws(CloudError) {
       switch job.call {
       case .read: try call.read()
