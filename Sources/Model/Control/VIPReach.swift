@@ -29,3 +29,14 @@ package enum VIPReach: Codable, Hashable, Sendable {
 
   package var probePort: UInt16? { if case .probe(let port) = self { port } else { nil } }
 }
+
+extension VIPConfiguration {
+  /// A cloud moves addresses slowly, so without quorum every voter serves the traffic that reaches it.
+  package var isServedByStandbys: Bool { reach != nil && lease == nil }
+
+  /// The agent decides whether this node is eligible.
+  package var isConditional: Bool { !requires.isEmpty || reach != nil }
+
+  /// The cloud rewrites the VIP's address to one of the machine's own.
+  package func isTranslated(by cloud: CloudConfiguration?) -> Bool { reach == .publicIP && cloud?.provider != .hetzner }
+}

@@ -73,10 +73,14 @@ extension Configuration {
     let hook = vip.onChange.flatMap { path in
       fault(path).map { "VIP \(vip.name) cannot run its on_change hook \(path): \($0)" }
     }
+    var reach: String?
+    if case .program(let path)? = vip.reach {
+      reach = fault(path).map { "VIP \(vip.name) cannot run its reach program \(path): \($0)" }
+    }
     return vip.requires.compactMap { requirement -> String? in
       guard case .script(let check) = requirement.kind, let fault = fault(check.path) else { return nil }
       return "VIP \(vip.name) requires the script \(check.path): \(fault)"
-    } + [hook].compactMap { $0 }
+    } + [hook, reach].compactMap { $0 }
   }
 
   private func programWarnings(of service: ServiceConfiguration, _ fault: (String) -> String?) -> [String] {

@@ -76,6 +76,7 @@ extension Reader {
     checkSpan(fields, configuration)
     sitesAndDNSOfMembers(fields, &configuration, references)
     checkChallengeSites(configuration, fields)
+    if let field = fields["vips"] { checkReach(field, configuration, hasCloud: fields["cloud"] != nil) }
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions
     configuration.passwordPositions = passwordPositions

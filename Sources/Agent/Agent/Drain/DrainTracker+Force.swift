@@ -57,7 +57,7 @@ extension DrainTracker {
   }
 
   private var clientEnds: [ConnectionReset.End] {
-    let kept = controls.view.keptVIPs
+    let kept = keptVIPs
     // Other programs may serve the same addresses: their clients are theirs.
     let ports = plan.listenerPorts
     return plan.cluster.vips.filter { kept.contains($0.name) }.flatMap(\.addresses).flatMap { address in

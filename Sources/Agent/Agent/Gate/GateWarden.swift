@@ -166,6 +166,7 @@ package final class GateWarden: Sendable {
       // More VIPs than slots are refused by the elector long before. With services as well the last ones have none.
       guard let free = (0..<GateDeadlines.slotCount).first(where: { !used.contains($0) }) else { break }
       deadlines?.shut(free)
+      deadlines?.stopServing(free)
       deadlines?.endConnections(free)
       state.slots[name] = free
       used.insert(free)

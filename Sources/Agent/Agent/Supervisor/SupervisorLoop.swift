@@ -206,9 +206,11 @@ final class SupervisorLoop {
       tellGateSlots()
     case .electorGone(let report): electorEnded(report)
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
-    case .lackingCertificates(let names): certificatesLack(names)
-    case .bareListeners(let names): listenersAreBare(names)
-    case .obstacles(let obstacles): take(obstacles: obstacles)
+    case .lackingCertificates(let names): changeRequirements { $0.lackingCertificates = names }
+    case .bareListeners(let names): changeRequirements { $0.bareListeners = names }
+    case .obstacles(let obstacles): changeRequirements { $0.obstacles = obstacles }
+    case .cloudProblems(let problems): changeRequirements { $0.cloudProblems = problems }
+    case .endKeepAlive(let addresses): if balancer.isReady { tellBalancer(.endKeepAlive(addresses: addresses)) }
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)
     case .stop: beginStop()
     }

@@ -224,6 +224,7 @@ struct Housekeeper: ~Copyable {
       filterInForce = addresses
       post(.filtered(addresses))
     case .sendAway(let addresses): post(.sendAway(addresses))
+    case .endKeepAlive(let addresses): post(.endKeepAlive(addresses))
     case .resume(let addresses):
       filterAskedFor = []
       filterInForce = []

@@ -21,7 +21,7 @@ struct TrialWatch: Sendable {
   /// With fewer responses, the usual share of errors in a pool is unknown.
   private static let smallestSample: UInt64 = 20
   /// These degraded conditions mean that clients, or the members, have lost something.
-  private static let ofClients: Set<Condition.Code> = [.poolOnFallback, .processDown, .vipNoStandby]
+  private static let ofClients: Set<Condition.Code> = [.poolOnFallback, .processDown, .vipNoStandby, .cloudFailing]
   private static let ofMembers: Set<Condition.Code> = [.memberDead, .memberRefused, .linkBroken]
 
   /// The member tries a committed version alone, so another member's failure says nothing about that version.
