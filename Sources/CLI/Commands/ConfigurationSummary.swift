@@ -29,7 +29,8 @@ package enum ConfigurationSummary {
       lines.append("no cluster: a standalone balancer")
     }
     for vip in configuration.vips {
-      let addresses = vip.addresses.map(\.description).joined(separator: ", ")
+      let addresses =
+        vip.addresses.map(\.description).joined(separator: ", ") + (vip.reach.map { " by \($0.kind)" } ?? "")
       if let service = configuration.services.first(where: { $0.vip == vip.name }) {
         lines.append("VIP \(vip.name): \(addresses) on \(vip.interface), follows service \(service.name)")
         continue
