@@ -287,7 +287,14 @@ let targets: [[Target]] = [
     "Features/Cloud",
     [
       module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"]),
-      module("Cloud", ["Primitives"]),
+      module("Cloud", ["Primitives"], optimized: .always),
+      module(
+        "CloudFeature",
+        [
+          "APIModel", "AgentKit", "Cloud", "CloudClient", "Control", "Intents", "Kernel", "Primitives", "Settings",
+          .product(name: "Logging", package: "swift-log"),
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
     ]),
   layer(
     "Features/Adoption",
@@ -344,7 +351,7 @@ let targets: [[Target]] = [
         "Simulator",
         [
           "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
-          "Alerts", "Sites", "Apply",
+          "Alerts", "Sites", "Apply", "Cloud",
         ], optimized: .always),
       program(
         "afloat",
@@ -357,11 +364,12 @@ let targets: [[Target]] = [
           "ApplyFeature",
           "ZoneFeature",
           "AdoptionFeature",
+          "CloudFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ]),
       program("afloat-elector", ["Elector"]),
       program("afloat-balancer", ["Balancer"]),
-      program("afloat-sim", ["Simulator", "ClusterNode", "Services", "Primitives"]),
+      program("afloat-sim", ["Simulator", "Cloud", "ClusterNode", "Services", "Primitives"]),
       tests("TidyTests", []),
       tests("SimulatorTests", ["Simulator", "ClusterNode", "Services", "Primitives"]),
     ]),

@@ -33,6 +33,7 @@ extension Hands {
           rivals: members(in: view.rivals | (claimant?.member.map { 1 << UInt64($0) } ?? 0)),
           otherAddresses: members(in: view.otherAddresses)))
       vips[vips.count - 1].isPlanned = vips[vips.count - 1].role == .holder && view.cause.wasAskedFor
+      vips[vips.count - 1].changedAt = view.since
       vips[vips.count - 1].wasVacant = view.toldBy == nil && view.cause == .vacant
       vips[vips.count - 1].isHeldByDeafMember = view.ineligible == .unheard
       vips[vips.count - 1].failovers = failovers[configuration.name] ?? 0

@@ -208,6 +208,8 @@ package struct VIPStatus: Codable, Equatable, Sendable {
   package var otherAddresses: [NodeName]
   /// This node holds it after a move, a drain, a failback or an orderly stop.
   package var isPlanned = false
+  /// The last change on the monotonic clock. Unlike `sinceUnixNanoseconds`, it is the same in every report.
+  package var changedAt: Instant?
   /// Its last change found no holder.
   package var wasVacant = false
   /// This node may not hold it, because a member holds it that does not hear this node.

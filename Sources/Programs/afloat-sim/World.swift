@@ -1,5 +1,6 @@
 // The things that `afloat-sim` can simulate, behind one interface.
 
+import Cloud
 import ClusterNode
 import Primitives
 import Services
@@ -95,6 +96,14 @@ struct PlainWorld: World {
     PlainWorld(label: "events told") { seed in
       let outcome = AlertSimulation(seed: seed)
       return (outcome.violation, outcome.log, outcome.eventCount)
+    }
+  }
+
+  /// The reconcilers of three nodes, and a provider's API.
+  static func cloud(fault: CloudFault?) -> PlainWorld {
+    PlainWorld(label: "calls") { seed in
+      let outcome = CloudSimulation(seed: seed, fault: fault)
+      return (outcome.violation, outcome.log, outcome.callCount)
     }
   }
 

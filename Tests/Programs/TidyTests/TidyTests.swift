@@ -41,7 +41,7 @@ import Testing
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
-      "Sites", "Apply",
+      "Sites", "Apply", "Cloud",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Neighbours": ["Kernel", "Primitives", "Wire"],
@@ -75,6 +75,7 @@ import Testing
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours"]),
+    "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "AdoptionFeature": agentKit.union(["Wire"]),
     "Doctor": ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
@@ -83,11 +84,11 @@ import Testing
     ],
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
-      "AlertsFeature", "AdoptionFeature", "ApplyFeature",
+      "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
-    "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
+    "afloat-sim": ["Simulator", "Cloud", "ClusterNode", "Services", "Primitives"],
   ]
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [

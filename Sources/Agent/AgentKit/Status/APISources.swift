@@ -48,6 +48,7 @@ package struct APISources: Sendable {
   package var dns: APIDNS?
   /// By VIP.
   package var reach: [String: APIReach] = [:]
+  package var reachRequestCount = 0
 
   package init(node: NodeName, version: String, started: APITime, configuration: Configuration, view: NodeView) {
     self.node = node
