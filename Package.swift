@@ -236,7 +236,7 @@ let targets: [[Target]] = [
     "Features/Sites",
     [
       module("Sites", ["Primitives", "Quorum"]),
-      module("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control"]),
+      module("DNSClient", ["CLDNS", "Primitives", "Kernel", "Control", "WebAPI"]),
       module(
         "SitesFeature",
         [
@@ -244,7 +244,7 @@ let targets: [[Target]] = [
           .product(name: "Logging", package: "swift-log"),
         ]),
       tests("SitesTests", ["Sites", "Simulator", "Primitives"]),
-      tests("DNSClientTests", ["DNSClient", "Control", "Primitives"]),
+      tests("DNSClientTests", ["DNSClient", "WebAPI", "Control", "Primitives"]),
     ]),
   layer(
     "Features/Certificates",
@@ -332,6 +332,7 @@ let targets: [[Target]] = [
         "Commands",
         [
           "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+          "WebAPI",
           "Neighbours",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], optimized: .never),

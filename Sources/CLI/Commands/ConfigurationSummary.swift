@@ -83,7 +83,7 @@ package enum ConfigurationSummary {
     let places = dns.isOneCluster == true ? ["each site's addresses"] : dns.endpoints.map(\.description)
     let ways =
       (dns.endpoints.isEmpty ? [] : ["answers on " + places.joined(separator: ", ")])
-      + (dns.update.map { ["updates the DNS zone \($0.zone) at \($0.server)"] } ?? [])
+      + (dns.update.map { ["updates the DNS zone \($0.zoneWords) at \($0.title)"] } ?? [])
     let work =
       dns.isWitness ? "this witness only votes" : ways.isEmpty ? "no name server here" : ways.joined(separator: ", ")
     return [

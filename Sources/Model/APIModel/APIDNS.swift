@@ -124,6 +124,8 @@ package struct APIDNS: Codable, Equatable, Sendable {
     package var server: String
     package var sent = 0
     package var failed = 0
+    /// The names that this node should have written, and that are not known to be right yet.
+    package var pending: Int?
     /// The last attempt failed for this reason, and will be repeated.
     @OrNull package var fault: String? = nil
 

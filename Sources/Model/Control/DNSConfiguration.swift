@@ -86,17 +86,31 @@ package struct DNSConfiguration: Codable, Equatable, Sendable {
     }
   }
 
-  /// Another name server gets the answers by RFC 2136.
+  /// Another name server gets the answers: by RFC 2136 with `server` and `keyFile`, or else through `provider`.
   package struct Update: Codable, Equatable, Sendable {
-    package var server: Endpoint
-    /// The zone of that server which holds the names.
+    package var server: Endpoint?
+    /// The first of `zones`.
     package var zone: String
-    package var keyFile: String
+    package var furtherZones: [String]?
+    package var keyFile: String?
+    package var provider: DNSProvider?
 
     package init(server: Endpoint, zone: String, keyFile: String) {
       self.server = server
       self.zone = zone
       self.keyFile = keyFile
+    }
+
+    package init(_ provider: DNSProvider) { (self.provider, zone) = (provider, provider.zones[0]) }
+
+    /// The DNS zones that hold the names.
+    package var zones: [String] { provider?.zones ?? [zone] + (furtherZones ?? []) }
+    package var zoneWords: String { zones.count == 1 ? zone : "\(zone) (and \(zones.count - 1) more)" }
+    package var title: String { provider?.kind.title ?? server?.description ?? "" }
+
+    /// The innermost DNS zone that contains the full name.
+    package func zone(of name: String) -> String? {
+      zones.filter { name.hasSuffix($0) && ".\(name)".hasSuffix(".\($0)") }.max { $0.count < $1.count }
     }
   }
 

@@ -78,11 +78,12 @@ extension Reader {
   }
 
   private func newName(_ key: String, _ entry: Field, _ dns: DNSConfiguration) -> DNSConfiguration.Name? {
-    let label = key.lowercased()
-    let fullName = label == "@" ? dns.zone : "\(label).\(dns.zone)"
+    let whole = wholeName(key.lowercased(), entry, dns)
+    let label = whole ?? key.lowercased()
+    let fullName = whole ?? (label == "@" ? dns.zone : "\(label).\(dns.zone)")
     let parent = dns.zone.split(separator: ".").dropFirst().joined(separator: ".")
-    let isBelowParent = label != "@" && dns.update == nil && !dns.isWholeDomain
-    if [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
+    let isBelowParent = label != "@" && dns.update == nil && !dns.isWholeDomain && dns.sites.count > 1
+    if whole == nil, [dns.zone, parent].contains(where: { $0.contains(".") && ".\(label).".contains(".\($0).") }) {
       add(
         entry.keyPosition, "\(entry.path) would expand to \(fullName)",
         "write only the part before the DNS zone, or \"@\" for the DNS zone itself")
@@ -90,7 +91,7 @@ extension Reader {
       add(
         entry.keyPosition, "\"\(key.abbreviated)\" cannot be a name in the DNS zone",
         "for instance www, api.eu or \"@\"")
-    } else if dns.names.contains(where: { $0.name == label }) {
+    } else if dns.names.contains(where: { $0.fullName == fullName }) {
       add(entry.keyPosition, "\(entry.path) is listed twice", "keep one; names are case-insensitive")
     } else if dns.sites.contains(where: { dns.nameServer(of: $0.name) == fullName }) {
       add(entry.keyPosition, "\(fullName) is the name of a site's name server", "choose another name")
@@ -175,11 +176,13 @@ extension Reader {
   ) -> DNSConfiguration.Target? {
     guard let text = field.text, IPAddress(text) == nil else { return hostAddresses(field).map { .addresses($0) } }
     guard let host = domain(field, example: "static.example.net or 192.0.2.80") else { return nil }
-    if name.fullName == (dns.update?.zone ?? dns.zone) || name.fullName == dns.zone && dns.port != nil {
+    if name.fullName == dns.update?.zone(of: name.fullName) || name.fullName == dns.zone && dns.port != nil {
       add(
         field.position, "\(field.path): the apex of the DNS zone cannot be a CNAME",
         "list IP addresses instead of a host name")
-    } else if host == name.alias || dns.update == nil && ".\(host)".hasSuffix(".\(dns.zone)") || host == name.fullName {
+    } else if host == name.alias || dns.update == nil && dns.port != nil && ".\(host)".hasSuffix(".\(dns.zone)")
+      || host == name.fullName
+    {
       add(
         field.position, "\(field.path): \(host) points back into this DNS zone",
         "use a host name outside this DNS zone, or IP addresses")

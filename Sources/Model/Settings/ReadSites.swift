@@ -62,6 +62,7 @@ extension Reader {
       siteNames(fields, &dns, &configuration, references)
     }
     dynamicSite(fields, sites: sitesField, &dns, configuration)
+    checkSingleSite(sitesField, dns)
     configuration.dns = dns
   }
 
@@ -113,10 +114,8 @@ extension Reader {
       remarks.append(
         "site \(site.name) has no \(family.words) address, so \(family.words)-only clients cannot reach it")
     }
-    if sites.count < 2, problems.count == before {
-      add(
-        field.position, "sites needs at least two entries, but lists \(sites.isEmpty ? "no site" : "one site")",
-        "for instance \(Self.sitesShape)")
+    if sites.isEmpty, problems.count == before {
+      add(field.position, "sites lists no site", "for instance \(Self.sitesShape)")
     }
     return problems.count == before ? sites : nil
   }
@@ -153,6 +152,7 @@ extension Reader {
     let known = sites.map(\.name) + (fields["witness"] == nil ? [] : [DNSConfiguration.witnessName])
     let choices = "write site: \(known.joined(separator: " or "))"
     guard let field = fields["site"] else {
+      if known.count == 1 { return known[0] }
       if let cluster, known.contains(cluster.name) { return cluster.name }
       if references.hasCluster, cluster == nil { return nil }
       let why =
@@ -196,7 +196,7 @@ extension Reader {
   }
 
   private func ports(_ fields: Fields, _ dns: inout DNSConfiguration, _ listeners: [ListenerConfiguration]) {
-    if fields["port"].map({ $0.word == "none" }) ?? (fields["update"] != nil) {
+    if fields["port"].map({ $0.word == "none" }) ?? (fields["update"] != nil || dns.sites.count == 1) {
       dns.port = nil
     } else if let port = integer(fields["port"], 1...65_535) {
       dns.port = UInt16(port)
@@ -245,26 +245,6 @@ extension Reader {
         "dns.when_split is majority, but a partition can give VIP \(vip.name) two holders, and this site would then vote twice "
           + "(add `quorum: majority` to the VIP)")
     }
-  }
-
-  private func update(_ field: Field, zone: String) -> DNSConfiguration.Update? {
-    let shape = "{server: 192.0.2.53, key: file:tsig.key}"
-    guard let fields = self.fields(field, Keys(["server", "key", "zone"]), shape: shape) else { return nil }
-    let server = required(fields, "server", "the address of the DNS zone's primary name server") {
-      nameServerEndpoint($0)
-    }
-    let keys = required(fields, "key", "save the output of tsig-keygen and write `key: file:tsig.key`") {
-      keyFiles($0, example: "file:tsig.key")
-    }
-    if let second = keys?.dropFirst().first { add(second.position, "\(field.path).key names two files", "keep one") }
-    let holder = fields["zone"].flatMap { domain($0, example: "example.com") } ?? zone
-    if !".\(zone)".hasSuffix(".\(holder)"), let field = fields["zone"] {
-      add(
-        field.position, "\(field.path): \(holder) does not contain \(zone)",
-        "it must be dns.zone or a parent domain of dns.zone")
-    }
-    guard let server, let key = keys?.first else { return nil }
-    return .init(server: server, zone: holder, keyFile: LoadedConfiguration.resolve(key.path, besides: file))
   }
 }
 

@@ -26,7 +26,7 @@ import Testing
     "Zone": ["Primitives", "Intents"],
     "Sites": ["Primitives", "Quorum"],
     "DNS": ["Primitives"],
-    "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control"],
+    "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control", "WebAPI"],
     "Migration": ["Primitives"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
@@ -80,6 +80,7 @@ import Testing
     "Doctor": ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
+      "WebAPI",
       "Neighbours",
     ],
     "afloat": [

@@ -133,7 +133,9 @@ extension Views {
   }
 
   private func updates(_ updates: APIDNS.Updates) -> String {
-    Words.printable("DNS updates to \(updates.server): \(updates.sent) sent, \(updates.failed) failed") + "\n"
+    let waiting = updates.pending.flatMap { $0 > 0 ? ", \($0) waiting" : nil } ?? ""
+    return Words.printable("DNS updates to \(updates.server): \(updates.sent) sent, \(updates.failed) failed\(waiting)")
+      + "\n"
       + (updates.fault.map { style.paint("failing:", .bad) + " \(Words.printable($0))\n" } ?? "")
   }
 

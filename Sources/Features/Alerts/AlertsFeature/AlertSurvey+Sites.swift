@@ -67,7 +67,7 @@ extension APIDNS {
     guard let failure = updates?.failure else { return facts }
     return facts + [
       Fact(
-        isStandby ? .siteDown : .critical, "dns/update", text: failure,
+        isStandby || updates?.pending == 0 ? .siteDown : .critical, "dns/update", text: failure,
         recovery: "DNS updates from this site no longer fail")
     ]
   }

@@ -9,7 +9,8 @@ extension APIDNS {
     }
     found += names.compactMap { name in name.outage.map { Condition(.critical, .nameOutage, .name(name.name), $0) } }
     if let failure = updates?.failure {
-      found.append(Condition(isStandby ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
+      found.append(
+        Condition(isStandby || updates?.pending == 0 ? .degraded : .critical, .dnsUpdateFailing, .dns, failure))
     }
     for site in sites {
       if let warning = site.addressWarning {

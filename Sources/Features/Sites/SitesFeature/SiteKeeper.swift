@@ -96,6 +96,7 @@ final class SiteKeeper: AgentPart {
     sources.dns = shown
     sources.conditions += sources.dns?.conditions ?? []
     sources.warn(.sitesWarning, .dns, failure.withLock { $0 })
+    sources.warn(.sitesWarning, .dns, updater.warning)
     sources.warn(.stateNotStored, .dns, tenures.warning)
   }
 

@@ -121,7 +121,7 @@ final class SiteLoop {
     if view.isStopping { watch.take()?.stop() }
     running?.node.setSpeaker(plan.speaker(in: view) == plan.node, now: Clock.boot)
     // An update that has reached the other name server proves as much as a resolver's question.
-    let (counted, updated) = (view.balancer?.dns?.lookups ?? 0, keeper.updater.shown?.sent ?? 0)
+    let (counted, updated) = (view.balancer?.dns?.lookups ?? 0, keeper.updater.successes)
     if counted > lookups || updated > updateCount { running?.node.noteLookup(now: now) }
     (lookups, updateCount) = (counted, updated)
   }
@@ -204,7 +204,8 @@ final class SiteLoop {
     following.explain(&shown)
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
-      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : [], at: plan.dns.update,
+      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : plan.credentialCheck,
+      at: plan.dns.update,
       epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"],
       isContested: !silent.isEmpty && plan.dns.whenSplit == .serve)
     shown.updates = keeper.updater.shown

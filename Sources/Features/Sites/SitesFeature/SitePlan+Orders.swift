@@ -33,6 +33,11 @@ extension SitePlan {
     return order
   }
 
+  /// Each member has its own token file or role, and may have to write once it holds the site's VIP.
+  var credentialCheck: [ZoneUpdater.Record] {
+    dns.update?.provider != nil && voters.contains(node) ? dns.names.prefix(1).map { .init(name: $0, target: nil) } : []
+  }
+
   /// Each name has one writer: the active site, or else the best site that is not silent.
   func updates(_ standings: [NameStanding], _ orders: [NameOrder], silent: [String]) -> [ZoneUpdater.Record] {
     zip(dns.names, zip(standings, orders)).map { name, outcome in

@@ -27,6 +27,6 @@ package enum SitesFeature: Feature {
 
 extension Configuration {
   var updateKeyWarnings: [String] {
-    (dns?.update?.keyFile).flatMap(ZoneUpdate.faultOfKey).map { ["dns.update: \($0)"] } ?? []
+    (dns?.update).flatMap(ZoneUpdate.faultOfSecret).map { ["dns.update: \($0)"] } ?? []
   }
 }
