@@ -3,8 +3,24 @@
 import Primitives
 import Sites
 
+private func fuzzSideMessages(_ bytes: ArraySlice<UInt8>) {
+  if let note = SiteNote(bytes) { precondition(SiteNote(note.bytes[...]) == note) }
+  guard let message = AddressMessage(bytes) else { return }
+  precondition(AddressMessage(message.bytes[...]) == message)
+  let terms = SiteTerms(
+    own: message.to, others: [message.from], needsMajority: false, deadAfter: .seconds(1), names: [])
+  let (start, now) = (Instant(nanoseconds: 0), Instant(nanoseconds: 100_000_000))
+  var (own, verifier) = (
+    OwnAddress(stored: nil, boot: 1, now: start), AddressVerifier(of: message.from, boot: 1, now: start)
+  )
+  own.receive(message, terms, now: now)
+  let reply = verifier.receive(message, from: Endpoint(address: IPAddress(v4: 0xc633_6401), port: 7), terms, now: now)
+  precondition((reply?.bytes.count ?? 0) <= bytes.count)
+}
+
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzSiteLink(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
+  fuzzSideMessages(Array(UnsafeBufferPointer(start: data, count: size))[...])
   guard let message = SiteMessage(Array(UnsafeBufferPointer(start: data, count: size))[...]) else { return 0 }
   precondition(SiteMessage(message.bytes[...]) == message)
   // Further messages follow the first, so that parts of a report meet each other.

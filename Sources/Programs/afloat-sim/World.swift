@@ -110,8 +110,9 @@ struct PlainWorld: World {
   /// Two or three sites, with or without a majority.
   static func sites(fault: String?) -> PlainWorld {
     PlainWorld(label: "faults") { seed in
-      let outcome = SiteSimulation(seed: seed, fault: fault)
-      return (outcome.violation, outcome.log, outcome.faultCount)
+      let (outcome, dynamic) = (SiteSimulation(seed: seed, fault: fault), DynamicSiteSimulation(seed: seed))
+      let log = outcome.violation == nil ? outcome.log + dynamic.log : outcome.log
+      return (outcome.violation ?? dynamic.violation, log, outcome.faultCount + dynamic.faultCount)
     }
   }
 

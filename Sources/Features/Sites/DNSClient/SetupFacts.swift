@@ -117,7 +117,7 @@ package struct SetupFacts: Sendable {
         + dns.names.flatMap { Self.addressQuestions($0.fullName, at: server, .udp) }
     }
     guard plan.mode == .delegation else { return [] }
-    let sites = dns.sites.flatMap(\.addresses).map(Self.server)
+    let sites = dns.fixedSites.flatMap(\.addresses).map(Self.server)
     let aliases = dns.names.filter { $0.alias != $0.fullName }.map(\.alias)
     return parentAddresses.flatMap { server in
       [DNSQuestion(dns.zone, .ns, at: server, .udp), DNSQuestion(dns.zone, .ds, at: server, .udp)]

@@ -37,8 +37,9 @@ extension SetupJudge {
           return .problem("\(subject) returned no record for \(name.fullName): \(fault)", remedy)
         case .success(let records):
           guard let place = place(of: records, for: name) else {
-            return .problem(
-              "\(subject) has \(Self.words(records)) for \(name.fullName), which is not a site's address", remedy)
+            return maybeDynamic(records, for: name)
+              ?? .problem(
+                "\(subject) has \(Self.words(records)) for \(name.fullName), which is not a site's address", remedy)
           }
           return .ok("\(subject) has a record for \(name.fullName): \(place)")
         }
@@ -110,7 +111,8 @@ extension SetupJudge {
     case .failure(let fault): return .problem("\(name.fullName) does not resolve: \(fault)", remedy)
     case .success(let records):
       guard let place = place(of: records, for: name) else {
-        return .problem("\(name.fullName) resolves to \(Self.words(records)), which is not a site's address", remedy)
+        return maybeDynamic(records, for: name)
+          ?? .problem("\(name.fullName) resolves to \(Self.words(records)), which is not a site's address", remedy)
       }
       guard !records.addresses.isEmpty else {
         return .problem("\(name.fullName) points to \(place), which has no address", "check last_resort")
@@ -152,7 +154,7 @@ extension SetupJudge {
   }
 
   private func bare(_ domain: String, _ resolver: Endpoint) -> SetupFinding {
-    let wanted = dns.sites.flatMap(\.addresses)
+    let wanted = dns.fixedSites.flatMap(\.addresses)
     let remedy = "set the A and AAAA records of \(domain) to exactly \(Self.list(wanted))" + Self.cacheHint
     switch records(of: domain, at: resolver, .resolver) {
     case .success(let records) where Set(records.addresses) == Set(wanted):
@@ -181,6 +183,14 @@ extension SetupJudge {
       }
     }
     return records.isEmpty ? .failure(DNSFault(cause)) : .success(records)
+  }
+
+  /// Only the agents know the address of a dynamic site.
+  private func maybeDynamic(_ records: [DNSRecord], for name: DNSConfiguration.Name) -> SetupFinding? {
+    guard let site = dns.dynamicSite, Set(records.addresses).count == 1 else { return nil }
+    return .note(
+      "\(name.fullName) points to \(Self.words(records)); that is correct only if `afloat dns` shows this address for \(site)"
+    )
   }
 
   /// The site or the last resort that `records` name; nil if they name anything else.

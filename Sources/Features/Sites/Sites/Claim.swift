@@ -52,6 +52,8 @@ struct Claim: Sendable {
     if let second = grants.values.sorted(by: >).dropFirst().first { leaseEnd = max(leaseEnd, second) }
   }
 
+  func isGranted(by voter: SiteID, now: Instant) -> Bool { now < grants[voter] ?? Self.never }
+
   /// Copies the speaker's lease. It counts from the ask, so it ends here no later than there.
   mutating func follow(_ report: NameReport, asked: Instant, terms: SiteTerms) {
     isConfirmed = report.isConfirmed

@@ -147,7 +147,7 @@ extension SiteMessage {
     return report
   }
 
-  private struct Writer {
+  struct Writer {
     var bytes: [UInt8] = []
 
     mutating func put(_ value: some FixedWidthInteger) { withUnsafeBytes(of: value.bigEndian) { bytes += $0 } }
@@ -160,7 +160,7 @@ extension SiteMessage {
   }
 
   /// Past the end it yields zeros and remembers that.
-  private struct Input {
+  struct Input {
     var rest: ArraySlice<UInt8>
     var isBroken = false
 

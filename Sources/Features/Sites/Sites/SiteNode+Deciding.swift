@@ -121,6 +121,7 @@ extension SiteNode {
 
   mutating func decide(_ now: Instant) {
     revision += 1
+    foreignSites = isSpeaker && terms.needsMajority ? sitesWithForeignNames(now) : []
     if isSpeaker, split.update(missing: missingSites(now), terms: terms, now: now) {
       for name in claims.keys { claims[name]?.isNewcomer = false }
     }
@@ -158,7 +159,8 @@ extension SiteNode {
 
   private mutating func voteForItself(_ name: SiteTerms.Name, _ now: Instant) {
     guard terms.needsMajority, claims[name.id]?.wants == true,
-      voter.grant(name.id, to: terms.own, lease: terms.deadAfter, now: now)
+      voter.grant(name.id, to: terms.own, lease: terms.deadAfter, now: now),
+      mayCount(terms.own, for: name.id, despite: foreignSites, now)
     else { return }
     claims[name.id]?.count(terms.own, until: now + terms.deadAfter)
   }
@@ -170,6 +172,9 @@ extension SiteNode {
     let isExcused = claim.lastFit.map { now - $0 < terms.deadAfter } ?? false
     claim.health = isExcused ? .fit : claim.measured
     if claim.health == .fit, isOutvoted(now) { claim.health = .outvoted }
+    if claim.health == .fit, mustYield(name.id, to: foreignSites, now) {
+      claim.health = ImpliedRequirement.sharedName.health
+    }
     claims[name.id] = claim
   }
 

@@ -22,6 +22,8 @@ package struct SiteNode: Sendable {
   var claims: [NameID: Claim] = [:]
   var voter: SiteVoter
   var split = SplitRecord()
+  /// `sitesWithForeignNames`, as of the last decision.
+  var foreignSites: Set<SiteID> = []
   private var lastStep: Instant
   private var parts: [SiteID: ReportParts] = [:]
   var moves: [NameID: PendingMove] = [:]
@@ -192,7 +194,9 @@ package struct SiteNode: Sendable {
     else { return }
     contacts[message.from] = Contact(
       report: report, heardAt: now, asked: asked, roundTrip: message.echo.map { now - $0.time }, ticket: message.stamp)
+    let foreign = sitesWithForeignNames(in: report.votes)
     for (name, vote) in report.votes where vote.isGrant && vote.site == terms.own {
+      guard mayCount(message.from, for: name, despite: foreign, now) else { continue }
       claims[name]?.count(message.from, until: asked + terms.deadAfter)
     }
     decide(now)

@@ -5,6 +5,8 @@ internal import Control
 internal import Sites
 
 struct NameFitness {
+  typealias Judgement = (health: SiteHealth, cause: String)
+
   let plan: SitePlan
   let view: NodeView
   let outside: [Requirement.Kind: RequirementAnswer]
@@ -12,9 +14,12 @@ struct NameFitness {
   let lacksBalancer: Bool
   /// By name: these count as met until their first result.
   var trusted: [String: Set<Requirement.Kind>] = [:]
+  /// The implied requirements that are unmet or not known: of the whole site, and by name.
+  var addressObstacle: Judgement?
+  var certificateObstacles: [String: Judgement] = [:]
 
   /// The cause is empty for a fit node.
-  func judge(_ name: DNSConfiguration.Name) -> (health: SiteHealth, cause: String) {
+  func judge(_ name: DNSConfiguration.Name) -> Judgement {
     if view.isStopping { return (.stopping, "its agent is stopping") }
     var doubt: String?
     for (place, requirement) in name.requires.enumerated() {
@@ -25,7 +30,7 @@ struct NameFitness {
       }
       if !answer.met { return (.lacks(requirement: UInt8(place)), "\(requirement.words): \(answer.cause)") }
     }
-    return doubt.map { (.unknown, $0) } ?? (.fit, "")
+    return doubt.map { (.unknown, $0) } ?? addressObstacle ?? certificateObstacles[name.name] ?? (.fit, "")
   }
 
   /// Nil while it is not known.

@@ -12,7 +12,7 @@ internal import Synchronization
 final class SiteKeeper: AgentPart {
   /// A plan with its open sockets.
   struct Setup: Sendable {
-    let plan: SitePlan
+    var plan: SitePlan
     let sockets: SiteSockets
   }
 
@@ -27,6 +27,9 @@ final class SiteKeeper: AgentPart {
   let tenures: TenureStore
   let mover = NameMover()
   let challenges: ChallengeLink
+  let stateDirectory: String
+  let programEnvironment: [String]
+  private let listing = Mutex<(any CertificateListing)?>(nil)
   private let setup = Mutex<Setup?>(nil)
   /// The setup of the start, until the agent runs.
   private let first: Mutex<Setup?>
@@ -40,6 +43,7 @@ final class SiteKeeper: AgentPart {
     (controls, events, board) = (context.controls, context.events, context.board)
     challenges = ChallengeLink(peers: context.cluster?.peers)
     cluster = context.cluster
+    (stateDirectory, programEnvironment) = (context.stateDirectory, context.plan.programEnvironment)
     wakeUp = try WakeUp()
     hurry = try WakeUp()
     updater = ZoneUpdater(user: context.plan.user, events: context.events)
@@ -52,10 +56,12 @@ final class SiteKeeper: AgentPart {
     set { published.withLock { $0 = newValue } }
   }
 
+  var certificates: [APICertificate] { listing.withLock { $0 }?.certificates ?? [] }
   var current: Setup? { setup.withLock { $0 } }
 
   func start(_ agent: any RunningAgent) {
     if let damage = tenures.damage { events.record("warning", subject: "sites", cause: damage, level: .warning) }
+    listing.withLock { $0 = agent.parts.first(offering: (any CertificateListing).self) }
     take(first.withLock { $0.take() })
   }
 

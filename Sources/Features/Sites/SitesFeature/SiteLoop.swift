@@ -11,6 +11,9 @@ internal import Sites
 internal import Synchronization
 
 final class SiteLoop {
+  /// A balancer that confirms no order for this long costs the node the site's VIP, before it costs the site its names.
+  private static let balancerTimeout = TimeSpan.milliseconds(1_500)
+
   private struct Running {
     var setup: SiteKeeper.Setup
     var node: SiteNode
@@ -24,6 +27,8 @@ final class SiteLoop {
   private var news = SiteNews()
   private var faults = LinkFaults()
   private var patience = HealthPatience()
+  private var dynamic: DynamicLink
+  private var notes = NoteLink()
   private var fitness: NameFitness?
   /// A reload may bring another TSIG key under the same path.
   private var planCount = 0
@@ -38,6 +43,7 @@ final class SiteLoop {
 
   init(keeper: SiteKeeper) throws {
     self.keeper = keeper
+    dynamic = DynamicLink(stateDirectory: keeper.stateDirectory, environment: keeper.programEnvironment)
     poller = try Poller(capacity: 8)
     for raw in [keeper.wakeUp.descriptor.raw, keeper.hurry.descriptor.raw] {
       try poller.add(raw, .read, token: UInt64(raw))
@@ -67,6 +73,7 @@ final class SiteLoop {
         observe(view)
       }
       if Clock.boot >= nextAsk { step(view) }
+      locate()
       publish()
     }
   }
@@ -88,6 +95,9 @@ final class SiteLoop {
     keeper.keepAnswers(of: kinds)
     patience.reload(from: running?.setup.plan, to: next?.plan)
     (nextAsk, nextPicture, nextJudgement) = (now, now, now)
+    dynamic.configure(next?.plan, now: now)
+    notes.reload()
+    keeper.controls.pulse(nil)
     guard let next else {
       (running, fitness, news, keeper.shown) = (nil, nil, SiteNews(), nil)
       return keeper.updater.want([], at: nil, epoch: [], isContested: false)
@@ -99,6 +109,15 @@ final class SiteLoop {
       node.restore(Dictionary(keeper.tenures.stored.map { (NameID($0), $1) }) { first, _ in first }, now: now)
     }
     running = Running(setup: next, node: node)
+    locate()
+  }
+
+  private func locate() {
+    guard var plan = running?.setup.plan, plan.dns.dynamicSite != nil else { return }
+    let before = plan.dns.sites
+    dynamic.locate(in: &plan, now: Clock.boot)
+    if plan.dns.sites != before { nextPicture = Clock.boot }
+    running?.setup.plan = plan
   }
 
   private func observe(_ view: NodeView) {
@@ -108,7 +127,10 @@ final class SiteLoop {
     // The supervisor gives a hanging balancer ten seconds. Clients cannot wait that long, but a large reload may take one.
     let waited = now - (keeper.controls.namesWaitSince ?? now)
     if waited > max(plan.dns.deadAfter, .seconds(2)) { view.balancerReady = false }
-    let judged = patience.fitness(plan, view, keeper.outside, now: now)
+    var judged = patience.fitness(plan, view, keeper.outside, now: now)
+    notes.note(keeper.certificates, plan)
+    judged.addressObstacle = dynamic.obstacle(plan, now: now)
+    judged.certificateObstacles = notes.obstacles(plan, now: now)
     fitness = judged
     // A report with many names has many datagrams, and each one wakes the loop.
     let isDue = now >= nextJudgement || plan.dns.names.count <= SiteTerms.maximumNamesPerDatagram
@@ -136,6 +158,14 @@ final class SiteLoop {
         keeper.challenges.receive(message, setup, view)
         continue
       }
+      if let message = bytes.flatMap({ AddressMessage($0) }) {
+        dynamic.receive(message, from: source, setup)
+        continue
+      }
+      if let note = bytes.flatMap({ SiteNote($0) }) {
+        notes.receive(note, from: source, setup, fitness)
+        continue
+      }
       guard let message = bytes.flatMap({ SiteMessage($0) }) else {
         if let site = plan.peers.first(where: { $0.value.address == source.address })?.key {
           faults.note(
@@ -157,6 +187,10 @@ final class SiteLoop {
     let (plan, now) = (setup.plan, Clock.boot)
     (lastAsk, nextAsk) = (now, now + plan.terms.interval)
     keeper.challenges.step(setup, view)
+    dynamic.step(setup, onlineAt: keeper.updater.respondedAt, now: now)
+    notes.step(setup, isSpeaker: running?.node.isSpeaker == true, now: now)
+    let hangs = view.balancerReady && now - (keeper.controls.namesWaitSince ?? now) > Self.balancerTimeout
+    if let vip = plan.dns.vip, !hangs { keeper.controls.pulse(SpeakerPulse(vip: vip, timeout: plan.dns.deadAfter / 2)) }
     if let (names, site) = keeper.mover.takeCommand() { running?.node.move(names, to: site, now: now) }
     for ask in running?.node.step(now: now) ?? [] {
       if let peer = plan.peers[ask.to] {
@@ -166,7 +200,9 @@ final class SiteLoop {
         faults.note(
           "\(own) \(refusal) (check that this machine has the address \(own), and that dns.site names this site)",
           of: ask.to, now)
-      } else if let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }), let raw = setup.sockets.member {
+      } else if ask.to == plan.terms.own, let speaker = plan.speaker(in: view).flatMap({ plan.members[$0] }),
+        let raw = setup.sockets.member
+      {
         let target = Endpoint(address: speaker, port: plan.dns.linkPort)
         DatagramSocket.send(plan.sealed(ask.bytes), from: raw, to: SocketAddress(target))
       }
@@ -191,7 +227,12 @@ final class SiteLoop {
     let isDue = isNews || now >= nextPicture
     guard isDue || orders.map(\.provenAt) != lastOrders.map(\.provenAt) else { return }
     lastOrders = orders
-    if !orders.isEmpty { keeper.controls.setNames(orders + [keeper.challenges.order].compactMap(\.self)) }
+    var learned = NameOrder(name: LearnedAddresses.orderName)
+    learned.until = now + plan.dns.deadAfter
+    learned.learned = LearnedAddresses(
+      dynamicSite: plan.dns.sites.first { $0.name == plan.dns.dynamicSite }?.addresses.first,
+      forwarders: notes.forwarders(plan))
+    if !orders.isEmpty { keeper.controls.setNames(orders + [keeper.challenges.order, learned].compactMap(\.self)) }
     guard isDue else { return }
     // With the next ask, so that one pass serves both.
     nextPicture = max(now, lastAsk + plan.terms.interval)
@@ -199,12 +240,14 @@ final class SiteLoop {
     keeper.tenures.keep(plan.dns.names.reduce(into: [:]) { $0[$1.fullName] = tenures[NameID($1.fullName)] })
     var shown = SitePicture(
       plan: plan, node: running.node, fitness: fitness,
-      faults: faults, now: now
+      faults: faults, dynamic: dynamic, now: now
     ).shown(standings, orders)
     following.explain(&shown)
     let silent = shown.sites.filter { $0.state == .silent }.map(\.name)
     keeper.updater.want(
-      running.node.isSpeaker ? plan.updates(standings, orders, silent: silent) : plan.credentialCheck,
+      running.node.isSpeaker
+        ? plan.updates(standings, orders, silent: silent, hidesOwnAddress: !dynamic.mayPublish(plan, now: now))
+        : plan.credentialCheck,
       at: plan.dns.update,
       epoch: shown.sites.filter { $0.state != .heard }.map { "\($0.name) \($0.state)" } + ["\(planCount)"],
       isContested: !silent.isEmpty && plan.dns.whenSplit == .serve)

@@ -11,6 +11,7 @@ struct SitePicture {
   let node: SiteNode
   let fitness: NameFitness
   let faults: LinkFaults
+  let dynamic: DynamicLink
   let now: Instant
 
   func shown(_ standings: [NameStanding], _ orders: [NameOrder]) -> APIDNS {
@@ -21,6 +22,7 @@ struct SitePicture {
     if let witness = dns.witness { shown.sites.append(site(DNSConfiguration.witnessName, [witness])) }
     let ways = Dictionary(grouping: dns.detours, by: \.pool)
     shown.names = zip(dns.names, zip(standings, orders)).map { name($0, $1.0, $1.1, ways) }
+    dynamic.describe(in: &shown, plan, now: now)
     shown.figures = fitness.view.balancer?.dns
     return shown
   }
@@ -57,7 +59,10 @@ struct SitePicture {
       }
     } else if link.presence == .silent {
       shown.fault =
-        faults.hint(of: SiteID(name), now) ?? "\(addresses[0]) does not respond on UDP port \(plan.dns.linkPort)"
+        faults.hint(of: SiteID(name), now)
+        ?? (name == plan.dns.dynamicSite
+          ? "it does not contact this site on UDP port \(plan.dns.linkPort)"
+          : "\(addresses[0]) does not respond on UDP port \(plan.dns.linkPort)")
     }
     return shown
   }
@@ -150,6 +155,9 @@ struct SitePicture {
     case .excluded: shown.cause = "its configuration does not list this DNS name"
     case .lacks(let place):
       shown.cause = "its requirement '\(name.requires.dropFirst(Int(place)).first?.words ?? "\(place + 1)")' fails"
+      if let implied = ImpliedRequirement(rawValue: place) {
+        shown.cause = (implied == .address ? dynamic.portFailure : nil) ?? implied.cause
+      }
       if let own, own.health == site.report.health {
         shown.cause = own.cause
       } else if own != nil, !node.isSpeaker, let speaker = plan.speaker(in: fitness.view) {

@@ -8,14 +8,15 @@ internal import Sites
 
 struct SitePlan: Sendable {
   let node: NodeName
-  let dns: DNSConfiguration
+  /// `DynamicLink` enters the address of a dynamic site here and in `peers`.
+  var dns: DNSConfiguration
   let terms: SiteTerms
   /// Empty for a lone server.
   let members: [NodeName: IPAddress]
   /// The members that may hold the site's address.
   let voters: [NodeName]
   /// The link addresses of the other sites and of the witness.
-  let peers: [SiteID: Endpoint]
+  var peers: [SiteID: Endpoint]
   let listeners: [ListenerConfiguration]
   let pools: [PoolConfiguration]
   /// The lack of one of these moves the site's VIP to another member.
@@ -36,11 +37,13 @@ struct SitePlan: Sendable {
     voters = cluster?.leaders ?? []
     movesVIP = Set(configuration.vips.filter { $0.name == dns.vip }.flatMap(\.requires).map(\.kind))
     keys = loaded.siteKeys.map { AuthenticationKey(bytes: KeyDerivation.derive(.sites, from: $0, byteCount: 32)) }
-    let places =
-      dns.sites.map { ($0.name, $0.addresses[0]) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
+    let places: [(String, IPAddress?)] =
+      dns.sites.map { ($0.name, $0.addresses.first) } + (dns.witness.map { [(DNSConfiguration.witnessName, $0)] } ?? [])
     let others = places.filter { $0.0 != dns.site }
     names = Dictionary(places.map { (SiteID($0.0), $0.0) }) { first, _ in first }
-    peers = Dictionary(others.map { (SiteID($0.0), Endpoint(address: $0.1, port: dns.linkPort)) }) { first, _ in first }
+    peers = Dictionary(
+      others.compactMap { name, address in address.map { (SiteID(name), Endpoint(address: $0, port: dns.linkPort)) } }
+    ) { first, _ in first }
     var terms = SiteTerms(
       own: SiteID(dns.site), others: others.map { SiteID($0.0) }, needsMajority: dns.whenSplit == .majority,
       deadAfter: dns.deadAfter,

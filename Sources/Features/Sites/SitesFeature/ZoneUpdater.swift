@@ -28,6 +28,7 @@ final class ZoneUpdater: Sendable {
     var isContested = false
     var sent = 0
     var failed = 0
+    var respondedAt: Instant?
     var successes = 0
     /// The targets in the last events, by full name. A repetition by RFC 2136 is no event.
     var told: [String: DNSConfiguration.Target] = [:]
@@ -53,6 +54,8 @@ final class ZoneUpdater: Sendable {
     }
   }
 
+  /// The end of the last round without an error.
+  var respondedAt: Instant? { state.withLock { $0.respondedAt } }
   var warning: String? { state.withLock { $0.schedule.warning(now: Clock.boot) } }
   /// Grows with each name that is written or found right.
   var successes: Int { state.withLock { $0.successes } }
@@ -107,7 +110,7 @@ final class ZoneUpdater: Sendable {
       guard let report else { return nil }
       state.sent += report.written.count
       state.successes += report.written.count + report.matching.count
-      if report.error != nil { state.failed += 1 }
+      if report.error != nil { state.failed += 1 } else { state.respondedAt = Clock.boot }
       func subject(_ name: String) -> String { state.records.first { $0.name.fullName == name }?.name.name ?? name }
       for name in round.names {
         let before = state.told.removeValue(forKey: name.name)
