@@ -74,6 +74,7 @@ let targets: [[Target]] = [
       module("WebAPI", ["CCurl", "CExpat", "Control", "Kernel", "Primitives"]),
       tests("PrimitivesTests", ["Primitives"]),
       tests("PatternsTests", ["Patterns"]),
+      tests("WebAPITests", ["WebAPI"]),
       tests("TLSTests", ["TLS", "Control"]),
       tests("KernelTests", ["CLinux", "Kernel", "Primitives"]),
       tests("GateTests", ["Gate", "Kernel", "Primitives"]),
@@ -286,6 +287,7 @@ let targets: [[Target]] = [
   layer(
     "Features/Cloud",
     [
+      tests("CloudClientTests", ["Cloud", "CloudClient", "Control", "Primitives", "WebAPI"]),
       module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"]),
       module("Cloud", ["Primitives"], optimized: .always),
       module(

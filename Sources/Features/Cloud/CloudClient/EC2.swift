@@ -105,6 +105,8 @@ struct EC2: Provider {
       let key = slot.address.family == .v4 ? "DestinationCidrBlock" : "DestinationIpv6CidrBlock"
       fields[key] = "\(slot.address)/\(slot.address.bitCount)"
     } else if reach == .publicIP {
+      // The first write can come before the first inspection, and EC2 would not refuse it.
+      if let obstacle = try obstacle(to: slot, reach, on: machine) { throw CloudError(.misconfigured, obstacle) }
       action = "AssociateAddress"
       fields["AllocationId"] = resource.id
       fields["PrivateIpAddress"] = ownAddress(on: machine)?.description
