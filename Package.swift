@@ -290,6 +290,7 @@ let targets: [[Target]] = [
       tests("CloudClientTests", ["Cloud", "CloudClient", "Control", "Primitives", "WebAPI"]),
       module("CloudClient", ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"]),
       module("Cloud", ["Primitives"], optimized: .always),
+      tests("CloudFeatureTests", ["APIModel", "Cloud", "CloudFeature", "Control", "Primitives", "Simulator"]),
       module(
         "CloudFeature",
         [

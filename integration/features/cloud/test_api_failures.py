@@ -1,0 +1,31 @@
+"""A failing API moves no VIP in vain, and the status names the cause."""
+
+from features.cloud.scenes import PREFER, condition, fetch, gains, roles, wait_for_ok
+from lab import wait_until
+from lab.zone import succeeded
+
+
+def test_a_wrong_token_shows_everywhere_and_moves_nothing(in_cloud):
+    cluster = in_cloud("digitalocean", vip_options=PREFER, heartbeat="300ms")
+    holder, standby, _ = roles(cluster)
+    before = gains(cluster)
+    cluster.save("cloud.token", "expired-token-0123456789\n")
+    condition(standby, "cloud_failing", "n1, n2, n3 cannot move VIP web")
+    wait_until(lambda: holder.query("vips")[0]["eligible"] == [holder.name], 20, "ineligible standbys", every=0.2)
+    assert holder.afloat("move", "web", standby.name).returncode == 1
+    assert fetch(cluster) == "ok"
+    cluster.save("cloud.token", cluster.cloud.token)
+    wait_for_ok(standby)
+    assert gains(cluster) == before
+
+
+def test_a_holder_that_may_not_write_gives_way(in_cloud):
+    cluster = in_cloud("aws", "private_ip", vip_options=PREFER, heartbeat="300ms")
+    holder, second, third = roles(cluster)
+    cluster.cloud.read_only.add(second.name)
+    cluster.lan.pull_cable(holder.host)
+    assert cluster.wait_for_cloud(other_than=holder) is third and fetch(cluster) == "ok"
+    condition(third, "cloud_failing", f"run afloat reload on {second.name}")
+    cluster.cloud.read_only.clear()
+    succeeded(second.afloat("reload"))
+    wait_until(lambda: second.name in third.query("vips")[0]["eligible"], 20, "its eligibility", every=0.2)
