@@ -52,7 +52,7 @@ pools:
     servers:
       b: {address: "203.0.113.21:8080", site: berlin}
       h: {address: "198.51.100.21:8080", site: helsinki}
-    check: {every: 500ms, timeout: 3s, down: 500ms}
+    check: {http: /, every: 500ms, timeout: 3s, down: 500ms}
   db: {servers: {service: db, role: leader}}
 sites: {berlin: 203.0.113.10, helsinki: 198.51.100.10}
 dns:
