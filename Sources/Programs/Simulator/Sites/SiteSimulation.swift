@@ -54,6 +54,7 @@ package struct SiteSimulation {
     settle()
     if older == nil, isManual || failback == nil { moveInPeace() }
     if isManual { restartAlone() }
+    if older == nil, hasParts { loseLaterParts() }
   }
 
   private var names: [NameID] { world.terms[0].names.map(\.id) }
@@ -107,6 +108,14 @@ package struct SiteSimulation {
     for other in 0..<siteCount where other != site { world.cut(site, other) }
     for node in world.nodes.indices where world.nodes[node].site == site { world.start(node) }
     run(for: .seconds(3)) { $0.serving(name: $1).isEmpty ? nil : "a manual name is served after a lone restart" }
+  }
+
+  private mutating func loseLaterParts() {
+    world.narrowPaths = [[1, 0]]
+    run(for: .seconds(2))
+    run(for: .milliseconds(10)) { world, name in
+      world.standing(0, name: name)?.candidates[1].presence == .silent ? nil : "a part from 2 s ago counts as news"
+    }
   }
 
   private mutating func plantFault() {
