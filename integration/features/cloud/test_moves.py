@@ -70,6 +70,7 @@ def test_the_probe_port_is_open_on_the_holder_alone_even_if_that_freezes(in_clou
         connection.sendall(REQUEST)
         assert connection.recv(4096).startswith(b"HTTP/1.1 200")
     succeeded(holder.afloat("move", "web", standby.name))
+    assert cloud.answering(cluster.probe_port) == sorted([holder.name, standby.name])
     cluster.wait_for_cloud(other_than=holder)
     pids = [standby.pid, standby.elector]
     try:

@@ -25,6 +25,9 @@ struct ErrorStreak: Sendable {
   /// The first refusal makes the client reload its credentials and ids, so only the second one counts.
   var isRefused: Bool { refusals >= 2 }
 
+  /// Another node may do better, as when this machine is locked. A rate limit concerns all nodes.
+  var isStuck: Bool { isRefused || hasLasted(CloudTiming.holderTolerance) && latest.kind != .throttled }
+
   func hasLasted(_ span: TimeSpan) -> Bool { count >= 2 && endedAt - since >= span }
 
   /// A single failure, or a short lock, is everyday life.

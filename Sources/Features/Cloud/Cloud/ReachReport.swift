@@ -8,6 +8,8 @@ package struct Holding: Equatable, Sendable {
   /// Differs for each period in which this node holds the VIP.
   package var tenure: Int64
   package var isPlanned: Bool
+  /// This node meets the VIP's own requirements.
+  package var isHealthy = true
 
   package init(holder: NodeName?, tenure: Int64 = 0, isPlanned: Bool = false) {
     (self.holder, self.tenure, self.isPlanned) = (holder, tenure, isPlanned)

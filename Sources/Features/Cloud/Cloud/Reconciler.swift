@@ -110,7 +110,9 @@ package struct Reconciler: Sendable {
   /// The reason why the cloud may still send the VIP's clients to this node.
   package func blocker(of vip: String, now: Instant) -> String? { self[vip]?.blocker(now: now) }
 
-  package func hasOpenWrites(now: Instant) -> Bool { vips.contains { $0.isWriting || now < $0.lateUntil } }
+  package func hasOpenWrites(now: Instant) -> Bool {
+    vips.contains { $0.isWriting || now < $0.lateUntil || now < $0.staleUntil && !$0.isNamed }
+  }
 
   package func reports(now: Instant) -> [String: ReachReport] {
     let wait = throttle.flatMap { $0.until - now > CloudTiming.shortestInterval ? $0.message : nil }

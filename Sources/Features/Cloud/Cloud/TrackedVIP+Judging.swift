@@ -8,7 +8,7 @@ extension TrackedVIP {
     if isNamed { return nil }
     let tolerance = isHeld ? CloudTiming.holderTolerance : CloudTiming.standbyTolerance
     let reading = readErrors.flatMap { $0.isRefused || $0.hasLasted(tolerance) ? $0.latest.message : nil }
-    let writing = writeErrors.flatMap { $0.isRefused ? $0.latest.message : nil }
+    let writing = writeErrors.flatMap { $0.isStuck ? $0.latest.message : nil }
     if isHeld {
       let canGoBack = peers.keys.contains { seen?.placement.isOnly($0) == true } && !isWriting && now >= lateUntil
       let yields = betterPeer != nil || canGoBack || fault == .yieldsBlindly

@@ -34,9 +34,9 @@ struct TrackedVIP: Sendable {
   var lateUntil = longAgo
   /// A read that starts after this time is due.
   private var readWantedAt: Instant
-  private var staleUntil = longAgo
+  private(set) var staleUntil = longAgo
   private var isConfirmed = false
-  /// The latest times at which a confirmed address was found elsewhere.
+  /// The latest times at which the address was found elsewhere.
   private var losses: [Instant] = []
   /// The other members' latest reports, with the time of their last successful read.
   private(set) var peers: [NodeName: (hasError: Bool, workedAt: Instant?)] = [:]
@@ -65,10 +65,13 @@ struct TrackedVIP: Sendable {
   // MARK: The election and the operator
 
   mutating func follow(_ next: Holding, now: Instant) {
+    if !isHeld, let writeErrors, !writeErrors.isRefused, now - writeErrors.endedAt > CloudTiming.standbyInterval {
+      self.writeErrors = nil
+    }
     guard next.holder != holding.holder || isHeld && next.tenure != holding.tenure else { return }
     (holding, changedAt, isConfirmed, betterPeer) = (next, now, false, nil)
     // A standby makes no write that could clear a refusal, so the refusal stays until `retry`.
-    if writeErrors?.isRefused != true { writeErrors = nil }
+    if writeErrors?.isStuck != true { writeErrors = nil }
     guard isHeld else {
       if case .due = write, fault != .writesAsStandby { write = .idle }
       return
@@ -153,8 +156,10 @@ struct TrackedVIP: Sendable {
       readErrors = streak
       findBetterPeer(streak)
     case .success(let placement):
-      // Credentials that were refused altogether are good again.
-      if readErrors?.hasRefusal == true { writeErrors = nil }
+      // The writes have failed for the same reason as the reads.
+      if let readErrors, readErrors.hasRefusal || readErrors.count > 1 && writeErrors?.isRefused != true {
+        writeErrors = nil
+      }
       (readErrors, workedAt) = (nil, startedAt)
       if writeErrors == nil { betterPeer = nil }
       let isStale = startedAt < staleUntil && !placement.isOnly(node)
@@ -172,7 +177,10 @@ struct TrackedVIP: Sendable {
       }
       return
     }
-    if exchange(&isConfirmed, with: false) { losses = (losses + [now]).suffix(CloudTiming.contestedLosses) }
+    // Another tool may take the address back before any read has confirmed it.
+    if exchange(&isConfirmed, with: false) || write == .idle && losses.last ?? Self.longAgo < wroteAt {
+      losses = (losses + [now]).suffix(CloudTiming.contestedLosses)
+    }
     guard write == .idle else { return }
     write = .due(isContested(now: now) ? wroteAt + CloudTiming.contestedInterval : now)
   }

@@ -70,6 +70,7 @@ final class APIDriver: ReachDriver {
     return reports.reduce(into: [:]) { all, entry in
       let (name, finding) = (entry.key, current.findings[entry.key]?.message)
       var report = entry.value
+      report.isHealthy = holding(name).isHealthy
       if let finding { (report.error, report.workedAgo) = (report.error ?? finding, nil) }
       all[name] = ReachState(
         report: report, problem: reconciler.problem(of: name, now: now) ?? finding,

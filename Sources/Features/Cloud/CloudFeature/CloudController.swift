@@ -18,7 +18,7 @@ actor CloudController: AgentPart, ClusterReading {
   private static let tick = Duration.milliseconds(50)
   private static let idleTick = Duration.seconds(1)
   private static let reportInterval = TimeSpan.milliseconds(500)
-  private static let longestStop = ProbeDriver.departure
+  private static let longestStop = ProbeDriver.longestOverlap + ProbeDriver.departure
   /// The election hands a VIP over within this time, if any node can take it.
   private static let handoverTime = TimeSpan.seconds(1)
 
@@ -73,7 +73,8 @@ actor CloudController: AgentPart, ClusterReading {
     while case let now = Clock.monotonic, now < start + Self.longestStop {
       advance()
       let waits = plan.cluster.vips.contains { vip in
-        guard vip.isServedByStandbys, let state = states[vip.name], state.getsTraffic || state.report.heldFor != nil
+        guard vip.isServedByStandbys, let state = states[vip.name],
+          state.getsTraffic || state.hasOpenWrite || state.report.heldFor != nil
         else { return false }
         return now < start + Self.handoverTime || ![nil, plan.node].contains(cluster.holding(of: vip.name).holder)
       }
@@ -110,11 +111,8 @@ actor CloudController: AgentPart, ClusterReading {
     }
     guard !all.isEmpty || !states.isEmpty else { return false }
     drivers.watchCredentials(now: now)
-    let (isLeaving, requirements) = (isStopping || intents.drain(of: plan.node) != nil, controls.view.requirements)
+    let isLeaving = isStopping || intents.drain(of: plan.node) != nil
     states = all.reduce(into: [:]) { $0.merge($1.advance(cluster.holding, isLeaving: isLeaving, now: now)) { $1 } }
-    for name in states.keys {
-      states[name]?.report.isHealthy = !(requirements[name] ?? []).contains { !$0.met && $0.requirement != "cloud" }
-    }
     // A service's leader needs its VIP, whatever the cloud says.
     let problems = states.filter { state in !plan.services.contains { $0.vip == state.key } }.compactMapValues(
       \.problem)
@@ -181,6 +179,12 @@ actor CloudController: AgentPart, ClusterReading {
 
 extension Cluster {
   fileprivate func holding(of vip: String) -> Holding {
+    var holding = election(of: vip)
+    holding.isHealthy = !(controls.view.requirements[vip] ?? []).contains { !$0.met && $0.requirement != "cloud" }
+    return holding
+  }
+
+  private func election(of vip: String) -> Holding {
     guard let status = controls.view.elector?.vips.first(where: { $0.name == vip }) else { return Holding(holder: nil) }
     guard status.role == .holder else { return Holding(holder: status.holder == plan.node ? nil : status.holder) }
     return Holding(holder: plan.node, tenure: status.changedAt?.nanoseconds ?? 0, isPlanned: status.isPlanned)

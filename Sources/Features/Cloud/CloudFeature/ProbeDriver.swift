@@ -9,6 +9,9 @@ internal import Synchronization
 final class ProbeDriver: ReachDriver {
   /// A load balancer needs several failed probes to give a node up.
   static let departure = TimeSpan.seconds(30)
+  /// It also needs several good probes to accept the successor, so the previous holder's port stays open meanwhile.
+  private static let overlap = TimeSpan.seconds(10)
+  static let longestOverlap = TimeSpan.seconds(20)
   private static let longestProbeInterval = TimeSpan.seconds(60)
 
   private struct State {
@@ -19,7 +22,10 @@ final class ProbeDriver: ReachDriver {
     var heldSince: Instant?
     var heldAt: Instant?
     var probedAt: Instant?
-    var probedPeers: Set<NodeName> = []
+    var openAt: Instant?
+    /// With the time of their first probe.
+    var probedPeers: [NodeName: Instant] = [:]
+    var mayOverlap = false
   }
 
   private let node: NodeName
@@ -30,7 +36,7 @@ final class ProbeDriver: ReachDriver {
   func configure(_ vip: VIPConfiguration, port: UInt16, members: [MemberConfiguration]) {
     let endpoints = Set(vip.addresses.map { Endpoint(address: $0.address.family == .v4 ? .anyV4 : .anyV6, port: port) })
     state.withLock { state in
-      (state.vip, state.endpoints) = (vip.name, endpoints)
+      (state.vip, state.endpoints, state.mayOverlap) = (vip.name, endpoints, vip.isServedByStandbys)
       state.members = Set(members.flatMap(\.addresses) + vip.addresses.map(\.address))
       state.ports = state.ports.filter { endpoints.contains($0.key) }
     }
@@ -38,16 +44,21 @@ final class ProbeDriver: ReachDriver {
 
   func hear(_ reports: [String: ReachReport], from peer: NodeName) {
     state.withLock { state in
-      state.probedPeers.remove(peer)
-      if reports[state.vip]?.placement?.isOnly(peer) == true { state.probedPeers.insert(peer) }
+      let isProbed = reports[state.vip]?.placement?.isOnly(peer) == true
+      state.probedPeers[peer] = isProbed ? state.probedPeers[peer] ?? Clock.monotonic : nil
     }
   }
 
   func advance(_ holding: (String) -> Holding, isLeaving: Bool, now: Instant) -> [String: ReachState] {
     state.withLock { state in
-      let isHeld = holding(state.vip).holder == node
+      let current = holding(state.vip)
+      let isHeld = current.holder == node
+      let isReplaced = state.probedPeers.values.contains { now - $0 >= Self.overlap }
+      if isReplaced || !state.mayOverlap || !current.isHealthy { state.heldAt = nil }
+      let isOpen = isHeld || state.heldAt.map { now - $0 < Self.longestOverlap } == true
+      if isOpen { state.openAt = now }
       var report = ReachReport()
-      do throws(SystemError) { try Self.serve(&state, isHeld: isHeld, now: now) } catch {
+      do throws(SystemError) { try Self.serve(&state, isOpen: isOpen, now: now) } catch {
         report.error = "the probe port is not usable: \(error)"
       }
       if isHeld {
@@ -58,21 +69,21 @@ final class ProbeDriver: ReachDriver {
       } else {
         (state.heldSince, state.probedAt) = (nil, nil)
       }
-      let getsTraffic = state.heldAt.map { now - $0 < Self.departure } ?? false
-      if !getsTraffic, !state.probedPeers.isEmpty { state.heldAt = nil }
+      let getsTraffic = state.openAt.map { now - $0 < Self.departure } ?? false
+      if !getsTraffic, !state.probedPeers.isEmpty { state.openAt = nil }
       let blocker: String? =
         getsTraffic
-        ? "the cloud's load balancer may send clients here for 30 s"
-        : state.heldAt.map { _ in "the cloud's load balancer has not probed the new holder" }
+        ? "the cloud's load balancer may still send clients here"
+        : state.openAt.map { _ in "the cloud's load balancer has not probed the new holder" }
       return [state.vip: ReachState(report: report, problem: report.error, blocker: blocker, getsTraffic: getsTraffic)]
     }
   }
 
-  private static func serve(_ state: inout State, isHeld: Bool, now: Instant) throws(SystemError) {
+  private static func serve(_ state: inout State, isOpen: Bool, now: Instant) throws(SystemError) {
     for endpoint in state.endpoints {
       if state.ports[endpoint] == nil { state.ports[endpoint] = try ProbePort(endpoint) }
       // An operator's test from a member proves nothing about the load balancer.
-      for source in try state.ports[endpoint]?.serve(isOpen: isHeld, now: now) ?? []
+      for source in try state.ports[endpoint]?.serve(isOpen: isOpen, now: now) ?? []
       where !source.isLoopback && !state.members.contains(source) {
         state.probedAt = now
       }
