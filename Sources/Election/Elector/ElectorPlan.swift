@@ -81,7 +81,10 @@ struct ElectorPlan: Sendable {
   /// A member with another kind of `reach` gets no planned move. The digest of an ordinary VIP is that of earlier releases.
   private static func digest(of vip: VIPConfiguration) -> UInt32 {
     let plain = AddressesDigest(vip.addresses.map(\.address)).value
-    return vip.reach.map { StableHash.fold(StableHash.combine(UInt64(plain), StableHash.hash($0.kind))) } ?? plain
+    return vip.reach.map {
+      StableHash.fold(
+        StableHash.combine(UInt64(plain), StableHash.hash($0.kind + (vip.isServedByStandbys ? "" : " leased"))))
+    } ?? plain
   }
 
   /// The VIPs that this node serves whether or not it holds them.

@@ -34,6 +34,9 @@ extension VIPConfiguration {
   /// A cloud moves addresses slowly, so without quorum every voter serves the traffic that reaches it.
   package var isServedByStandbys: Bool { reach != nil && lease == nil }
 
+  /// A cloud's load balancer leaves open connections on a node that fails its probe.
+  package var keepsClientsOnStandbys: Bool { isServedByStandbys && reach?.probePort != nil }
+
   /// The agent decides whether this node is eligible.
   package var isConditional: Bool { !requires.isEmpty || reach != nil }
 

@@ -122,6 +122,9 @@ extension Reader {
       let other = provider == .aws ? "use private_ip or route_tables" : "put a listener in front of the service's pool"
       return ("\(cause), so Afloat cannot fence it for a quorum or a service", other)
     }
+    if vip.requires.contains(where: \.strict) {
+      return ("\(cause), so a strict requirement cannot withdraw it", "remove `strict`, or use another `reach`")
+    }
     return file.listeners.first { $0.bind.contains { $0.address == vip.addresses[0].address } }.map {
       ("\(cause), so listener \($0.name) would get no clients", "bind the listener to all addresses, as in \"*:80\"")
     }

@@ -29,3 +29,16 @@ def test_a_holder_that_may_not_write_gives_way(in_cloud):
     cluster.cloud.read_only.clear()
     succeeded(second.afloat("reload"))
     wait_until(lambda: second.name in third.query("vips")[0]["eligible"], 20, "its eligibility", every=0.2)
+
+
+def test_a_service_leaves_a_leader_that_cannot_fetch_its_vip(in_cloud):
+    hooks = "{check: /bin/true, promote: /bin/true, demote: /bin/true, demote_timeout: 1s}"
+    cluster = in_cloud("aws", "route_tables", heartbeat="200ms", extra=["services:", f"  jobs: {{run: {hooks}, lease: 1s, vip: web}}"])
+    leader = cluster.wait_for_cloud()
+    wait_for_ok(leader)
+    denied = next(agent for agent in cluster.agents if agent is not leader)
+    cluster.cloud.read_only.add(denied.name)
+    wait_until(lambda: "is not complete" in leader.afloat("move", "jobs", denied.name, timeout=120).stderr, 30, "the move", every=1)
+    holder = cluster.wait_for_cloud(other_than=denied)
+    wait_until(lambda: holder.query("vips")[0]["reach"]["confirmed"], 30, "the confirmation", every=0.2)
+    assert "would lose its clients" in holder.afloat("move", "jobs", denied.name).stderr and fetch(cluster) == "ok"

@@ -9,10 +9,9 @@ extension DrainTracker {
   /// A report names only so many ports of other programs; its total has all of them.
   private static let maximumNamedPortCount = 8
 
-  /// A cloud's load balancer leaves open connections on a node that fails its probe.
   var keptVIPs: Set<String> {
     let view = controls.view
-    let probed = plan.cluster.vips.filter { $0.isServedByStandbys && $0.reach?.probePort != nil }.map(\.name)
+    let probed = plan.cluster.vips.filter(\.keepsClientsOnStandbys).map(\.name)
     let released = (view.elector?.vips ?? []).filter { $0.role != .holder }.map(\.name)
     return view.keptVIPs.union(probed.filter(released.contains))
   }

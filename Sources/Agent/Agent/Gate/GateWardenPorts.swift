@@ -26,6 +26,8 @@ struct GuardedParts {
     return all
   }
 
+  var hasProbes: Bool { vips.contains { $0.reach?.probePort != nil } }
+
   /// Services first: without a slot nobody leads them, while a VIP is held without a gate too.
   var slotNames: [String] { services.map(\.slotName) + vips.map(\.name) }
 }

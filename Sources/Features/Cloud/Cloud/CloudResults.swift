@@ -37,6 +37,8 @@ package struct CloudError: Error, Codable, Hashable, Sendable {
   package var message: String
   /// The wait that the provider asks for.
   package var retryAfter: TimeSpan?
+  /// The account has no such address, so no client can arrive.
+  package var isAbsent = false
 
   package init(_ kind: Kind, _ message: String, retryAfter: TimeSpan? = nil) {
     (self.kind, self.message, self.retryAfter) = (kind, message, retryAfter)

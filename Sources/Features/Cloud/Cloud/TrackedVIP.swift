@@ -154,6 +154,7 @@ struct TrackedVIP: Sendable {
     case .failure(let error):
       let streak = ErrorStreak(error, after: readErrors, startedAt: startedAt, now: now, random: random)
       readErrors = streak
+      if error.isAbsent, streak.isRefused { see(Placement(hasGaps: true), at: startedAt, isOwn: true) }
       findBetterPeer(streak)
     case .success(let placement):
       // The writes have failed for the same reason as the reads.

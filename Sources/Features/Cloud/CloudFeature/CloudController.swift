@@ -113,10 +113,13 @@ actor CloudController: AgentPart, ClusterReading {
     drivers.watchCredentials(now: now)
     let isLeaving = isStopping || intents.drain(of: plan.node) != nil
     states = all.reduce(into: [:]) { $0.merge($1.advance(cluster.holding, isLeaving: isLeaving, now: now)) { $1 } }
-    // A service's leader needs its VIP, whatever the cloud says.
-    let problems = states.filter { state in !plan.services.contains { $0.vip == state.key } }.compactMapValues(
-      \.problem)
-    if exchange(&toldProblems, with: problems) != problems { context.controls.setCloudProblems(problems) }
+    let problems = states.compactMapValues(\.problem)
+    if exchange(&toldProblems, with: problems) != problems {
+      // A service's VIP stays with its leader, so the service acts on the problem instead.
+      cluster.update { $0.unroutableVIPs = Set(problems.keys) }
+      context.controls.setCloudProblems(
+        problems.filter { problem in !plan.services.contains { $0.vip == problem.key } })
+    }
     mark(states.values.contains(where: \.hasOpenWrite))
     let reports = states.mapValues(\.report)
     let hasNews = events.note(reports, of: plan.node, in: context.events)

@@ -99,6 +99,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func step(_ step: inout ClusterStep) {
     act(on: step.intents)
     guard !plan.services.isEmpty else { return seen.withLock { $0.leaderlessSince = [:] } }
+    let unroutable = cluster.state.unroutableVIPs
+    services.setUnroutable(Set(plan.services.filter { $0.vip.map(unroutable.contains) == true }.map(\.name)))
     let views = views
     leaveIfClosed(views, step.now)
     noteLeaders(views, step.now)
@@ -196,6 +198,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       throw Refusal(
         .conflict,
         "\(request.to) cannot lead \(service.name) (possible leaders: \(leaders.map(\.text).joined(separator: ", ")))")
+    }
+    if let vip = service.vip, leader(of: service.name) != nil, sources.reach[vip]?.confirmed == true,
+      let failing = sources.conditions.first(where: {
+        $0.code == .cloudFailing && $0.subject == .vip(vip) && $0.nodes.contains(request.to)
+      })
+    {
+      throw Refusal(.conflict, "\(service.name) would lose its clients, because \(failing.message)")
     }
     var lost = sources.services.first { $0.name == service.name }?.slotsLost(byMoveTo: request.to) ?? []
     let site = plan.cluster.members.first { $0.name.text == request.to }?.site

@@ -255,7 +255,9 @@ struct TrialWatch: Sendable {
       let ofPools = poolErrors.compactMap { $0.rate.doubt(about: .init(figures, pool: $0.pool)) }
       if let doubt = errors.doubt(about: .init(figures)) ?? ofPools.first { return .later(doubt) }
     }
-    return (bad.first ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? checks
+    // A wrong probe port becomes an outage only after a while.
+    let moving = new.first { $0.code == .cloudMoving && !isStaged }
+    return (bad.first ?? moving ?? new.first { $0.code == .poolStarting }).map { .later($0.message) } ?? checks
   }
 }
 
