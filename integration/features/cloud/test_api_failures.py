@@ -10,7 +10,8 @@ def test_a_wrong_token_shows_everywhere_and_moves_nothing(in_cloud):
     holder, standby, _ = roles(cluster)
     before = gains(cluster)
     cluster.save("cloud.token", "expired-token-0123456789\n")
-    condition(standby, "cloud_failing", "n1, n2, n3 cannot move VIP web")
+    for agent in cluster.agents:
+        assert "401" in condition(standby, "cloud_failing", f"{agent.name} cannot move VIP web")["message"]
     wait_until(lambda: holder.query("vips")[0]["eligible"] == [holder.name], 20, "ineligible standbys", every=0.2)
     assert holder.afloat("move", "web", standby.name).returncode == 1
     assert fetch(cluster) == "ok"
