@@ -45,6 +45,15 @@ private func file(
       ),
       (file(name: "www: {last_resort: www.example.com}"), "points back"),
       (file(name: "www: {bare: example.com, last_resort: example.com}"), "cannot also be last_resort"),
+      (file(dns: "update: {route53: Z0123}"), "names of DNS zones"),
+      (file(dns: "update: {route53: example.org}"), "does not contain"),
+      (file(dns: "update: {cloudflare: example.com, token: abc}"), "not the secret itself"),
+      (file(dns: "update: {route53: example.com, token: 'file:t'}"), "no meaning without `cloudflare`"),
+      (file(dns: "update: {route53: [example.com, example.org]}", name: "exmaple.org: {}"), "none of the DNS zones"),
+      (
+        file(dns: "update: {route53: [example.com, example.org]}", name: "example.org: {last_resort: a.example}"),
+        "cannot be a CNAME"
+      ),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
       (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same `forward`"),
