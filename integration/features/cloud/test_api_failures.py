@@ -11,7 +11,7 @@ def test_a_wrong_token_shows_everywhere_and_moves_nothing(in_cloud):
     before = gains(cluster)
     cluster.save("cloud.token", "expired-token-0123456789\n")
     for agent in cluster.agents:
-        assert "401" in condition(standby, "cloud_failing", f"{agent.name} cannot move VIP web")["message"]
+        assert "unauthorized" in condition(standby, "cloud_failing", f"{agent.name} cannot move VIP web")["message"]
     wait_until(lambda: holder.query("vips")[0]["eligible"] == [holder.name], 20, "ineligible standbys", every=0.2)
     assert holder.afloat("move", "web", standby.name).returncode == 1
     assert fetch(cluster) == "ok"
