@@ -25,11 +25,18 @@ WRITES = [
 @pytest.fixture
 def single(in_cloud):
     """A cluster of one node that has not started yet, its cloud and its agent."""
+    agents = []
+
     def make(*arguments, **options):
         cluster = in_cloud(*arguments, nodes=1, backends=0, start=False, **options)
+        agents.append(cluster["n1"])
         return cluster, cluster.cloud, cluster["n1"]
 
-    return make
+    yield make
+    # An orderly stop would add seconds to each test.
+    for agent in agents:
+        if agent.running():
+            agent.kill()
 
 
 def wait_for_words(agent, words):
@@ -163,6 +170,16 @@ def test_a_proxy_gets_the_apis_requests_but_not_those_for_credentials(single):
     agent.start("env", "no_proxy=", "NO_PROXY=", f"http_proxy={cloud.url}")
     wait_for_confirmation(agent)
     assert {call.path for call in cloud.calls} == {"http://192.0.2.202:9/"}
+
+
+def test_an_api_with_an_untrusted_certificate_is_refused(single):
+    cluster, cloud, agent = single("hetzner", section={"endpoint": '"https://192.0.2.202:8443"'})
+    request = "req -x509 -newkey ed25519 -nodes -subj /CN=api -addext subjectAltName=IP:192.0.2.202 -keyout key -out crt"
+    cloud.router.run("openssl", *request.split(), cwd=cloud.router.directory)
+    cloud.router.start("openssl", "s_server", "-www", "-port", "8443", "-key", "key", "-cert", "crt", log="tls.log",
+                       cwd=cloud.router.directory)
+    cluster.start()
+    wait_for_words(agent, "self-signed certificate")
 
 
 def test_a_token_file_is_read_for_each_call(single):
