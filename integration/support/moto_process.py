@@ -8,10 +8,25 @@ from typing import Any
 import boto3
 from botocore.exceptions import ClientError
 from moto import settings
+from moto.iam.access_control import IAMRequestBase
 from moto.server import ThreadedMotoServer
 
 
+def hash_real_bodies() -> None:
+    """moto 5.2.1 hashes its parsed parameters in place of an empty body, and so refuses signed GETs, even those of boto3."""
+    create = IAMRequestBase._create_aws_request
+
+    def corrected(self: Any) -> Any:
+        request = create(self)
+        if request.method in ("GET", "DELETE"):
+            request.data = self._body or b""
+        return request
+
+    IAMRequestBase._create_aws_request = corrected
+
+
 def main(address: str, port: str, region: str) -> None:
+    hash_real_bodies()
     ThreadedMotoServer(address, int(port), verbose=False).start()
 
     @functools.cache

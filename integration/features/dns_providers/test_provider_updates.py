@@ -70,7 +70,7 @@ def test_names_fail_over_and_other_records_stay(hosted, kind):
     assert not any(host.secret in text for text in [*shown, Path(berlin.agent.log).read_text()])
 
 
-@pytest.mark.parametrize("kind, modes", [(Route53, ["expired", "down"]), (Cloudflare, ["throttled"])])
+@pytest.mark.parametrize("kind, modes", [(Route53, ["down", "expired"]), (Cloudflare, ["expired", "throttled"])])
 def test_a_failing_api_is_named_at_both_sites_and_moves_nothing(hosted, kind, modes):
     lab, host = hosted(kind, changes=PATIENT)
     lab.start(wait=False).wait_until_fit()

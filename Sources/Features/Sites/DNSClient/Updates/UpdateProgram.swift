@@ -72,7 +72,9 @@ package enum UpdateProgram {
       let outcome = library.send(batch, until: deadline)
       if let fault = batch[0].fault(of: outcome) {
         // BIND and Knot have different codes for a name that the key may not change.
-        let code = (try? outcome.get())?.code
+        let code = (try? outcome.get()).flatMap {
+          [.badSignature, .badTime].contains($0.signatureError) ? nil : $0.code
+        }
         throw ProviderError(code == .refused || code == .notAuthoritative ? .rejected : .unavailable, fault)
       }
       for job in batch where job.records.contains(where: { $0.type == .cname }) {

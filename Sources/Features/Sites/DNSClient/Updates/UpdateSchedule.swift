@@ -80,7 +80,7 @@ package struct UpdateSchedule: Sendable {
       zone.settled.formIntersection(names.filter(zone.names.contains).map(\.name))
       (zone.names, zone.due, zone.changedAt, zone.failures) = (names, now, now, 0)
       // The new writer needs the provider's whole limit now.
-      if wasWriter, !zone.isWriter, provider != nil, zone.error == nil { zone.due = now + .seconds(60) }
+      if wasWriter, !zone.isWriter, provider != nil, !zone.isFailing { zone.due = now + .seconds(60) }
       zones[key] = zone
     }
     notePending(now)
@@ -119,7 +119,7 @@ package struct UpdateSchedule: Sendable {
   /// `report` is nil for a cancelled round. `jitter` is from 0 to 250 ms.
   package mutating func finish(_ round: ZoneRound, _ report: ZoneReport?, jitter: TimeSpan, now: Instant) {
     guard let startedAt = running.removeValue(forKey: round.zone) else { return }
-    zones[round.zone]?.known = report?.known
+    if report?.error?.kind != .throttled || report?.known != nil { zones[round.zone]?.known = report?.known }
     guard let report else { return }
     allCalls.spend(report.calls - Self.expectedCalls(round), now: now)
     noteOutage(report.error, startedAt: startedAt, now: now + jitter)
@@ -156,7 +156,8 @@ package struct UpdateSchedule: Sendable {
     guard provider != nil, let error, error.kind == .throttled || error.kind == .unavailable else {
       return outage = nil
     }
-    let count = outage?.count ?? 0
+    // Rounds that ran side by side count as one failure.
+    let count = max(0, (outage?.count ?? 0) - (startedAt < pausedUntil ? 1 : 0))
     outage = (outage?.since ?? startedAt, count + 1, error)
     let pause = max(Self.backOff.delay(afterFailures: count), min(error.retryAfter ?? .zero, Self.longestPause))
     pausedUntil = max(pausedUntil, now + pause)
