@@ -35,6 +35,7 @@ package struct RecordSet: Codable, Equatable, Sendable {
         zone: $0["HostedZoneId"] ?? "", host: DNSName.plain($0["DNSName"] ?? ""),
         evaluatesHealth: $0["EvaluateTargetHealth"] == "true")
     }
+    if alias != nil { ttl = nil }
   }
 
   var isPlain: Bool { alias == nil && identifier == nil && healthCheck == nil && !hasTrafficPolicy }
