@@ -89,7 +89,8 @@ extension Reader {
     for listener in configuration.listeners {
       configuration.warnings += sharedCookies(of: listener, configuration.pools)
       configuration.warnings += listener.warningsOfHiddenRoutes()
-      for pool in configuration.pools where listener.mode == .http && listener.pools.contains(pool.name) {
+      let used = Set(listener.pools)
+      for pool in configuration.pools where listener.mode == .http && used.contains(pool.name) {
         guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == nil else { continue }
         configuration.warnings.append(
           "pool \"\(pool.name)\" is checked by gRPC, but listener \"\(listener.name)\" sends it HTTP/1.1 "

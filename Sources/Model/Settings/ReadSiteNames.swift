@@ -239,7 +239,7 @@ extension Reader {
       return
     }
     for pool in configuration.pools where name.pools.contains(pool.name) && listener.pools.contains(pool.name) {
-      let isShared = configuration.listeners.count { $0.pools.contains(pool.name) } > 1
+      let isShared = configuration.listeners.contains { $0.name != listener.name && $0.pools.contains(pool.name) }
       for site in dns.sites where site.name != dns.site {
         let via = "\(pool.name)@\(site.name)" + (isShared ? "@\(listener.name)" : "")
         guard !dns.detours.contains(where: { $0.via == via }), let address = dns.counterpart(of: local, at: site) else {

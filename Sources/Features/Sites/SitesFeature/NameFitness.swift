@@ -39,8 +39,13 @@ struct NameFitness {
     if lacksBalancer { return RequirementAnswer(met: false, cause: "the balancer is not running") }
     guard view.balancerReady, let status = view.balancer else { return nil }
     guard case .pool(let name, let atLeast) = kind else { return RequirementAnswer(met: true, cause: "") }
-    let names = view.switches.destinations(of: name, plan.listeners, plan.pools)
-    let pools = status.pools.filter { names.contains($0.name) }
+    let isSwitched = view.switches.contains { plan.poolsOfRoutes[$0.route]?.contains(name) == true }
+    let names = isSwitched ? view.switches.destinations(of: name, plan.listeners, plan.pools).sorted() : [name]
+    // The balancer's list differs from the plan's only during a reload.
+    let pools = names.compactMap { name in
+      status.pools.dropFirst(plan.poolPlaces[name] ?? 0).first { $0.name == name }
+        ?? status.pools.first { $0.name == name }
+    }
     guard pools.count == names.count else { return nil }
     let short = pools.filter { $0.servingCount < atLeast }
     let lacking = short.first { pool in

@@ -19,6 +19,9 @@ struct SitePlan: Sendable {
   var peers: [SiteID: Endpoint]
   let listeners: [ListenerConfiguration]
   let pools: [PoolConfiguration]
+  /// These two spare each name a search through all pools and routes.
+  let poolPlaces: [String: Int]
+  let poolsOfRoutes: [String: [String]]
   /// The lack of one of these moves the site's VIP to another member.
   let movesVIP: Set<Requirement.Kind>
   private let names: [SiteID: String]
@@ -32,6 +35,9 @@ struct SitePlan: Sendable {
     self.node = node
     self.dns = dns
     (listeners, pools) = (configuration.listeners, configuration.pools)
+    poolPlaces = Dictionary(configuration.pools.enumerated().map { ($1.name, $0) }) { first, _ in first }
+    poolsOfRoutes = Dictionary(
+      configuration.listeners.flatMap(\.sharesByRoute).map { ($0.key, $0.value.pools) }, uniquingKeysWith: +)
     let cluster = dns.isOneCluster == true ? nil : configuration.cluster
     members = Dictionary(uniqueKeysWithValues: (cluster?.members ?? []).map { ($0.name, $0.address) })
     voters = cluster?.leaders ?? []
