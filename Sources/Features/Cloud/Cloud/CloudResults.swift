@@ -40,6 +40,9 @@ package struct CloudError: Error, Codable, Hashable, Sendable {
   /// The account has no such address, so no client can arrive.
   package var isAbsent = false
 
+  /// Only an operator can end it.
+  package var isRefusal: Bool { kind == .denied || kind == .misconfigured }
+
   package init(_ kind: Kind, _ message: String, retryAfter: TimeSpan? = nil) {
     (self.kind, self.message, self.retryAfter) = (kind, message, retryAfter)
   }

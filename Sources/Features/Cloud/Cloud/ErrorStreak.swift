@@ -16,7 +16,7 @@ struct ErrorStreak: Sendable {
   init(_ error: CloudError, after earlier: ErrorStreak?, startedAt: Instant, now: Instant, random: UInt64) {
     (latest, since, self.startedAt, endedAt) = (error, earlier?.since ?? startedAt, startedAt, now)
     count += earlier?.count ?? 0
-    refusals = (earlier?.refusals ?? 0) + (error.kind == .denied || error.kind == .misconfigured ? 1 : 0)
+    refusals = (earlier?.refusals ?? 0) + (error.isRefusal ? 1 : 0)
     percent = 75 + Int64(random % 26)
   }
 

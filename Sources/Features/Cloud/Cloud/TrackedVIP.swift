@@ -173,7 +173,7 @@ struct TrackedVIP: Sendable {
     if placement.isOnly(node) {
       isConfirmed = true
       // Refused writes go on, so that the status shows them until the permission is granted.
-      if case .due = write, let kind = writeErrors?.latest.kind, kind != .denied, kind != .misconfigured {
+      if case .due = write, writeErrors?.latest.isRefusal == false {
         (write, writeErrors) = (.idle, nil)
       }
       return

@@ -53,7 +53,12 @@ package struct ProviderCall {
     do throws(CloudError) {
       let machine = try identities().own(job, noun: provider.machineNoun)
       let cached = session.cache.resources[vip.name].flatMap { Set($0.keys) == Set(vip.slots) ? $0 : nil }
-      guard let reach = vip.reach, let resources = cached ?? list([vip])[vip.name] else { return }
+      guard let reach = vip.reach else { return }
+      let resources = if let cached { cached } else { try provider.list(vip.slots, reach) }
+      // One deleted or forbidden route table must not keep the others at a dead node.
+      var refusal = vip.slots.first { resources[$0] == nil }.map {
+        CloudError(.misconfigured, provider.absence(of: $0))
+      }
       // Missing slots go first, so that a job that runs out of time still makes progress.
       let isHere = { (slot: Slot) in resources[slot]?.targets == [machine.id] }
       var (written, running) = (Set<String>(), String?.none)
@@ -61,9 +66,15 @@ package struct ProviderCall {
         guard let resource = resources[slot], written.insert(resource.id).inserted else { continue }
         // An action locks its server.
         if let running, try !session.waits(for: running, at: provider) { break }
-        running = try provider.assign(slot, resource, reach, to: machine)
-        hasWritten = true
+        do throws(CloudError) {
+          running = try provider.assign(slot, resource, reach, to: machine)
+          hasWritten = true
+        } catch {
+          guard error.isRefusal else { throw error }
+          refusal = refusal ?? error
+        }
       }
+      if let refusal { throw refusal }
       report.progress = running.map { .running([$0]) } ?? .finished
     } catch {
       if error.kind == .misconfigured {
@@ -95,7 +106,9 @@ package struct ProviderCall {
           obstacle = "\(slot.address) moves together with an address of VIP \(other) (put both addresses into one VIP)"
         }
         owners[resource.id] = owners[resource.id] ?? vip.name
-        obstacle = obstacle ?? (try? provider.obstacle(to: slot, reach, on: machine))
+        do throws(CloudError) {
+          if obstacle == nil { obstacle = try provider.obstacle(to: slot, reach, on: machine) }
+        } catch { if !error.isRefusal { throw error } }
         report.errors[vip.name] = obstacle.map { CloudError(.misconfigured, session.quote($0)) }
       }
     }
@@ -112,6 +125,7 @@ package struct ProviderCall {
           let slots = vip.slots
           if let missing = slots.first(where: { resources[$0] == nil }) {
             report.errors[vip.name] = CloudError(.misconfigured, provider.absence(of: missing))
+            report.errors[vip.name]?.isAbsent = missing.table == nil
           } else {
             found[vip.name] = resources.filter { slots.contains($0.key) }
           }
