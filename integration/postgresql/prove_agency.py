@@ -17,6 +17,8 @@ def agency(request: Any) -> Iterator[Agency]:
         for host in lab.member_hosts if request.param else []:
             delay(lab, host.network, request.param)
         lab.open()
+        # The first connection also waits for ARP.
+        lab.berlin.inside.connect(lab.helsinki.address, 80).close()
         began = time.monotonic()
         lab.berlin.inside.connect(lab.helsinki.address, 80).close()
         round_trip = (time.monotonic() - began) * 1000
@@ -29,6 +31,20 @@ def agency(request: Any) -> Iterator[Agency]:
 def test_no_write_is_lost(agency: Agency, event: Any) -> None:
     with agency.customers():
         event(agency, *agency.calm())
+
+
+def test_a_former_leader_is_rewound_over_tls(agency: Agency) -> None:
+    leader, other = agency.calm()
+    # A full copy would replace the directory.
+    data = agency.machine(leader).path("/var/lib/postgresql/15/main/base")
+    before = data.stat().st_ino
+    agency.isolate(leader.name)
+    agency.sql(leader, "set synchronous_commit = local; insert into orders values (-1)")
+    agency.wait_for(other.name, NAMES[0], at=[other], timeout=60)
+    agency.heal()
+    assert agency.calm() == (other, leader)
+    assert agency.sql(leader, "select count(*) from orders where number = -1") == "0"
+    assert data.stat().st_ino == before
 
 
 def test_a_cut_between_the_sites_alone_moves_nothing(agency: Agency) -> None:
@@ -54,9 +70,9 @@ def test_a_drained_leader_can_be_switched_off(agency: Agency) -> None:
         agency.wait(lambda: machine.run("afloat", "undrain", machine.name, check=False).returncode == 0, "the end of the drain")
 
 
-def test_one_file_adds_a_name_from_any_member(agency: Agency) -> None:
+def test_one_file_adds_a_name_from_either_site(agency: Agency) -> None:
     with agency.customers():
-        for machine in agency.machines:
+        for machine in map(agency.machine, agency.sites):
             leader, _ = agency.calm()
             file: Path = machine.path(FILE)
             file.write_text(f"{file.read_text()}    from-{machine.name}: {NAME}\n")
@@ -89,3 +105,19 @@ def test_dns_move_refers_to_the_service(agency: Agency) -> None:
     leader, other = agency.calm()
     done = agency.machine(leader).run("afloat", "dns", "move", NAMES[0], other.name, check=False)
     assert done.returncode != 0 and "afloat move db" in done.stderr
+
+
+def test_with_manual_failover_the_names_wait_for_the_operator(agency: Agency) -> None:
+    leader, other = agency.calm()
+    survivor = agency.machine(other)
+    survivor.run("sed", "-i", r"s/kind: postgresql/&\n    failover: manual/", FILE)
+    survivor.run("afloat", "apply", timeout=180)
+    agency.calm()
+    with agency.customers():
+        agency.machine(leader).cut_power()
+        agency.wait(lambda: "failover is manual" in agency.status(survivor), "the request for an operator")
+        time.sleep(TTL)
+        assert other.says(NAMES[0]) == leader.name
+        survivor.run("afloat", "move", "db", survivor.name, timeout=120)
+        agency.wait_for_names(other, NAMES[::20])
+        agency.machine(leader).boot()

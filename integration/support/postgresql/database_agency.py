@@ -133,7 +133,8 @@ class Agency(SiteLab):
         self.acknowledged: dict[int, float] = {}
 
     def open(self) -> None:
-        packages, key = [*PACKAGES, *dependencies(package())], keygen()
+        packages = [*PACKAGES, *dependencies(package())]
+        files = {"cluster.key": keygen(), "sites.key": self.key, "apply.key": keygen(), "afloat.yaml": CONFIGURATION}
         self.machines = [Machine(host, packages, [Volume(Path(host.directory) / "data.img", DATA)]) for host in self.member_hosts]
 
         def install(machine: Machine) -> None:
@@ -144,13 +145,16 @@ class Agency(SiteLab):
             machine.run("pg_dropcluster", "--stop", "15", "main", check=False)
             if machine.name != "witness":
                 machine.run("pg_createcluster", "15", "main", timeout=300)
-            for name, text in (("cluster.key", key), ("sites.key", self.key), ("afloat.yaml", CONFIGURATION)):
+            for name, text in files.items():
                 machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=text)
 
         at_once(install, self.machines)
         for shop in self.shops.values():
             shop.start()
-        at_once(lambda machine: machine.run("systemctl", "enable", "--now", "afloat"), self.machines)
+        at_once(lambda machine: machine.run("systemctl", "enable", "--now", "afloat"), self.machines[:2])
+        witness, public = self.machines[2], self.machines[0].path("/etc/afloat/apply.pub")
+        wait_until(public.exists, 30, "apply.pub")
+        witness.run("sh", "-ec", "cd /etc/afloat; rm apply.key; cat > apply.pub; systemctl enable --now afloat", stdin=public.read_text())
         self.caches = self.resolvers()
         leader, _ = self.calm()
         self.sql(leader, "create role shop login; create table orders (number int); grant all on orders to shop")
