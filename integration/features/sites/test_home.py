@@ -103,6 +103,12 @@ def test_without_the_vps_an_address_is_reported_as_unconfirmed_until_a_program_l
     home.start()
     wait_for_status(home, warning)
     assert home.agent.afloat("dns").returncode == 1
+    (stored,) = Path(home.agent.directory).rglob("site-address.json")
+    for hours, words in ((23, "still has the address 198.51.100.7,"), (25, "its public address is not known")):
+        assert home.agent.stop() == 0
+        stored.write_text(f'{{"address":"198.51.100.7","confirmed":{int(time.time()) - hours * 3600},"format":1}}')
+        home.start()
+        wait_for_status(home, words)
     program, reply = Path(home.agent.directory, "public-address"), Path(home.agent.directory, "reply")
     program.write_text(f"#!/bin/sh\ncat {reply}\n")
     program.chmod(0o755)
