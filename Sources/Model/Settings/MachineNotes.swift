@@ -110,7 +110,7 @@ extension Configuration {
     let brought =
       vips.flatMap { $0.addresses.map(\.address) } + (cluster?.members ?? []).flatMap(\.addresses) + own
     let ofSite = (siteVariants.isEmpty ? dns?.localAddresses ?? [] : []).filter {
-      !$0.isLoopback && !brought.contains($0)
+      !$0.isUnspecified && !$0.isLoopback && !brought.contains($0)
     }.map {
       "address \($0) of site \(dns?.site ?? "") is not an address of this machine (check dns.site; behind NAT, set dns.address)"
     }

@@ -6,6 +6,7 @@ import Primitives
 extension Reader {
   /// Needs the names.
   func dynamicSite(_ fields: Fields, sites: Field, _ dns: inout DNSConfiguration, _ configuration: Configuration) {
+    var dynamic = fields["dynamic"].flatMap { dynamicKeys($0) } ?? .init()
     guard let site = dns.dynamicSite else {
       guard let field = fields["dynamic"] else { return }
       return add(
@@ -33,7 +34,6 @@ extension Reader {
         "the bare domain \(domain) can point only to \(dns.fixedSites[0].name), and does not fail over to the dynamic site "
           + "\(site) (list it in dns.names instead, as \"@\")")
     }
-    var dynamic = fields["dynamic"].flatMap { dynamicKeys($0) } ?? .init()
     if let cluster = configuration.cluster, dns.site == site || cluster.spansSites {
       add(
         sites.position, "the dynamic site \(site) must be a standalone node",

@@ -58,6 +58,7 @@ def test_clients_follow_the_home_site_through_changes_of_address_and_restarts(ho
     resolvers = lab.resolvers()
     wait_until_ok(lab)
     assert fetch(home.inside, home.address).status == 0, "the router has no hairpin"
+    assert "not an address of this machine" not in home.agent.afloat("check", home.agent.configuration).stdout
     vps.application.stop()
     for _ in range(2):
         wait_for_clients(lab, resolvers, home)
