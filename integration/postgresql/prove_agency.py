@@ -1,5 +1,8 @@
 """The agency's faults in several rounds, and its daily work, without delay and with a round trip of 80 ms between the members."""
 
+# The linter has no pytest, so it sees no types for the decorators.
+# mypy: allow-untyped-decorators
+
 import time
 from collections.abc import Iterator
 from pathlib import Path
