@@ -20,7 +20,7 @@ def gained_at(agent):
     return datetime.fromisoformat(stamp).timestamp() - time.time() + time.monotonic()
 
 
-@pytest.mark.parametrize(("provider", "reach"), KINDS)
+@pytest.mark.parametrize("provider, reach", KINDS)
 def test_times_and_calls(in_cloud, provider, reach):
     cluster = in_cloud(provider, reach, vip_options=PREFER, heartbeat="300ms")
     cloud, (first, second, third) = cluster.cloud, roles(cluster)

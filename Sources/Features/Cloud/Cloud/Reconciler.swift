@@ -104,8 +104,11 @@ package struct Reconciler: Sendable {
 
   // MARK: Conclusions
 
-  /// The reason why this node is only a last resort for the VIP.
-  package func problem(of vip: String, now: Instant) -> String? { self[vip]?.problem(now: now) }
+  /// The reason why this node is only a last resort for the VIP. `finding` is a wrong setting of its machine.
+  package func problem(of name: String, finding: String? = nil, now: Instant) -> String? {
+    guard let vip = self[name], !vip.isWorthTrying(now: now) else { return nil }
+    return vip.problem(now: now) ?? finding
+  }
 
   /// The reason why the cloud may still send the VIP's clients to this node.
   package func blocker(of vip: String, now: Instant) -> String? { self[vip]?.blocker(now: now) }

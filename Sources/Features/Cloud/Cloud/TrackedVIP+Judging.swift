@@ -14,9 +14,13 @@ extension TrackedVIP {
       let yields = betterPeer != nil || canGoBack || fault == .yieldsBlindly
       return yields && fault != .neverYields ? reading ?? writing : nil
     }
-    // Only a holder can find out that a permission has been granted since.
-    if holding.holder == nil { return reading ?? (now - changedAt < CloudTiming.shortestInterval ? writing : nil) }
+    if holding.holder == nil { return reading ?? writing }
     return reading ?? writing ?? (workedAt == nil ? "this node has not reached the cloud's API yet" : nil)
+  }
+
+  /// The election gives no VIP to an ineligible survivor, which may be cut off. But this one reaches the API, and a write may work.
+  func isWorthTrying(now: Instant) -> Bool {
+    holding.holder == nil && now - changedAt >= CloudTiming.shortestInterval && readErrors?.latest.isRefusal != false
   }
 
   /// No traffic arrives here any more, and no write of this node can bring it back.

@@ -94,7 +94,11 @@ struct DigitalOcean: Provider {
 
   func isFinished(_ action: String) throws(CloudError) -> Bool {
     let reply = try ask(action, \.action)
-    if reply.status == 404 { throw CloudError(.unknown, "DigitalOcean does not know its action \(action)") }
+    // The API does not list the actions of an address that the customer has brought along.
+    if reply.status == 404 {
+      let address = "/" + action.split(separator: "/").prefix(3).joined(separator: "/")
+      return try ask(address, \.reservedIp).result.get().locked != true
+    }
     return try isFinished(reply.result.get())
   }
 

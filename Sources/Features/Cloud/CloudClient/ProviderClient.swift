@@ -45,9 +45,10 @@ package final class ProviderClient: Sendable {
     return report.errors[vip.name].map { .failure($0) } ?? .success(report.progress)
   }
 
-  /// By VIP: the reason why this node could not take or serve it. Outages and denials give no entry, since reads report them.
-  package func inspect(_ vips: [VIPConfiguration]) -> [String: CloudError] {
-    call(.inspect, vips).errors.filter { $0.value.kind == .misconfigured }
+  /// By VIP: the reason why this node could not take or serve it. Nil after an outage or a denial, which reads report.
+  package func inspect(_ vips: [VIPConfiguration]) -> [String: CloudError]? {
+    let errors = call(.inspect, vips).errors
+    return errors.values.allSatisfy { $0.kind == .misconfigured } ? errors : nil
   }
 
   private func call(_ call: CloudJob.Call, _ vips: [VIPConfiguration], _ holds: () -> Bool = { false }) -> CloudReport {

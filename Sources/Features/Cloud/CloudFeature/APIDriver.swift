@@ -73,7 +73,7 @@ final class APIDriver: ReachDriver {
       report.isHealthy = holding(name).isHealthy
       if let finding { (report.error, report.workedAgo) = (report.error ?? finding, nil) }
       all[name] = ReachState(
-        report: report, problem: reconciler.problem(of: name, now: now) ?? finding,
+        report: report, problem: reconciler.problem(of: name, finding: finding, now: now),
         blocker: isLeaving ? reconciler.blocker(of: name, now: now) : nil,
         getsTraffic: report.placement?.members.contains(node) == true, hasOpenWrite: reconciler.hasOpenWrites(now: now))
     }
@@ -112,7 +112,7 @@ final class APIDriver: ReachDriver {
     let retryAt = Clock.monotonic + Self.inspectionRetry
     state.withLock { $0.inspectAt = retryAt }
     try? Threads.start("cloud check") { [self] in
-      let findings = api.inspect(vips)
+      guard let findings = api.inspect(vips) else { return }
       state.withLock { state in
         // A reload in between has asked for another inspection.
         guard state.inspectAt == retryAt else { return }

@@ -37,7 +37,7 @@ final class ReachProgram: CloudAPI {
   /// The program's `take` leaves no action running.
   func poll(_ vip: VIPConfiguration, actions: [String]) -> Result<WriteProgress, CloudError> { .success(.finished) }
 
-  func inspect(_ vips: [VIPConfiguration]) -> [String: CloudError] { [:] }
+  func inspect(_ vips: [VIPConfiguration]) -> [String: CloudError]? { [:] }
 
   private func placement(_ output: [UInt8]) -> Placement {
     let words = output.split { $0 <= 32 }.map { String(decoding: $0.prefix(64), as: UTF8.self) }
