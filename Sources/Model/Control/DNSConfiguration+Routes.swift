@@ -26,11 +26,14 @@ extension DNSConfiguration {
         closed[pool] = .some(closed[pool].flatMap { $0 } ?? order.forwardTo)
       }
     }
-    let withheld = Set(ordered.filter(\.1.isWithheld).flatMap(\.0.pools))
+    let withheld = Set(
+      ordered.filter { $1.isWithheld && ($1.forwardTo == nil || $0.follows != nil) }.flatMap(\.0.pools))
+    let takenOut = Set(ordered.filter { $1.isWithheld && $0.follows == nil }.flatMap(\.0.pools))
     let own = healthRoutes(ordered.map(\.1)) + names.compactMap(bareRoute)
     let others = sites.filter { $0.name != site }.flatMap(\.addresses) + (orders.learned?.forwarders ?? [])
     return zip(switched, configured).map { listener, original in
-      var result = diverting(listener, original, closed, withheld: withheld, fenced: fenced, others: others)
+      var result = diverting(
+        listener, original, closed, withheld: withheld, takenOut: takenOut, fenced: fenced, others: others)
       if result.mode == .http { result.routes = own + result.routes }
       return result
     }
@@ -62,7 +65,7 @@ extension DNSConfiguration {
 
   private func diverting(
     _ listener: ListenerConfiguration, _ original: ListenerConfiguration, _ closed: [String: String?],
-    withheld: Set<String>, fenced: Set<String>, others: [IPAddress]
+    withheld: Set<String>, takenOut: Set<String>, fenced: Set<String>, others: [IPAddress]
   ) -> ListenerConfiguration {
     let written = original.sharesByRoute
     let ways = Dictionary(grouping: detours.filter { $0.listener == listener.name }, by: \.pool)
@@ -72,7 +75,9 @@ extension DNSConfiguration {
         guard let site = closed[pool] else { continue }
         let via = ways[pool]?.first { $0.site == site }?.via
         if via != nil || fenced.contains(pool) || withheld.contains(pool) {
-          return replacements(of: route, via: via, mode: listener.mode, isFenced: fenced.contains(pool), others: others)
+          // In mode tcp, the other site's own clients look like forwarded ones.
+          let isFenced = fenced.contains(pool) || listener.mode != .http && takenOut.contains(pool)
+          return replacements(of: route, via: via, mode: listener.mode, isFenced: isFenced, others: others)
         }
       }
       return nil

@@ -22,7 +22,7 @@ package struct NameOrder: Codable, Equatable, Sendable {
   package var forwardTo: String?
   /// The name is about to arrive, so its clients wait in the queues of its pools.
   package var holdsClients = false
-  /// No other site can take the clients, and a requirement other than its pools forbids this site to serve them.
+  /// A requirement other than its pools, or a followed leader elsewhere, forbids this site to serve the clients.
   package var isWithheld = false
   /// The answer names another site, which lived at this moment of the boot clock. Later questions wait for newer proof.
   package var provenAt: Instant?

@@ -30,6 +30,10 @@ extension Reader {
       fill(&name, keys, dns, references)
       let way = forwarding(keys["forward"], alias: name.alias)
       name.pools = name.requires.compactMap { if case .pool(let pool, _) = $0.kind { pool } else { nil } }
+      if keys["follows"] != nil {
+        // A service's pool leads to the right member from every site, so it stays open at a standby.
+        name.pools.removeAll { pool in configuration.pools.contains { $0.name == pool && $0.ofService != nil } }
+      }
       follows(&name, keys, dns, configuration)
       if dns.isExclusive(name) { fence(&name, entry, dns, configuration) }
       let sharers = dns.names.filter { $0.pools.contains(where: name.pools.contains) }

@@ -167,6 +167,16 @@ private func file(
     #expect(try routes(dns: "") { $0.servesHere = true }.map(\.count) == [1, 0])
   }
 
+  @Test("a site that is taken out serves no tcp client of the other site", arguments: [true, false])
+  func takenOut(_ isWithheld: Bool) throws {
+    let parsed = try parse(file(name: "www: {requires: [{pool: app}]}").replacing("127.0.0.1:5432", with: "*:5432"))
+    var order = NameOrder(name: "www")
+    (order.forwardTo, order.isWithheld) = ("b", isWithheld)
+    let tcp = try #require(parsed.dns).routing(parsed.listeners, configured: parsed.listeners, orders: [order])[1]
+      .routes
+    #expect(tcp.contains { $0.action == .pool("app") } != isWithheld)
+  }
+
   @Test("without its lease a site sends no client to its own pool", arguments: ["b", nil])
   func fence(_ site: String?) throws {
     for routes in try routes(dns: "when_split: majority, witness: 192.0.2.30", { $0.forwardTo = site }) {

@@ -51,6 +51,19 @@ private let agency =
     #expect(!witness.needsBalancer && witness.dns == nil)
   }
 
+  @Test func `a following name does not close the pool of a service`() throws {
+    let text = agency.replacing("pools:", with: "pools:\n  db: {servers: {service: db, role: leader}}")
+      .replacing("listeners:", with: "listeners:\n  db: {bind: \"127.0.0.1:6432\", mode: tcp, pool: db}")
+      .replacing("[{pool: web}]", with: "[{pool: web}, {pool: db}]")
+    #expect(try parse(text).dns?.names.map(\.pools) == [["web"]])
+  }
+
+  @Test func `a site's server at its member's address is not drained with it`() throws {
+    var file = try parse(agency.replacing("203.0.113.21:80", with: "203.0.113.10:8080"))
+    file.localize(for: try #require(NodeName("b1")))
+    #expect(file.pools[0].servers.map(\.member) == [nil])
+  }
+
   @Test func `a write waits for more replicas than the leader's site has`() throws {
     let file = try parse(database.replacing("role: witness", with: "site: berlin"))
     #expect(file.services[0].synchronous == 2)

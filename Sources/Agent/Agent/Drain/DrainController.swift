@@ -72,6 +72,11 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
 
   /// A member behind a closed firewall is the last resort of a VIP, and a candidate like any other where the VIP requires nothing.
   private func blockedSuccessor(of node: NodeName) -> Refusal? {
+    let others = freshReports.filter { $0.key != node && intents.drains[$0.key] == nil }.sorted { $0.key < $1.key }
+    for service in freshReports[node]?.services ?? [] {
+      guard let words = service.outage(afterHandoverTo: others.flatMap { $0.value.services ?? [] }) else { continue }
+      return Refusal(ofDrain: node, words, advice: "fix that first, or override with \(Refusal.drainOverride)")
+    }
     let closedPorts = cluster.state.networkFaults.closedPorts
     for vip in controls.view.elector?.vips ?? []
     where vip.holder == node && !plan.services.contains(where: { $0.vip == vip.name }) {

@@ -18,6 +18,10 @@ extension DrainTracker {
 
   /// Once an address has left, nothing can arrive on its connections, so only those of VIPs that are held or kept count.
   func countClients(into report: inout NodeReport, isForced: Bool) {
+    if let ends = plan.balancer?.followingEndpoints, !ends.isEmpty {
+      let open = try? ConnectionTable.open(addresses: Set(ends.map(\.address)))
+      return report.clientConnections = open?.count { ends.contains($0.local) } ?? 1
+    }
     let here = keptVIPs.union(report.vipsHeld ?? [])
     let addresses = Set(plan.cluster.vips.filter { here.contains($0.name) }.flatMap { $0.addresses.map(\.address) })
     guard !addresses.isEmpty else { return }

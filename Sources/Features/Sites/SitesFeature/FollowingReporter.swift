@@ -11,25 +11,41 @@ actor FollowingReporter: AgentPart {
 
   private let keeper: SiteKeeper
   private let cluster: Cluster
+  private let children: any ChildControls
+  private var endsKeepAlive = false
   /// By service: until then a resolver may have an answer that names this site.
   private var cachedUntil: [String: Instant] = [:]
 
-  init(_ keeper: SiteKeeper, _ cluster: Cluster) {
+  init(_ keeper: SiteKeeper, _ cluster: Cluster, _ children: any ChildControls) {
+    self.children = children
     self.keeper = keeper
     self.cluster = cluster
   }
 
   /// The services have stepped before.
   func step(_ step: inout ClusterStep) {
+    let isDrained = step.report.draining.contains(step.report.node)
+    let leaving = isDrained ? cluster.plan.balancer?.followingEndpoints ?? [] : []
+    if exchange(&endsKeepAlive, with: !leaving.isEmpty) || endsKeepAlive {
+      children.endKeepAlive(at: Set(leaving.map(\.address)).sorted())
+    }
     guard let dns = keeper.current?.plan.dns, dns.isOneCluster == true else { return }
     let now = step.now
     cachedUntil = cachedUntil.filter { $0.value > now }
+    let unwritten = cluster.freshReports.values.flatMap { $0.services ?? [] }.filter { $0.hasPendingNames == true }
     for (index, view) in (step.report.services ?? []).enumerated() {
       let following = dns.names.filter { $0.follows == view.name }
-      if view.leader == step.report.node, let ttl = following.map(\.ttl).max() {
+      let leads = view.leader == step.report.node
+      let isStillNamed = cachedUntil[view.name] != nil && unwritten.contains { $0.name == view.name }
+      if leads || isStillNamed, let ttl = following.map(\.ttl).max() {
         cachedUntil[view.name] = max(cachedUntil[view.name] ?? now, now + ttl + Self.reportDelay)
-        let down = keeper.shown?.names.first { $0.follows == view.name && $0.outage != nil }
-        step.report.services?[index].nameOutage = down?.outage
+      }
+      let shown = keeper.shown?.names.filter { $0.follows == view.name } ?? []
+      step.report.services?[index].siteFault =
+        shown.flatMap(\.candidates).first { $0.site == dns.site && $0.health == .unfit }?.cause
+      if leads, !following.isEmpty {
+        step.report.services?[index].nameOutage = shown.compactMap(\.outage).first
+        if keeper.shown?.updates?.pending ?? 0 > 0 { step.report.services?[index].hasPendingNames = true }
       }
       step.report.services?[index].cachedNameSeconds = cachedUntil[view.name].map {
         Int(($0 - now).milliseconds / 1_000) + 1

@@ -31,7 +31,7 @@ extension SitePlan {
     }
     // A pool that is short of servers still does its best. A file or a script is the operator's word that this site must not serve.
     order.isWithheld =
-      (!standing.servesHere || name.failover == .manual) && standing.forwardTo == nil
+      (!standing.servesHere || name.failover == .manual && standing.forwardTo == nil)
       && name.requires.contains { $0.kind.isOutside && fitness.answer(to: $0.kind)?.met == false }
     if order.isWithheld { order.servesHere = false }
     order.holdsClients = standing.holdsClients

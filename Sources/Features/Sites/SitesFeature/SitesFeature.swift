@@ -16,7 +16,7 @@ package enum SitesFeature: Feature {
       }
       let keeper = try SiteKeeper(context, first: first)
       guard let cluster = context.cluster else { return [keeper] }
-      return [keeper, FollowingReporter(keeper, cluster)]
+      return [keeper, FollowingReporter(keeper, cluster, context.controls)]
     }
   }
 

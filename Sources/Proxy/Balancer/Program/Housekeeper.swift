@@ -288,7 +288,8 @@ struct Housekeeper: ~Copyable {
     for change in changes {
       guard let server = registry.servers[change.index] else { continue }
       post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
-      if server.pool.onDown == .reset, server.health.verdict == .down { post(.resetTunnels(ServerSlot(change.index))) }
+      let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService != nil
+      if server.pool.onDown == .reset, isDown { post(.resetTunnels(ServerSlot(change.index))) }
       if !change.isTold { continue }
       report(
         .serverChanged(
