@@ -74,7 +74,9 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
   private func blockedSuccessor(of node: NodeName) -> Refusal? {
     let others = freshReports.filter { $0.key != node && intents.drains[$0.key] == nil }.sorted { $0.key < $1.key }
     for service in freshReports[node]?.services ?? [] {
-      guard let words = service.outage(afterHandoverTo: others.flatMap { $0.value.services ?? [] }) else { continue }
+      let barred = plan.services.first { $0.name == service.name }?.postgresql.neverPromoted ?? []
+      let views = others.filter { !barred.contains($0.key) }.flatMap { $0.value.services ?? [] }
+      guard let words = service.outage(afterHandoverTo: views) else { continue }
       return Refusal(ofDrain: node, words, advice: "fix that first, or override with \(Refusal.drainOverride)")
     }
     let closedPorts = cluster.state.networkFaults.closedPorts
