@@ -136,7 +136,8 @@ class DNSHost:
             self.store(zone, [*(one for one in self.zones[zone] if (one.name, one.kind) not in replaced), *copy.deepcopy(records)])
 
     def find(self, name: str, zone: str = PARENT) -> list[Record]:
-        return [one for one in self.zones[zone] if one.name == name]
+        with self.lock:
+            return [one for one in self.zones[zone] if one.name == name]
 
     def store(self, zone: str, records: list[Record]) -> None:
         update = dns.update.UpdateMessage(zone, keyring=dns.tsigkeyring.from_text({KEY_NAME: self.knot.secret}))

@@ -37,6 +37,8 @@ package struct Route53: ProviderAPI {
     let parsed = Result { try XMLElement(response.body) }
     let xml = try? parsed.get()
     if response.isSuccess {
+      // This result has no fields, so its body may be empty.
+      if action == "DeleteHealthCheck", xml == nil { return try XMLElement(Array("<Empty/>".utf8)) }
       // A proxy's page must not pass for an empty listing.
       if let xml, xml.name == action + "Response" { return xml }
       let cause = if case .failure(let error) = parsed { "\(error)" } else { "the response is not from Route 53" }

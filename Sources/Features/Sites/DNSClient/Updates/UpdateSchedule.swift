@@ -80,7 +80,9 @@ package struct UpdateSchedule: Sendable {
       zone.settled.formIntersection(names.filter(zone.names.contains).map(\.name))
       (zone.names, zone.due, zone.changedAt, zone.failures) = (names, now, now, 0)
       // The new writer needs the provider's whole limit now.
-      if wasWriter, !zone.isWriter, provider != nil, !zone.isFailing { zone.due = now + .seconds(60) }
+      if wasWriter, !zone.isWriter, provider != nil, !zone.isFailing {
+        zone.due = now + .seconds(60 + Int64(wanted.count))
+      }
       zones[key] = zone
     }
     notePending(now)
