@@ -35,6 +35,7 @@ extension DNSConfiguration {
       return
         "pool \(pool) would move from DNS name \(before[0].fullName) to \(new.fullName), and could be active at two sites at once: "
         + "first reload all sites with a configuration that contains both names; alternatively, stop the inactive sites and restart this one"
+        + (new.failover == .manual ? ", then run `afloat dns move \(new.name) SITE` before you start the others" : "")
     }
     return nil
   }

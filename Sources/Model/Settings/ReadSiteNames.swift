@@ -55,12 +55,25 @@ extension Reader {
       forwarded[name.name] = way
       for listener in configuration.listeners { addDetours(name, listener, way, &dns, &configuration) }
     }
+    refuseFencedAutomaticName(field, dns, configuration)
     remarks += dns.doubts(in: configuration)
     if dns.names.contains(where: { !$0.bare.isEmpty }), !configuration.listeners.contains(where: { $0.mode == .http }) {
       add(
         field.keyPosition, "the domains under `bare` need an http listener to redirect them",
         "add a listener with `mode: http`, or remove `bare`")
     }
+  }
+
+  /// Such a name would fail over to a site that refuses all its requests.
+  private func refuseFencedAutomaticName(_ field: Field, _ dns: DNSConfiguration, _ configuration: Configuration) {
+    let fenced = Set(dns.names.filter { $0.failover == .manual }.flatMap(\.pools))
+    guard !fenced.isEmpty, fenced.isSuperset(of: configuration.listeners.flatMap(\.pools)),
+      let name = dns.names.first(where: { $0.failover == .automatic && $0.follows == nil && $0.pools.isEmpty })
+    else { return }
+    add(
+      field.keyPosition,
+      "\(field.path).\(name.name) fails over automatically, but all pools belong to names with `failover: manual`",
+      "give all names the same `failover`, or use a separate pool in each name's `requires`")
   }
 
   /// With a majority or manual failover, a pool serves only at the active site of its names.

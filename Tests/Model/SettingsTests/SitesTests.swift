@@ -55,6 +55,7 @@ private func file(
         "cannot be a CNAME"
       ),
       (file(name: "www: {bare: www.example.com}"), "to itself"),
+      (file(name: "www: {}, admin: {failover: manual}"), "all pools belong to"),
       (file(dns: "when_split: majority, witness: 192.0.2.30", name: "www: {}, api: {prefer: b}"), "two sites"),
       (file(name: "www: {requires: [{pool: app}]}, api: {requires: [{pool: app}], forward: no}"), "same `forward`"),
     ])

@@ -61,7 +61,11 @@ struct Claim: Sendable {
     (wants, grants) = (report.wants, [:])
     leaseEnd = report.leaseLeft > .zero ? max(leaseEnd, asked + report.leaseLeft) : Self.never
     if !report.isProvisional { provisionalUntil = Self.never }
-    if !report.tenure.isOlder(than: tenure) { tenure = report.tenure.told(by: terms.own) }
+    if !report.tenure.isOlder(than: tenure) {
+      let unaware = report.tenure.number == tenure.number ? tenure.unaware : nil
+      tenure = report.tenure.told(by: terms.own)
+      tenure.unaware = unaware
+    }
     standsInUntil = report.standsIn ? standsInUntil ?? asked + SiteTerms.restartWindow : nil
   }
 
@@ -88,7 +92,9 @@ struct Claim: Sendable {
   }
 
   func report(needsLease: Bool, now: Instant) -> NameReport {
-    NameReport(
+    var tenure = tenure
+    tenure.unaware = nil
+    return NameReport(
       health: health, wants: wants, isActive: needsLease ? now < leaseEnd : wants, isDue: isDue,
       isProvisional: now < provisionalUntil, isNewcomer: isNewcomer, waited: waitingSince.map { now - $0 },
       leaseLeft: now < leaseEnd ? leaseEnd - now : .zero, tenure: tenure, standsIn: standsInUntil != nil,

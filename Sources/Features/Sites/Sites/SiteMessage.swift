@@ -29,7 +29,7 @@ package struct NameReport: Equatable, Sendable {
   var leaseLeft = TimeSpan.zero
   var tenure = Tenure()
   /// It would give the name back to the site of the last tenure.
-  var standsIn = false
+  package internal(set) var standsIn = false
   var isConfirmed = false
   /// An operator has moved the name to this site, which waits for the last one to let go.
   var isArriving = false

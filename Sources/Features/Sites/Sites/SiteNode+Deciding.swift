@@ -145,7 +145,7 @@ extension SiteNode {
       claims[name.id]?.copy(leader, isManual: name.isManual)
     } else if name.isManual {
       let all = candidates(name, now)
-      judgeManualTenure(name, all)
+      judgeManualTenure(name, all, now)
       if !judgeMove(name, all, now) { judgeManualWish(name, all) }
     } else if !judgeMove(name, candidates(name, now), now) {
       judgeTenure(name, now)

@@ -6,8 +6,12 @@ extension SiteNode {
   /// All names of a group carry its tenure. So the group stays in place when the file gives it a new leader.
   mutating func informLeader(of name: SiteTerms.Name) {
     guard let id = name.leader, let claim = claims[name.id], var leader = claims[id] else { return }
-    if leader.tenure.isOlder(than: claim.tenure) { leader.isConfirmed = claim.isConfirmed }
-    leader.tenure.merge(claim.tenure, name, own: terms.own)
+    if leader.tenure.number == 0, claim.tenure.number != 0 {
+      (leader.tenure, leader.isConfirmed) = (claim.tenure, claim.isConfirmed)
+    } else if let site = leader.tenure.site, let other = claim.tenure.site, site != other {
+      // A restart has joined names from two sites. Their numbers are unrelated.
+      leader.tenure.isDisputed = true
+    }
     claims[id] = leader
   }
 
@@ -16,10 +20,21 @@ extension SiteNode {
     leader.isManual ? followers[leader.id]?.lazy.compactMap { report.names[$0.id] }.first : nil
   }
 
-  mutating func judgeManualTenure(_ name: SiteTerms.Name, _ all: [Candidate]) {
+  /// The site lacks this name and holds one that is unknown here, which may have the same pools.
+  private func mayHaveRenamed(_ name: SiteTerms.Name, at site: SiteID) -> Bool {
+    guard site != terms.own, let report = contacts[site]?.report, report.names[name.id] == nil,
+      reportOfGroup(name, in: report) == nil
+    else { return false }
+    return report.names.contains { claims[$0] == nil && ($1.isActive || $1.tenure.isOwn) }
+  }
+
+  mutating func judgeManualTenure(_ name: SiteTerms.Name, _ all: [Candidate], _ now: Instant) {
     guard var claim = claims[name.id] else { return }
     for other in heardTenures(all, claim) { claim.tenure.merge(other, name, own: terms.own) }
-    if all.allSatisfy(\.presence.isHeard) {
+    for other in all where other.report.tenure.number == claim.tenure.number { claim.tenure.noteKnown(at: other.site) }
+    // The name may be moved meanwhile, and the witness would not tell.
+    if isOutvoted(now) { claim.isConfirmed = false }
+    if all.allSatisfy({ $0.presence.isHeard && !mayHaveRenamed(name, at: $0.site) }) {
       claim.isConfirmed = true
       if claim.tenure.number == 0, (all.first(where: \.report.wants) ?? all.first)?.site == terms.own {
         claim.tenure.begin(at: terms.own)

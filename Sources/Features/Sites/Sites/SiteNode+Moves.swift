@@ -34,6 +34,9 @@ extension SiteNode {
       guard let id = leaders[name]?.id, var claim = claims[id], claim.tenure.number == move.number, claim.health == .fit
       else { continue }
       claim.tenure.begin(at: terms.own)
+      if let leader = leaders[name], leader.isManual {
+        claim.tenure.unaware = leader.prefer.filter { !presence(of: $0, now: now).isHeard }
+      }
       (claim.isConfirmed, claim.arrivingUntil, claim.provisionalUntil) = (true, now + terms.longestMove, now)
       claims[id] = claim
     }

@@ -222,7 +222,10 @@ package struct SiteNode: Sendable {
 
   private mutating func forget(_ now: Instant) {
     contacts = contacts.mapValues { Contact(heardAt: now, asked: $0.asked) }
-    for name in claims.keys { claims[name]?.forget(now) }
+    for name in claims.keys {
+      claims[name]?.forget(now)
+      if terms.needsMajority { claims[name]?.isConfirmed = false }
+    }
     split = SplitRecord()
   }
 

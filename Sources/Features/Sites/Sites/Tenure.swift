@@ -9,6 +9,8 @@ package struct Tenure: Codable, Equatable, Sendable {
   package internal(set) var site: SiteID?
   /// Two sites have begun this tenure of a manual name. It is true or nil, as older files lack it.
   package internal(set) var isDisputed: Bool?
+  /// The sites that were unreachable when an operator began this tenure, and have not reported it since. Stored, but not sent.
+  var unaware: [SiteID]?
 
   package init(number: UInt16 = 0, isOwn: Bool = false) {
     self.number = number
@@ -27,12 +29,19 @@ package struct Tenure: Codable, Equatable, Sendable {
 
   /// For a manual name. Of two sites with one number the preferred one stays, so all sites get the same result in any order.
   mutating func merge(_ other: Tenure, _ name: SiteTerms.Name, own: SiteID) {
+    let isOverruled = isOlder(than: other) && unaware?.contains { $0 == other.site } == true
     learn(of: other)
+    if isOverruled { isDisputed = true }
     if number == other.number, let known = site, let rival = other.site {
       if known != rival || other.isDisputed == true { isDisputed = true }
       if name.rank(of: rival) < name.rank(of: known) { site = rival }
     }
     if let site { isOwn = site == own }
+  }
+
+  mutating func noteKnown(at site: SiteID) {
+    unaware?.removeAll { $0 == site }
+    if unaware == [] { unaware = nil }
   }
 
   /// Fills in the site, which older versions give only as `isOwn`.

@@ -11,6 +11,8 @@ struct MovePreflight {
   let shown: APIDNS
   /// These speak only version 1 of the link, which has no moves.
   let olderSites: [String]
+  /// The names whose active site would give them back to a site that is restarting.
+  let standIns: Set<String>
 
   func check(_ request: APIDNSMoveRequest) throws -> APIDNSMove {
     let (site, sites) = (request.to, plan.dns.sites.map(\.name))
@@ -37,14 +39,8 @@ struct MovePreflight {
         }
         let warning = "the names that \(cause) are left out (\(advice))"
         if !result.warnings.contains(warning) { result.warnings.append(warning) }
-      } else if state.isSettled(at: site) {
+      } else if state.isSettled(at: site, standIns: standIns) {
         result.unchanged.append(name.name)
-      } else if let service = name.follows {
-        let words = "names that follow service \(service) move only with its leader (run afloat move \(service) NODE)"
-        guard request.all == true, plan.dns.names.contains(where: { $0.follows == nil }) else {
-          throw Refusal(.conflict, words)
-        }
-        if !result.warnings.contains(words) { result.warnings.append(words) }
       } else if let obstacle = obstacle(name, state, site) {
         throw Refusal(.conflict, "cannot move \(name.name) to \(site), so nothing was moved: \(obstacle)")
       } else {
@@ -120,6 +116,13 @@ struct MovePreflight {
         found.append("\(other.title): \(fault)")
       }
     }
+    if shown.sites.contains(where: { !$0.isWitness && $0.state == .silent }) {
+      let unrecorded = Set(shown.names.filter { $0.manual != nil && $0.manual?.site == nil }.map(\.name))
+      warn("the unreachable site may take back names that have no record here (delete its sites.json before it starts)")
+      {
+        unrecorded.contains($0.name)
+      }
+    }
     warn("names that share a pool move together, which adds") { !asked.contains($0.name) }
     warn("these names return to a more preferred site after their `failback` time") {
       $0.failbackTime != nil && $0.prefer.first != site
@@ -144,8 +147,8 @@ struct MovePreflight {
 }
 
 extension APIDNS.Name {
-  func isSettled(at site: String) -> Bool {
-    movingTo == nil && candidates.contains { $0.site == site && $0.active }
+  func isSettled(at site: String, standIns: Set<String>) -> Bool {
+    movingTo == nil && !standIns.contains(name) && candidates.contains { $0.site == site && $0.active }
       && manual.map { $0.site == site && !$0.conflict } ?? true
   }
 }

@@ -72,6 +72,7 @@ final class SiteKeeper: AgentPart {
     if let after = reload.configuration.dns, let obstacle = reload.before.dns?.obstacle(to: after) {
       throw Refusal(.conflict, obstacle)
     }
+    try refuseJoinAcrossSites(reload.configuration.dns?.names ?? [])
     guard !reload.needsRestart else { return nil }
     let warnings = reload.configuration.updateKeyWarnings
     reload.configuration.warnings += warnings
@@ -80,6 +81,24 @@ final class SiteKeeper: AgentPart {
       Setup(plan: $0, sockets: try SiteSockets($0, before: current?.sockets))
     }
     return PreparedReload(commit: { self.take(next) })
+  }
+
+  /// Manual names that share a pool have one active site, and only a command may move them there.
+  private func refuseJoinAcrossSites(_ names: [DNSConfiguration.Name]) throws(Refusal) {
+    let states = Dictionary((shown?.names ?? []).map { ($0.fullName, $0) }) { first, _ in first }
+    var groups: [String: (name: String, site: String)] = [:]
+    for name in names where name.failover == .manual {
+      guard let state = states[name.fullName],
+        let site = state.manual?.site ?? state.candidates.first(where: \.active)?.site
+      else { continue }
+      let group = name.leader ?? name.fullName
+      if let other = groups[group], other.site != site {
+        throw Refusal(
+          .conflict, "DNS names \(other.name) at \(other.site) and \(name.name) at \(site) would share a pool",
+          advice: "first bring them to one site with `afloat dns move`")
+      }
+      groups[group] = (name.name, site)
+    }
   }
 
   func addRoutes(to table: any RouteTable, _ agent: any RunningAgent) {

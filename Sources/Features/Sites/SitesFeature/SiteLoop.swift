@@ -254,6 +254,7 @@ final class SiteLoop {
     shown.updates = keeper.updater.shown
     keeper.mover.noteOlderSites(
       plan.dns.sites.map(\.name).filter { running.node.link(to: SiteID($0), now: now).speaksOnlyVersion1 })
+    keeper.mover.noteStandIns(plan.dns.names, standings)
     keeper.shown = shown
     for event in news.take(shown) {
       keeper.events.record(
