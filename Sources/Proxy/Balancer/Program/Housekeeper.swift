@@ -288,7 +288,8 @@ struct Housekeeper: ~Copyable {
     for change in changes {
       guard let server = registry.servers[change.index] else { continue }
       post(.availability(server: change.index, server.availability, isGone: registry.isGone(change.index), now: now))
-      let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService != nil
+      // A replica keeps serving its sessions while its agent restarts, but a former leader does not.
+      let isDown = server.health.verdict == .down || server.isSilent && server.pool.ofService?.role == .leader
       if server.pool.onDown == .reset, isDown { post(.resetTunnels(ServerSlot(change.index))) }
       if !change.isTold { continue }
       report(
