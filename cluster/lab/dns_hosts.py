@@ -229,6 +229,11 @@ class Route53(DNSHost):
                 return xml(GetChangeResponse={"ChangeInfo": {"Status": "INSYNC" if self.polls > 1 else "PENDING"}})
             case "GET", ["healthcheck"]:
                 return xml(ListHealthChecksResponse={"HealthChecks": {"HealthCheck": list(self.checks.values())}, "IsTruncated": "false"})
+            case "GET", ["healthcheck", key, "status"]:
+                self.polls += 1
+                self.run_checks()
+                report = {"StatusReport": {"Status": "Failure: timed out" if key in self.failing else "Success: HTTP Status Code 200"}}
+                return xml(GetHealthCheckStatusResponse={"HealthCheckObservations": {"HealthCheckObservation": report}})
             case "POST", ["healthcheck"]:
                 key = secrets.token_hex(8)
                 self.checks[key] = {"Id": key, **fields_of(ElementTree.fromstring(body))}

@@ -39,6 +39,7 @@ def test_visitors_get_the_copy_while_the_server_is_dead(hosted):
     host.mode = ""
     text = run(site, host.url, "--apply")
     print(text)
+    assert host.polls >= 2, "the check of the interrupted run needs a result too"
     assert len(host.checks) == 2 and all(f"Value={key}" in text for key in host.checks) and "CloudFront" in text
     assert json.loads(run(site, host.url, "--apply", "--json"))["changes"] == []
     assert site.agent.query("status")["verdict"] == "OK"
@@ -58,6 +59,13 @@ def test_visitors_get_the_copy_while_the_server_is_dead(hosted):
     run(site, host.url, "--undo")
     assert sorted(map(str, host.zones[PARENT])) == sorted(map(str, before)) and host.checks == {}
     assert "needs no change" in run(site, host.url, "--undo")
+
+    # A name that leaves the file stays at the server, and does not get its old CNAME back.
+    run(site, host.url, "--apply")
+    lab.settings["dns"]["names"].pop("www")
+    site.write()
+    run(site, host.url, "--apply")
+    assert host.find(WWW) == [Record(WWW, "A", [site.address], 1)] and len(host.checks) == 1
 
 
 def test_moto_accepts_the_requests_and_their_signatures(hosted):

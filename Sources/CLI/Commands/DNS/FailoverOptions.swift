@@ -58,23 +58,22 @@ struct FailoverOptions: ParsableArguments {
 
   func run(_ dns: DNSConfiguration, _ listeners: [ListenerConfiguration], checks: Bool, json: Bool) throws {
     func show(_ lines: [String]) { if !json { Terminal.write(lines.map { Words.printable($0) + "\n" }.joined()) } }
-    var names = dns.names
-    for index in names.indices where undo { names[index].lastResort = nil }
     let plan = FailoverPlan(
-      names: names, addresses: dns.sites[0].addresses, door: DNSSetupReport.door(dns, listeners) ?? (80, false))
+      names: dns.names, addresses: dns.sites[0].addresses, door: DNSSetupReport.door(dns, listeners) ?? (80, false),
+      undoes: undo)
     let access = try access()
     if Privileges.isRoot { _ = try? Privileges.drop(to: Privileges.serviceUser(), keeping: []) }
     var setup = try FailoverSetup(plan, domain: dns.zone, zoneID: hostedZone, access: access)
     let changes = try setup.steps()
     if checks { try setup.rehearseChecks() }
     show(changes)
-    do { if !dryRun { try setup.apply() } } catch {
+    do { if !dryRun { try setup.apply(awaitsChecks: checks) } } catch {
       throw DNSFault("\(error); run the command again to finish the changes")
     }
     let outcome =
       dryRun
       ? "Nothing was changed (--dry-run)." : "Route 53 has accepted the changes. They usually take effect within 60 s."
-    let steps = undo || dryRun ? [] : Self.nextSteps(names, setup.checkIDs)
+    let steps = setup.warnings + (undo || dryRun ? [] : Self.nextSteps(dns.names, setup.checkIDs))
     show([changes.isEmpty ? "Route 53 needs no change." : outcome] + steps)
     if json {
       Terminal.write(

@@ -72,6 +72,7 @@ final class ZoneUpdater: Sendable {
       if exchange(&state.epoch, with: epoch) != epoch { state.schedule.recheck(now: Clock.boot) }
       guard records != state.records || isContested != state.isContested else { return }
       (state.records, state.isContested, state.schedule.defended) = (records, isContested, [])
+      state.schedule.isSplit = isContested
       let (zones, told) = (exchange(&state.zones, with: [:]), exchange(&state.told, with: [:]))
       var wanted: [String: [WantedName]] = [:]
       for record in records {

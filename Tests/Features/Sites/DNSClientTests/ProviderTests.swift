@@ -59,6 +59,17 @@ import WebAPI
     #expect(CloudflareBatch([www], found: []).posts.map(\.ttl) == [60])
   }
 
+  @Test("Cloudflare's Unicode names become ASCII, and a new name gets its wildcard's proxy") func listing() throws {
+    let page = """
+      {"result_info": {"total_pages": 1}, "result": [{"id": "1", "name": "bücher.испытание"},
+      {"id": "2", "name": "*.example.com", "type": "A", "content": "192.0.2.1", "ttl": 1, "proxied": true}]}
+      """
+    let found = try Cloudflare.page(Array(page.utf8)).items
+    #expect(found[0].name == "xn--bcher-kva.xn--80akhbyknj4f")
+    let batch = CloudflareBatch([www], found: found)
+    #expect(batch.posts.map(\.proxied) == [true] && batch.deletes.isEmpty && batch.patches.isEmpty)
+  }
+
   @Test("no damaged listing traps, yields broken XML, or costs a record of another type") func fuzzing() throws {
     let set =
       "<S><Name>www.example.com.</Name><Type>A</Type><TTL>9</TTL><ResourceRecords><ResourceRecord><Value>a&amp;b</Value>"

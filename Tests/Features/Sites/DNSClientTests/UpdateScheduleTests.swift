@@ -116,6 +116,18 @@ private struct World {
     #expect(world.calls == 1 && world.schedule.fault(now: world.now) == "slow down")
   }
 
+  @Test("in a split, only a site with an active name keeps writing", arguments: [false, true])
+  func split(_ isActive: Bool) {
+    var world = World(.cloudflare, zoneCount: 1)
+    (world.schedule.isSplit, world.schedule.defended) = (true, isActive ? Set(world.zones) : [])
+    world.want("a")
+    for _ in 0..<200 {
+      world.held = [:]
+      world.run(seconds: 1)
+    }
+    #expect(isActive ? world.writes > 8 : world.writes == 2)
+  }
+
   @Test("a fight with another writer is reported and slowed down") func contest() {
     var world = World(.route53, zoneCount: 1)
     world.want("a")

@@ -22,16 +22,19 @@ package struct FailoverPlan: Sendable {
   var names: [DNSConfiguration.Name]
   private let addresses: [IPAddress]
   private let door: (port: UInt16, isSecure: Bool)
+  private let undoes: Bool
 
-  package init(names: [DNSConfiguration.Name], addresses: [IPAddress], door: (port: UInt16, isSecure: Bool)) {
-    (self.names, self.addresses, self.door) = (names, addresses, door)
+  package init(
+    names: [DNSConfiguration.Name], addresses: [IPAddress], door: (port: UInt16, isSecure: Bool), undoes: Bool
+  ) {
+    (self.names, self.addresses, self.door, self.undoes) = (names, addresses, door, undoes)
   }
 
   package var checks: [Route53HealthCheck] { names.flatMap(checks) }
 
   /// One for each IP version.
   private func checks(of name: DNSConfiguration.Name) -> [Route53HealthCheck] {
-    guard name.lastResort != nil else { return [] }
+    guard !undoes, name.lastResort != nil else { return [] }
     return [IPAddress.Family.v4, .v6].compactMap { family in addresses.first { $0.family == family } }.map {
       .init(
         address: $0, port: door.port, isSecure: door.isSecure, path: "\(DNSConfiguration.healthPath)/\(name.name)",
@@ -40,16 +43,16 @@ package struct FailoverPlan: Sendable {
   }
 
   /// One change for each name that needs it. `found` is the whole DNS zone, and `ids` has the existing health checks.
-  /// A name without `last_resort` gets its earlier records back.
   package func changes(in zone: String, found: [RecordSet], ids: [Route53HealthCheck: String]) throws -> [RecordChange]
   {
-    try names.map { name in
-      let old = found.filter { $0.name == name.alias && WantedName.types.contains($0.type) }
+    try (names.map(\.alias) + unlisted(in: found).here).map { alias in
+      let old = found.filter { $0.name == alias && WantedName.types.contains($0.type) }
       let own = old.filter { [Self.primary, Self.secondary].contains($0.identifier) }
-      let noteName = "_afloat-undo.\(name.alias)"
+      let noteName = "_afloat-undo.\(alias)"
       let note = found.filter { $0.name == noteName && $0.type == "TXT" }
-      guard name.lastResort != nil else {
-        return RecordChange(from: own + note, to: own.isEmpty ? [] : Self.restored(name.alias, own, note.first))
+      guard !undoes, let name = names.first(where: { $0.alias == alias }), name.lastResort != nil else {
+        let sets = undoes ? Self.restored(alias, own, note.first) : plain(alias, own)
+        return RecordChange(from: own + note, to: own.isEmpty ? [] : sets)
       }
       let foreign = old.filter { !own.contains($0) }
       if let obstacle = foreign.obstacle(at: name.alias) { throw obstacle }
@@ -58,6 +61,21 @@ package struct FailoverPlan: Sendable {
       let pairs = try checks(of: name).flatMap { try pair(name, $0, id: ids[$0] ?? "(new)", zone, found) }
       return RecordChange(from: old + note, to: pairs + (own.isEmpty ? [fresh] : note))
     }.filter { !$0.isEmpty }
+  }
+
+  /// Names with failover records that are not in `dns.names`. Those at other addresses may belong to another server.
+  func unlisted(in found: [RecordSet]) -> (here: [String], elsewhere: [String]) {
+    let listed = Set(names.map(\.alias))
+    let sets = found.filter { $0.identifier == Self.primary && !listed.contains($0.name) }
+    let here = Set(
+      sets.filter { $0.values.compactMap { IPAddress($0) }.contains(where: addresses.contains) }.map(\.name))
+    return (here.sorted(), Set(sets.map(\.name)).subtracting(here).sorted())
+  }
+
+  /// A name that no longer fails over stays at the site, because its earlier records may be long outdated.
+  private func plain(_ name: String, _ own: [RecordSet]) -> [RecordSet] {
+    let site = WantedName(name, ttlSeconds: own.compactMap(\.ttl).first ?? 300, target: .addresses(addresses))
+    return RecordChange([site], found: []).created
   }
 
   /// Without a readable note, the name keeps the site's addresses.

@@ -50,6 +50,12 @@ package struct FailoverSetup {
   }
 
   package var checkIDs: [String] { plan.checks.compactMap { ids[$0] } }
+  package var warnings: [String] {
+    plan.unlisted(in: found).elsewhere.map {
+      "warning: \($0) is not in dns.names, and keeps its failover records for another address "
+        + "(unless another server uses them, list the name without `last_resort` and run the command again)"
+    }
+  }
   private var missing: [Route53HealthCheck] { plan.checks.filter { ids[$0] == nil } }
 
   /// Route 53 would delete a health check that is in use, so all records of the DNS zone count.
@@ -90,7 +96,32 @@ package struct FailoverSetup {
     }
   }
 
-  package mutating func apply() throws {
+  /// Only Route 53 knows whether its checkers get through. Checks that an earlier run has left unused count as new.
+  private func awaitNewChecks() throws {
+    let deadline = Clock.monotonic + .seconds(90)
+    for check in plan.checks {
+      guard let id = ids[check], !found.contains(where: { $0.healthCheck == id }) else { continue }
+      while let cause = try failure(ofCheck: id) {
+        guard Clock.monotonic < deadline else {
+          throw DNSFault(
+            "Route 53's check of \(check.url) fails (\(cause)), so no record was changed "
+              + "(reload the agent, and let Route 53's checkers through the firewall)")
+        }
+        Threads.sleep(.seconds(3))
+      }
+    }
+  }
+
+  /// Route 53 counts a server as healthy if more than 18% of its checkers do.
+  private func failure(ofCheck id: String) throws -> String? {
+    let reports = try api.call("GetHealthCheckStatus", "GET", "healthcheck/\(id)/status")
+      .all("HealthCheckObservations/HealthCheckObservation").map { $0["StatusReport/Status"] ?? "no result yet" }
+    let failures = reports.filter { !$0.hasPrefix("Success") }
+    if (reports.count - failures.count) * 100 > reports.count * 18 { return nil }
+    return WebResponse.quote(failures.first ?? "no result yet", hiding: api.session.secrets)
+  }
+
+  package mutating func apply(awaitsChecks: Bool) throws {
     for check in missing {
       let settings = RecordSet.elements([
         "IPAddress": check.address.description, "Port": "\(check.port)", "Type": check.isSecure ? "HTTPS" : "HTTP",
@@ -105,6 +136,7 @@ package struct FailoverSetup {
         body: "\(reference)<HealthCheckConfig>\(settings)</HealthCheckConfig>")
       ids[check] = Route53.id(made["HealthCheck/Id"])
     }
+    if awaitsChecks { try awaitNewChecks() }
     let changes = try plan.changes(in: zone, found: found, ids: ids)
     for change in changes { try api.write(change, in: zone) }
     for id in unused(after: changes) { try api.call("DeleteHealthCheck", "DELETE", "healthcheck/\(id)") }

@@ -53,7 +53,10 @@ package struct Cloudflare: ProviderAPI {
     guard let page = try? decoder.decode(Page.self, from: Data(bytes)), page.result.allSatisfy({ $0.id != nil }) else {
       throw ProviderError(.unavailable, "Cloudflare's listing has an unknown format")
     }
-    return (page.result, page.resultInfo.totalPages)
+    var items = page.result
+    // Cloudflare lists internationalised names in Unicode.
+    for index in items.indices { items[index].name = items[index].name.map(Punycode.name) }
+    return (items, page.resultInfo.totalPages)
   }
 
   private func list(_ action: String, _ path: String, _ query: [String: String]) throws -> [CloudflareRecord] {
@@ -76,11 +79,12 @@ package struct Cloudflare: ProviderAPI {
     }
   }
 
+  /// Unless there is exactly one name, this reads the whole DNS zone and returns its wildcards too.
   private func records(of names: [String], in zone: String) throws -> [CloudflareRecord] {
     var query = ["per_page": "1000"]
     if names.count == 1 { query["name.exact"] = names[0] }
     return try list("reading \(names.first ?? zone)", "zones/\(zone)/dns_records", query).filter {
-      names.contains($0.name ?? "")
+      names.contains($0.name ?? "") || $0.name?.hasPrefix("*.") == true && names.count != 1
     }
   }
 
@@ -91,15 +95,18 @@ package struct Cloudflare: ProviderAPI {
   }
 
   func converge(_ round: ZoneRound, in zone: String, _ report: inout ZoneReport) throws {
-    let found = try records(of: round.names.map(\.name), in: zone)
+    var found = try records(of: round.names.map(\.name), in: zone)
     let aimed = round.names.filter { $0.target != nil }
+    if round.names.count == 1, !aimed.isEmpty, !found.contains(where: { WantedName.types.contains($0.type ?? "") }) {
+      found += try records(of: [], in: zone)
+    }
     let wrong = aimed.filter { !CloudflareBatch([$0], found: found).isEmpty }
     (report.hasRead, report.matching) = (true, aimed.filter { !wrong.contains($0) }.map(\.name))
     try report.write(wrong) { try write(CloudflareBatch($0, found: found), of: $0[0].name, in: zone) }
   }
 
-  func deleteNothing(at name: String, in zone: String) throws {
-    try write(CloudflareBatch(deletes: [.init(id: String(repeating: "0", count: 32))]), of: name, in: zone)
+  func deleteNothing(at names: [WantedName], found: [RecordSet], in zone: String) throws {
+    try write(CloudflareBatch(deletes: [.init(id: String(repeating: "0", count: 32))]), of: names[0].name, in: zone)
   }
 
   func set(_ record: ChallengeRecord, isAdded: Bool, in zone: String) throws -> String? {

@@ -23,9 +23,12 @@ extension CloudflareBatch {
   /// A batch does not spread atomically, so existing records are patched, and the name is never without one.
   package init(_ names: [WantedName], found: [CloudflareRecord]) {
     self.init()
+    let byName = Dictionary(grouping: found.filter { WantedName.types.contains($0.type ?? "") }, by: \.name)
     for name in names {
-      let own = found.filter { $0.name == name.name && WantedName.types.contains($0.type ?? "") }
-      let model = own.first { $0.proxied == true } ?? own.first
+      let own = byName[name.name] ?? []
+      // The closest wildcard has served a name that has no records.
+      let models = byName[name.name] ?? DNSName.ancestors(of: name.name).compactMap { byName["*.\($0)"] }.first ?? []
+      let model = models.first { $0.proxied == true } ?? models.first
       for type in WantedName.types { add(name, type, own.filter { $0.type == type }, model: model) }
     }
   }

@@ -22,8 +22,8 @@ struct ProviderJob: Codable, Sendable {
     case .round(let round):
       let id = try id(of: round.zone, api, &report)
       try api.converge(round, in: id, &report)
-      guard round.triesWriting, report.written.isEmpty, let name = round.names.first else { return }
-      do { try api.deleteNothing(at: name.name, in: id) } catch let error as ProviderError
+      guard round.triesWriting, report.written.isEmpty, !round.names.isEmpty else { return }
+      do { try api.deleteNothing(at: round.names, found: report.known ?? [], in: id) } catch let error as ProviderError
         where error.kind == .rejected || error.kind == .busy
       {}
     case .text(let record, let isAdded):
@@ -53,7 +53,7 @@ protocol ProviderAPI {
   /// Reads the names, and writes those that differ from their targets.
   func converge(_ round: ZoneRound, in zone: String, _ report: inout ZoneReport) throws
   /// Deletes a record that cannot exist. The kind of the error shows whether the credentials may write.
-  func deleteNothing(at name: String, in zone: String) throws
+  func deleteNothing(at names: [WantedName], found: [RecordSet], in zone: String) throws
   /// Leaves the name's other TXT values alone. Returns the ID of a change that is still spreading.
   func set(_ record: ChallengeRecord, isAdded: Bool, in zone: String) throws -> String?
 }

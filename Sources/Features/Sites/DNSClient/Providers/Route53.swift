@@ -7,6 +7,8 @@ package import WebAPI
 package struct Route53: ProviderAPI {
   /// Another writer may change a name's TXT values between our read and our write. After this many times, the call fails.
   private static let mostConflicts = 4
+  /// Route 53's limit for one call.
+  private static let mostChanges = 1_000
 
   let session: ProviderSession
   /// The agent's schedule repeats failed calls. A command has to do that itself.
@@ -135,7 +137,7 @@ package struct Route53: ProviderAPI {
       do {
         try write(RecordChange(aimed, found: known), in: zone)
         return report.written = aimed.map(\.name)
-      } catch let error as ProviderError where error.kind == .rejected {}
+      } catch let error as ProviderError where !error.isTransient {}
     }
     let found = try sets(of: round.names.map(\.name), in: zone)
     (report.hasRead, report.known) = (true, found.filter { WantedName.types.contains($0.type) })
@@ -143,7 +145,11 @@ package struct Route53: ProviderAPI {
     let free = aimed.filter { found.obstacle(at: $0.name) == nil }
     let wrong = free.filter { !RecordChange([$0], found: found).isEmpty }
     report.matching = free.filter { !wrong.contains($0) }.map(\.name)
-    try report.write(wrong) { try write(RecordChange($0, found: found), in: zone) }
+    try report.write(wrong, splitsDenied: true) { batch in
+      // Without retries, a few refused names would use up the rate limit in every round, before the others get their turn.
+      let api = Route53(session: session, retries: batch.count == 1 && wrong.count > 1 ? 2 : retries)
+      try api.write(RecordChange(batch, found: found), in: zone)
+    }
     if !wrong.isEmpty { report.known = nil }
   }
 
@@ -155,10 +161,22 @@ package struct Route53: ProviderAPI {
     }
   }
 
-  func deleteNothing(at name: String, in zone: String) throws {
-    var set = RecordSet(name, "A", ttl: 0, ["0.0.0.0"])
-    (set.identifier, set.failover) = ("afloat-permission-check", "SECONDARY")
-    try write(RecordChange(from: [set], to: []), in: zone)
+  /// An IAM policy may be limited by name and type, so the trial has every name, with each type that it is known to need.
+  func deleteNothing(at names: [WantedName], found: [RecordSet], in zone: String) throws {
+    let sets = names.flatMap { name in
+      var types = Set(found.filter { $0.name == name.name }.map(\.type))
+      if !types.contains("AAAA") { types.insert("A") }
+      if name.mayBecomeCNAME { types.insert("CNAME") }
+      return types.sorted().map { type in
+        var set = RecordSet(name.name, type, ttl: 0, [["A": "0.0.0.0", "AAAA": "::"][type] ?? "afloat.invalid"])
+        (set.identifier, set.failover) = ("afloat-permission-check", "SECONDARY")
+        return set
+      }
+    }
+    for start in stride(from: 0, to: sets.count, by: Self.mostChanges) {
+      let change = RecordChange(from: Array(sets[start...].prefix(Self.mostChanges)), to: [])
+      do { try write(change, in: zone) } catch let error as ProviderError where error.kind == .rejected {}
+    }
   }
 
   func set(_ record: ChallengeRecord, isAdded: Bool, in zone: String) throws -> String? {

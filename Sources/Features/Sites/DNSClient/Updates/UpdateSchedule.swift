@@ -54,6 +54,8 @@ package struct UpdateSchedule: Sendable {
   private var pendingSince: Instant?
   /// The DNS zones with a name that is active here, while an unreachable site may write a worse answer from behind a cut.
   package var defended: Set<String> = []
+  /// An unreachable site may be serving, so DNS zones that are not defended give way to another writer.
+  package var isSplit = false
 
   package init(_ provider: DNSProvider.Kind?) {
     self.provider = provider
@@ -174,6 +176,7 @@ package struct UpdateSchedule: Sendable {
     guard provider != nil else {
       return defended.contains(key) ? .seconds(3) : age < .seconds(10) ? .seconds(10) : Self.refresh
     }
+    if isSplit, !defended.contains(key), zone.losses.last == now { return Self.refresh }
     if hasWritten { return zone.isContested(now) ? .seconds(20) : Self.staleTime }
     return max(.seconds(2), min(age / 10, .seconds(30)))
   }

@@ -94,7 +94,8 @@ package struct ZoneReport: Codable, Equatable, Sendable {
   package init(error: ProviderError? = nil) { self.error = error }
 
   /// Writes in batches. After a refusal the names go singly, so that one bad name does not hold up the others.
-  mutating func write(_ names: [WantedName], _ send: ([WantedName]) throws -> Void) throws {
+  /// `splitsDenied` is for a provider whose permissions can differ by name.
+  mutating func write(_ names: [WantedName], splitsDenied: Bool = false, _ send: ([WantedName]) throws -> Void) throws {
     var batches = stride(from: 0, to: names.count, by: ZoneRound.batchSize).map {
       Array(names[$0...].prefix(ZoneRound.batchSize))
     }[...]
@@ -102,7 +103,7 @@ package struct ZoneReport: Codable, Equatable, Sendable {
       do {
         try send(batch)
         written += batch.filter { $0.target != nil }.map(\.name)
-      } catch let refusal as ProviderError where refusal.kind == .rejected {
+      } catch let refusal as ProviderError where refusal.kind == .rejected || splitsDenied && refusal.kind == .denied {
         if batch.count > 1 { batches += batch.map { [$0] } } else { error = error ?? refusal }
       }
     }
