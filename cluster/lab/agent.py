@@ -118,8 +118,7 @@ class Agent:
         if not os.path.exists(self.configuration):
             return
         with open(self.configuration, encoding="utf-8") as file:
-            text = file.read()
-            if "\nservices:" in text or "probe:" in text:
+            if "\nservices:" in file.read():
                 self.afloat("agent", "--remove-leftovers", "--run-dir", os.path.join(self.directory, "run"))
 
     # The command line

@@ -21,12 +21,10 @@ import Testing
     "Alerts": ["Primitives"],
     "AlertDelivery": ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Apply": ["Primitives"],
-    "Cloud": ["Primitives"],
-    "CloudClient": ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"],
     "Zone": ["Primitives", "Intents"],
     "Sites": ["Primitives", "Quorum"],
     "DNS": ["Primitives"],
-    "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control", "WebAPI"],
+    "DNSClient": ["CLDNS", "Primitives", "Kernel", "Control"],
     "Migration": ["Primitives"],
     "Health": ["Primitives"],
     "Balancing": ["Primitives", "Health"],
@@ -41,7 +39,7 @@ import Testing
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
-      "Sites", "Apply", "Cloud",
+      "Sites", "Apply",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Neighbours": ["Kernel", "Primitives", "Wire"],
@@ -54,7 +52,6 @@ import Testing
     ],
     "Control": ["Primitives", "Quorum"],
     "TLS": ["COpenSSL", "Primitives", "Control"],
-    "WebAPI": ["CCurl", "CExpat", "Control", "Kernel", "Primitives"],
     "Elector": [
       "Primitives", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Kernel", "Cryptography", "Control",
     ],
@@ -75,27 +72,25 @@ import Testing
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours"]),
-    "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "AdoptionFeature": agentKit.union(["Wire"]),
     "Doctor": ["APIModel", "Primitives", "Wire", "Settings", "Kernel", "Gate", "Cryptography", "Control"],
     "Commands": [
       "APIModel", "Primitives", "Control", "Settings", "Kernel", "Doctor", "Certificates", "Migration", "DNSClient",
-      "WebAPI",
       "Neighbours",
     ],
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
-      "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature",
+      "AlertsFeature", "AdoptionFeature", "ApplyFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
-    "afloat-sim": ["Simulator", "Cloud", "ClusterNode", "Services", "Primitives"],
+    "afloat-sim": ["Simulator", "ClusterNode", "Services", "Primitives"],
   ]
   /// No I/O, clock, randomness or logger: time and chance come in as arguments.
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply", "Templates", "Cloud",
+    "DNS", "Apply", "Templates",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [
@@ -118,8 +113,6 @@ import Testing
     "AlertDelivery": ["FoundationEssentials"],
     "DNSClient": ["FoundationEssentials"],
     "Doctor": ["FoundationEssentials"],
-    "WebAPI": ["FoundationEssentials"],
-    "CloudClient": ["FoundationEssentials"],
     "PostgreSQL": ["FoundationEssentials"],
     "Commands": ["ArgumentParser", "FoundationEssentials", "Foundation"],
     "afloat": ["ArgumentParser"],

@@ -34,8 +34,18 @@ extension SupervisorLoop {
     tellStandings(isNews: requirements.note(kind, answer))
   }
 
-  func changeRequirements(_ change: (inout RequirementBook) -> Void) {
-    change(&requirements)
+  func certificatesLack(_ names: [String: [String]]) {
+    requirements.lackingCertificates = names
+    tellStandings(isNews: true)
+  }
+
+  func listenersAreBare(_ names: Set<String>) {
+    requirements.bareListeners = names
+    tellStandings(isNews: true)
+  }
+
+  func take(obstacles: [String: ServingObstacle]) {
+    requirements.obstacles = obstacles
     tellStandings(isNews: true)
   }
 
