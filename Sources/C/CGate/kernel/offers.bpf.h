@@ -4,10 +4,13 @@
 #include "tunnel.bpf.h"
 
 struct pin {
-  // A search has found nobody. Until this time the flow's segments skip it, as those behind DNAT must.
+  // A search has found nobody. Until this time the flow's segments skip it.
   __u64 unclaimed_until;
   __u64 seat;
 };
+
+// In place of a seat: this node has the connection behind DNAT, so no socket matches it.
+enum { translated_here = AFLOAT_SEATS + 1, unanswered_limit = 4096 };
 
 struct shared_port {
   union ip vip;
@@ -16,6 +19,8 @@ struct shared_port {
 
 MAP(afloat_pins, LRU_HASH, AFLOAT_OFFER_PINS, struct flow, struct pin);
 MAP(afloat_pieces, LRU_HASH, AFLOAT_OFFER_FRAGMENTS, struct datagram, __u32);
+// Accepted SYNs without a response. They tell this node's own responses from those that it only routes for another member.
+MAP(afloat_syns, LRU_HASH, unanswered_limit, struct flow, __u8);
 // The listeners of VIPs with `serve: all`.
 struct {
   __uint(type, BPF_MAP_TYPE_HASH);
@@ -27,7 +32,7 @@ struct {
 
 enum { second = 1000000000 };
 
-static __noinline int has_connection(struct __sk_buff *frame, const struct packet *packet) {
+INLINE int has_socket(struct __sk_buff *frame, const struct packet *packet) {
   struct bpf_sock_tuple tuple;
   __builtin_memcpy(&tuple.ipv6, &packet->flow, sizeof tuple.ipv6);
   if (!packet->is_v6) {
@@ -39,6 +44,31 @@ static __noinline int has_connection(struct __sk_buff *frame, const struct packe
   __u32 state = packet->is_v6 ? state_of(frame, &tuple, 1) : state_of(frame, &tuple, 0);
   // The remains of an earlier connection must not hide a newer one on another member.
   return state && state != BPF_TCP_LISTEN && (state != BPF_TCP_TIME_WAIT || packet->is_closing);
+}
+
+static __noinline int has_connection(struct __sk_buff *frame, const struct packet *packet) {
+  if (has_socket(frame, packet)) return 1;
+  struct pin *pin = bpf_map_lookup_elem(&afloat_pins, &packet->flow);
+  return pin && pin->seat == translated_here;
+}
+
+INLINE void forget_pin(const struct flow *flow) {
+  if (bpf_map_lookup_elem(&afloat_pins, flow)) bpf_map_delete_elem(&afloat_pins, flow);
+}
+
+INLINE void note_syn(const struct packet *packet) {
+  __u8 nothing = 0;
+  forget_pin(&packet->flow);
+  bpf_map_update_elem(&afloat_syns, &packet->flow, &nothing, BPF_ANY);
+}
+
+// A response to a SYN without a matching socket has been translated, unless it is a SYN cookie.
+static __noinline void note_syn_response(struct __sk_buff *frame, const struct packet *response) {
+  const struct flow *back = &response->flow;
+  struct packet request = {.flow = {back->vip, back->client, back->port, back->client_port, IPPROTO_TCP}, .is_v6 = response->is_v6};
+  if (bpf_map_delete_elem(&afloat_syns, &request.flow) || has_connection(frame, &request)) return;
+  struct pin pin = {.seat = translated_here};
+  if (frame->ingress_ifindex || frame->sk) bpf_map_update_elem(&afloat_pins, &request.flow, &pin, BPF_ANY);
 }
 
 INLINE int is_segment(const struct packet *packet) { return packet->has_ports && packet->flow.protocol == IPPROTO_TCP; }
@@ -65,18 +95,19 @@ INLINE __u32 other_seats(void) {
   return node_word(AFLOAT_NODE_PRESENT) & ~node_word(AFLOAT_NODE_SELF);
 }
 
-// `tried` is empty for a segment from a client. This node does not have the connection.
+// `tried` is empty for a segment from a client. This node has no socket for it.
 static __noinline int search(struct __sk_buff *frame, const struct packet *packet, __u32 tried) {
-  __u32 ready = ready_seats(packet), others = other_seats(), left = others & ~tried;
-  if (!others) return send_to_seat(frame, afloat_best_seat(ready, source_of(packet)), TAKE, 0);
+  __u32 others = other_seats(), left = others & ~tried;
+  if (!others) return send_to_seat(frame, first_choice(packet), TAKE, 0);
   struct pin pin = {.seat = AFLOAT_SEATS}, *known = bpf_map_lookup_elem(&afloat_pins, &packet->flow);
   if (known) pin = *known;
+  if (pin.seat == translated_here) return LOCAL;
   __u32 pinned = 1 << (pin.seat & 31);
-  if (pin.unclaimed_until && pinned & ready && bpf_ktime_get_boot_ns() < pin.unclaimed_until) {
+  if (pin.unclaimed_until && pinned & ready_seats(packet) && bpf_ktime_get_boot_ns() < pin.unclaimed_until) {
     return send_to_seat(frame, pin.seat, TAKE, 0);
   }
   if (left & pinned) return send_to_seat(frame, pin.seat, OFFER, tried | pinned);
-  __u32 next = afloat_best_seat(ready, source_of(packet));
+  __u32 ready = ready_seats(packet), next = afloat_best_seat(ready, source_of(packet));
   int is_first_choice = left >> (next & 31) & 1;
   if (left && !is_first_choice) next = afloat_best_seat(left & ready ?: left, source_of(packet));
   if (!packet->is_error && (known || !is_first_choice)) {
@@ -104,7 +135,7 @@ static __noinline int steer_fragment(struct __sk_buff *frame, const struct packe
 }
 
 // A packet from a client, for a VIP with offers.
-static __noinline int steer(struct __sk_buff *frame, const struct packet *packet) {
+INLINE int steer(struct __sk_buff *frame, const struct packet *packet) {
   int is_ongoing = is_segment(packet) && !packet->is_opening;
   if (!steers(packet->slot)) {
     // This kernel would reset another member's connection.
@@ -114,8 +145,8 @@ static __noinline int steer(struct __sk_buff *frame, const struct packet *packet
     int verdict = steer_fragment(frame, packet);
     if (verdict != UNDECIDED) return verdict;
   }
-  if (is_ongoing) return has_connection(frame, packet) ? LOCAL : search(frame, packet, 0);
-  if (packet->is_opening && bpf_map_lookup_elem(&afloat_pins, &packet->flow)) bpf_map_delete_elem(&afloat_pins, &packet->flow);
+  if (is_ongoing) return has_socket(frame, packet) ? LOCAL : search(frame, packet, 0);
+  if (packet->is_opening) forget_pin(&packet->flow);
   return send_to_seat(frame, first_choice(packet), TAKE, 0);
 }
 
@@ -130,6 +161,12 @@ INLINE int may_handle_refusal(void) {
   return may;
 }
 
+INLINE int has_syn(struct __sk_buff *frame, const struct packet *packet) {
+  struct segment segment;
+  if (packet->flow.protocol != IPPROTO_TCP || packet->is_later_fragment) return 0;
+  return !load(frame, packet->payload_at, &segment, sizeof segment) && segment.flags & flag_syn;
+}
+
 // Lowers the maximum segment size in this node's SYN, so that the client's segments pass the tunnel unfragmented.
 INLINE void limit_segment_size(struct __sk_buff *frame, const struct packet *packet) {
   enum { length_at = 12, checksum_at = 16, size_at = 22, option_size = 2, least_mtu = 576 };
@@ -140,9 +177,9 @@ INLINE void limit_segment_size(struct __sk_buff *frame, const struct packet *pac
     __be16 size;
   } head;
   __u32 at = packet->payload_at;
-  if (packet->is_later_fragment || bpf_skb_load_bytes(frame, at + length_at, &head, sizeof head)) return;
+  if (bpf_skb_load_bytes(frame, at + length_at, &head, sizeof head)) return;
   // Linux puts this option first.
-  if (!(head.flags & flag_syn) || head.length >> 4 < 6 || head.option != option_size) return;
+  if (head.length >> 4 < 6 || head.option != option_size) return;
   __u32 mtu = node_word(AFLOAT_NODE_MTU), limit = mtu - (packet->is_v6 ? 60 : 40);
   if (mtu < least_mtu || bpf_ntohs(head.size) <= limit) return;
   __be16 size = bpf_htons(limit);

@@ -57,11 +57,24 @@ INLINE __u64 mix(__u64 value) {
   return value ^ value >> 31;
 }
 
+// Like bpf_skb_load_bytes, which costs a call. Headers are nearly always in the frame's linear part.
+INLINE int load(struct __sk_buff *frame, __u64 at, void *target, const __u32 count) {
+  enum { near = 128 };
+  void *start, *end;
+  // The verifier allows only whole loads of these fields, and must see the bound on the register that is added.
+  asm volatile("%0 = *(u32 *)(%1 + %2)" : "=r"(start) : "r"(frame), "i"(__builtin_offsetof(struct __sk_buff, data)));
+  asm volatile("%0 = *(u32 *)(%1 + %2)" : "=r"(end) : "r"(frame), "i"(__builtin_offsetof(struct __sk_buff, data_end)));
+  asm volatile("" : "+r"(at));
+  if (at > near || start + at + count > end) return bpf_skb_load_bytes(frame, at, target, count);
+  __builtin_memcpy(target, __builtin_assume_aligned(start + at, 2), count);
+  return 0;
+}
+
 // The header's source becomes the client, and its destination the VIP.
 INLINE int read_ip(struct __sk_buff *frame, __u32 at, struct packet *packet) {
   if (!packet->is_v6) {
     struct iphdr head;
-    if (bpf_skb_load_bytes(frame, at, &head, sizeof head) || head.ihl < 5) return 0;
+    if (load(frame, at, &head, sizeof head) || head.ihl < 5) return 0;
     packet->flow.client = ip_v4(head.saddr);
     packet->flow.vip = ip_v4(head.daddr);
     packet->flow.protocol = head.protocol;
@@ -72,7 +85,7 @@ INLINE int read_ip(struct __sk_buff *frame, __u32 at, struct packet *packet) {
     return 1;
   }
   // A mapped destination would pass for an IPv4 VIP.
-  if (bpf_skb_load_bytes(frame, at + 8, &packet->flow, 32) || is_v4(&packet->flow.vip)) return 0;
+  if (load(frame, at + 8, &packet->flow, 32) || is_v4(&packet->flow.vip)) return 0;
   struct upper upper = upper_v6(frame, at);
   packet->flow.protocol = upper.protocol;
   packet->payload_at = upper.at;
@@ -112,7 +125,7 @@ static __noinline void read_ports(struct __sk_buff *frame, struct packet *packet
   if (packet->flow.protocol == (packet->is_v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP)) return read_icmp(frame, packet);
   struct segment segment = {};
   if (packet->flow.protocol == IPPROTO_TCP) {
-    if (bpf_skb_load_bytes(frame, packet->payload_at, &segment, sizeof segment)) return;
+    if (load(frame, packet->payload_at, &segment, sizeof segment)) return;
   } else if (packet->flow.protocol != IPPROTO_UDP || bpf_skb_load_bytes(frame, packet->payload_at, &segment, 8)) {
     return;
   }

@@ -29,7 +29,10 @@ static __noinline int steer_input(struct __sk_buff *frame) {
     verdict = direct(frame, &packet);
     if (verdict == UNDECIDED && has_offers) verdict = steer(frame, &packet);
   }
-  if (verdict == LOCAL && packet.is_opening) count(packet.slot, AFLOAT_GATE_ACCEPTED);
+  if (verdict == LOCAL && packet.is_opening) {
+    count(packet.slot, AFLOAT_GATE_ACCEPTED);
+    note_syn(&packet);
+  }
   return verdict == LOCAL ? pass() : verdict;
 }
 
@@ -43,7 +46,11 @@ SEC("tc") int AFLOAT_STEERING_OUTPUT(struct __sk_buff *frame) {
   int is_guarded = read_packet(frame, OUTPUT, &packet);
   if (!is_guarded && is_unrelated(&packet)) return pass();
   if (!is_guarded || !word(packet.slot, AFLOAT_GATE_VIEW)) return judge(frame, ETH_HLEN, OUTPUT);
-  if (packet.flow.protocol == IPPROTO_TCP && frame->ifindex != loopback) limit_segment_size(frame, &packet);
+  if (frame->ifindex != loopback && has_syn(frame, &packet)) {
+    limit_segment_size(frame, &packet);
+    read_ports(frame, &packet);
+    note_syn_response(frame, &packet);
+  }
   if (packet.flow.protocol == IPPROTO_ICMPV6) read_ports(frame, &packet);
   // The gate lets a standby look for its neighbours only in its own name.
   return !packet.is_neighbour_discovery && steers(packet.slot) ? pass() : judge(frame, ETH_HLEN, OUTPUT);

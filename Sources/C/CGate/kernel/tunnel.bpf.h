@@ -40,7 +40,7 @@ INLINE int steers(__u32 slot) {
 
 // True if the frame has a header with the cluster's token.
 INLINE int read_header(struct __sk_buff *frame, struct header *header) {
-  if (bpf_skb_load_bytes(frame, 0, header, sizeof *header)) return 0;
+  if (load(frame, 0, header, sizeof *header)) return 0;
   if (header->mark != locally_administered || header->version != tunnel_version) return 0;
   __u64 token = 0;
   __builtin_memcpy(&token, header->token, sizeof header->token);
