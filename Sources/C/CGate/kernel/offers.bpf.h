@@ -46,7 +46,7 @@ INLINE int has_socket(struct __sk_buff *frame, const struct packet *packet) {
   return state && state != BPF_TCP_LISTEN && (state != BPF_TCP_TIME_WAIT || packet->is_closing);
 }
 
-static __noinline int has_connection(struct __sk_buff *frame, const struct packet *packet) {
+INLINE int has_connection(struct __sk_buff *frame, const struct packet *packet) {
   if (has_socket(frame, packet)) return 1;
   struct pin *pin = bpf_map_lookup_elem(&afloat_pins, &packet->flow);
   return pin && pin->seat == translated_here;
@@ -96,7 +96,7 @@ INLINE __u32 other_seats(void) {
 }
 
 // `tried` is empty for a segment from a client. This node has no socket for it.
-static __noinline int search(struct __sk_buff *frame, const struct packet *packet, __u32 tried) {
+INLINE int search(struct __sk_buff *frame, const struct packet *packet, __u32 tried) {
   __u32 others = other_seats(), left = others & ~tried;
   if (!others) return send_to_seat(frame, first_choice(packet), TAKE, 0);
   struct pin pin = {.seat = AFLOAT_SEATS}, *known = bpf_map_lookup_elem(&afloat_pins, &packet->flow);

@@ -86,7 +86,8 @@ INLINE int read_ip(struct __sk_buff *frame, __u32 at, struct packet *packet) {
   }
   // A mapped destination would pass for an IPv4 VIP.
   if (load(frame, at + 8, &packet->flow, 32) || is_v4(&packet->flow.vip)) return 0;
-  struct upper upper = upper_v6(frame, at);
+  struct upper upper = {.at = at + 40};
+  if (load(frame, at + 6, &upper.protocol, 1) || upper.protocol != IPPROTO_TCP) upper = upper_v6(frame, at);
   packet->flow.protocol = upper.protocol;
   packet->payload_at = upper.at;
   struct {
@@ -103,7 +104,7 @@ INLINE int read_ip(struct __sk_buff *frame, __u32 at, struct packet *packet) {
   return 1;
 }
 
-INLINE void read_icmp(struct __sk_buff *frame, struct packet *packet) {
+static __noinline void read_icmp(struct __sk_buff *frame, struct packet *packet) {
   __u8 type;
   __be16 ports[2];
   if (bpf_skb_load_bytes(frame, packet->payload_at, &type, 1)) return;
@@ -120,7 +121,7 @@ INLINE void read_icmp(struct __sk_buff *frame, struct packet *packet) {
   packet->has_ports = packet->is_error = 1;
 }
 
-static __noinline void read_ports(struct __sk_buff *frame, struct packet *packet) {
+INLINE void read_ports(struct __sk_buff *frame, struct packet *packet) {
   if (packet->is_later_fragment) return;
   if (packet->flow.protocol == (packet->is_v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP)) return read_icmp(frame, packet);
   struct segment segment = {};
