@@ -32,6 +32,13 @@ extension Hands {
     served.renewAt = vips.isEmpty ? nil : Clock.monotonic + ServedAddresses.interval
   }
 
+  /// The other voters keep their pins to this node's direct servers, so those connections go on after a restart.
+  func stopServing() {
+    let direct = plan.servedVIPs.filter { $0.steering?.hasDirectListeners == true }
+    served.steered.subtract(direct.flatMap(\.addresses).map(\.address))
+    serve([])
+  }
+
   func serve(_ vips: [VIPConfiguration]) {
     let wanted = vips.flatMap { vip in interfaces.addresses(of: vip, beside: otherAddresses).map { (vip.name, $0) } }
     served.errors = [:]

@@ -143,7 +143,7 @@ final class Hands: @unchecked Sendable {
       while let order = shared.toHands.pop() {
         if case .exit = order {
           for slot in connections.indices { endKeeping(VIPIndex(slot)) }
-          serve([])
+          stopServing()
           finishOverlap()
           // Once more, whatever the time: the next elector removes what an earlier one left.
           payOwedRemovals(now: Clock.monotonic + OwedRemovals.retry)

@@ -31,6 +31,7 @@ extension Condition {
     case directServerUnusable = "direct_server_unusable"
     case directServerSilent = "direct_server_silent"
     case directPinsFull = "direct_pins_full"
+    case directPinsLagging = "direct_pins_lagging"
     case vipNoStandby = "vip_no_standby"
     case adoptionRunning = "adoption_running"
     case keepalivedSplitBrain = "keepalived_split_brain"

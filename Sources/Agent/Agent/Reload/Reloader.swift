@@ -350,13 +350,13 @@ actor Reloader: AgentPart, PlanControl, ConfigurationControl {
   private var serversInUse: [LabelledPool: Set<String>] {
     let seen = supervisor.view.balancer?.pools ?? []
     return board.configuration.pools.reduce(into: [:]) { all, pool in
-      guard let label = pool.labelled?.label, let status = seen.first(where: { $0.name == pool.name }) else { return }
+      guard let label = pool.labelled?.label else { return }
+      let (status, flows) = (seen.first { $0.name == pool.name }, cluster?.state.directFlows[pool.name] ?? [:])
       // The status may be older than the server's drain order, so an empty server counts only once it takes no clients.
-      let flows = cluster?.state.directFlows[pool.name] ?? [:]
-      let idle = status.servers.filter {
-        $0.connections + flows[$0.name, default: 0] == 0 && [.drain, .maint, .down].contains($0.state)
-      }
-      all[.init(pool: pool.name, label: label)] = Set(pool.servers.map(\.name)).subtracting(idle.map(\.name))
+      let idle = status?.servers.filter { $0.connections == 0 && [.drain, .maint, .down].contains($0.state) }
+      let names = Set(pool.servers.map(\.name))
+      let used = names.subtracting((idle?.map(\.name) ?? Array(names)).filter { flows[$0] == nil })
+      all[.init(pool: pool.name, label: label)] = used.union(cluster?.state.awaitedServers[pool.name] ?? [])
     }
   }
 

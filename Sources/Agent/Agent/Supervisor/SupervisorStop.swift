@@ -33,7 +33,7 @@ extension SupervisorLoop {
         deadline, now + max(Self.deliveryLookInterval, (Clock.monotonic - now) * Self.shareOfDeliveryLooks))
     }
     if others > 0 {
-      logger.warning("shutdown drops \(others) VIP connections to other programs (next time, drain the node first)")
+      logger.warning("shutdown interrupts \(others) VIP connections to other programs (a drain avoids that)")
     }
     guard count > 0 else { return nil }
     // Clients that have come since then wait for the next start, where the service manager keeps the listening sockets.

@@ -38,7 +38,8 @@ package final class Cluster: Sendable {
     package var unroutableVIPs: [String: Set<String>] = [:]
     // The steering feature: for each member, those that it does not reach through the tunnel.
     package var brokenTunnels: [NodeName: [NodeName]] = [:]
-    // The direct feature: live flows, by pool and server.
+    // The direct feature, by pool: the servers that other voters keep for their flows, and each server's live flows.
+    package var awaitedServers: [String: Set<String>] = [:]
     package var directFlows: [String: [String: Int]] = [:]
   }
 

@@ -55,6 +55,7 @@ package struct DirectLayout: Equatable, Sendable {
     tables.reduce(into: [:]) { entries, table in
       let word = table.key.word
       for (id, server) in table.value.servers { entries[[word, id.word]] = server.words }
+      for (alias, id) in table.value.aliases { entries[[word, alias.word]] = table.value.servers[id]?.words }
     }
   }
 

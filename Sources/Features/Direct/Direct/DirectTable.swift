@@ -8,10 +8,13 @@ package struct ServerPaths: Sendable {
   /// Directly connected networks, with the index of their interface.
   package var networks: [(prefix: AddressPrefix, link: UInt32)] = []
   package var voters: [IPAddress: NodeName] = [:]
+  package var names = ServerNames()
   /// Voters without heartbeats, or without responses in the tunnel.
   package var unreachable: Set<NodeName> = []
   /// Voters that drain or stop. They get new flows only if no other server is usable.
   package var leaving: Set<NodeName> = []
+  /// Voters that have just stopped. Their UDP flows wait for them.
+  package var restarting: Set<NodeName> = []
   /// Pools of UDP listeners, if the tunnel runs over IPv6 and so cannot fragment.
   package var poolsWithoutVoters: Set<String> = []
 
@@ -56,6 +59,8 @@ package struct DirectTable: Equatable, Sendable {
 
   /// A pin counts only while its server is here.
   package private(set) var servers: [ServerID: Server] = [:]
+  /// Pins to a server's other addresses lead to its present one. If that is another machine, it resets them like any server.
+  private(set) var aliases: [ServerID: ServerID] = [:]
   package private(set) var weights: [ServerID: Int] = [:]
   /// By `POOL/SERVER`.
   package private(set) var obstacles: [String: Obstacle] = [:]
@@ -69,6 +74,7 @@ package struct DirectTable: Equatable, Sendable {
       let found = add(states.servers[pool.name] ?? [], of: pool, key, paths)
       if usable.isEmpty { usable = found }
     }
+    aliases = paths.names.aliases(of: servers)
     let hasPrimary = usable.contains { $0.state == .up }
     for server in usable where server.state == .up || !hasPrimary {
       weights[ServerID(server.endpoint.address), default: 0] += server.weight
@@ -77,6 +83,8 @@ package struct DirectTable: Equatable, Sendable {
   }
 
   package var serversInRows: [Server] { weights.keys.compactMap { servers[$0] } }
+
+  func server(of pin: Pin) -> Server? { servers[pin.server] ?? aliases[pin.server].flatMap { servers[$0] } }
 
   func agrees(with pin: Pin) -> Bool { !rows.isEmpty && rows[Int(pin.row)] == pin.server }
 
@@ -97,9 +105,10 @@ package struct DirectTable: Equatable, Sendable {
           server.state == .down || server.state == .drain && server.passedAt == nil && !server.lastCheck.isEmpty
         if fails, pool.onDown == .reset { continue }
         let isUnreachable = voter.map(paths.unreachable.contains) ?? false
+        let isGone = isUnreachable && voter.map(paths.restarting.contains) != true
         if servers[id]?.isDown != false {
           servers[id] = Server(
-            pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isUnreachable,
+            pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone,
             isDraining: server.state == .drain)
         }
         guard server.state.takesNewClients(weight: server.weight) else { continue }

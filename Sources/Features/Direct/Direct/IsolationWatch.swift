@@ -10,6 +10,11 @@ package struct IsolationWatch: Sendable {
   /// The other holder's heartbeat may be the last to arrive.
   private static let listening = TimeSpan.seconds(1)
 
+  /// One of two voters is alone after each failure of the other, so its clients get this time to show up.
+  private static let gracePeriodOfPair = TimeSpan.milliseconds(300)
+
+  /// The next call needs a current `packetAt`.
+  package private(set) var awaitsClients = false
   private var aloneSince: Instant?
   private var cutOffAt: Instant?
   /// The VIPs for which this node is ineligible. A holder keeps such a VIP until it hears an eligible member.
@@ -19,12 +24,14 @@ package struct IsolationWatch: Sendable {
 
   /// `packetAt` is the last time when a client's packet passed this node.
   package mutating func advance(
-    holders: [String: Holder], isAlone: Bool, hearsAll: Bool, packetAt: Instant?, now: Instant
+    holders: [String: Holder], isAlone: Bool, hearsAll: Bool, isPair: Bool, packetAt: Instant?, now: Instant
   ) {
     aloneSince = isAlone ? aloneSince ?? now : nil
+    awaitsClients = false
     if let aloneSince {
       let hasClients = packetAt.map { $0 > aloneSince } ?? false
-      cutOffAt = hasClients ? nil : now
+      awaitsClients = isPair && !hasClients && now - aloneSince < Self.gracePeriodOfPair
+      if !awaitsClients { cutOffAt = hasClients ? nil : now }
     }
     let before = exchange(&vips, with: [])
     guard let cutOffAt, now - cutOffAt < Self.recoveryTime else { return }

@@ -9,12 +9,28 @@ package struct PinTracker: Sendable {
     package var copies: [(flow: Flow, pin: Pin)] = []
     /// Live flows, by pool and server.
     package var flows: [String: [String: Int]] = [:]
+    package var pinned: Set<ServerID> = []
+    /// Urgent copies or updates wait for the next scan.
+    package var isBehind = false
+    /// The most important kind of copies that has exceeded its limit for a long time.
+    package var lagging: Priority?
   }
 
-  /// Further copies wait for the next scan.
-  package static let copiesPerScan = 4_096
-  /// The part of those for flows that the table would send to the right server anyway.
-  package static let routineCopiesPerScan = 1_024
+  /// Each has its own limit, so a busy listener cannot crowd out the pins that a failover needs.
+  package enum Priority: Int, CaseIterable, Sendable {
+    /// The other members would send the flow to a wrong server.
+    case urgent
+    /// They have had the pin, but the flow has ended or the table has changed.
+    case update
+    /// A routine copy that the previous scan left over. Most short flows have ended by now.
+    case overdue
+    case routine
+
+    /// For one scan. The sum fits into the buffer of the agents' channel.
+    var limit: Int { self == .urgent ? 16_384 : self == .routine ? 1_024 : 4_096 }
+    fileprivate var gracePeriod: TimeSpan { .seconds(self == .urgent ? 3 : 30) }
+  }
+
   /// A server's RST does not pass the members, so an idle connection may be gone.
   package static let liveFor = TimeSpan.seconds(600)
   static let longestIdle = TimeSpan.seconds(86_400)
@@ -26,6 +42,8 @@ package struct PinTracker: Sendable {
 
   /// The pins as the other members know them. Each scan forgets those that the kernel no longer has.
   private var shared: [Flow: (pin: Pin, isContradicted: Bool)] = [:]
+  private var leftOver: Set<Flow> = []
+  private var exceededSince: [Priority: Instant] = [:]
 
   package init() {}
 
@@ -38,7 +56,9 @@ package struct PinTracker: Sendable {
 
   package mutating func scan(_ pins: [(flow: Flow, pin: Pin)], layout: DirectLayout, now: Instant) -> Scan {
     let before = exchange(&shared, with: Dictionary(minimumCapacity: shared.count))
-    var (scan, routineCount) = (Scan(), 0)
+    let overdue = exchange(&leftOver, with: [])
+    var (scan, counts) = (Scan(), Priority.allCases.map { _ in 0 })
+    var lessUrgent: [(flow: Flow, pin: Pin)] = []
     for (flow, pin) in pins {
       let (bind, idle) = (layout.binds[flow.port], now - pin.seenAt)
       let table = bind.flatMap { layout.tables[$0.table] }
@@ -48,26 +68,37 @@ package struct PinTracker: Sendable {
         scan.expired.append((flow, pin))
         continue
       }
-      if let server = table?.servers[pin.server],
+      scan.pinned.insert(pin.server)
+      if let server = table?.server(of: pin),
         Self.isLive(pin, isUDP: flow.port.isUDP, on: server, idle: idle)
       {
         scan.flows[server.pool, default: [:]][server.name, default: 0] += 1
       }
       let known = before[flow]
       if let known { shared[flow] = known }
-      guard !pin.isCopy, scan.copies.count < Self.copiesPerScan else { continue }
+      guard !pin.isCopy else { continue }
       let hasChanged = known.map { $0.pin.server != pin.server || $0.pin.phase != pin.phase } ?? false
       let refresh = TimeSpan.nanoseconds(min(lifetime, Self.liveFor).nanoseconds / 4)
       let isOutdated = known.map { $0.pin.seenAt < pin.seenAt && now - $0.pin.seenAt > refresh } ?? true
       let isDue = isOutdated || isContradicted && known?.isContradicted == false
       guard hasChanged || isDue && (isContradicted || pin.phase == .established) else { continue }
-      if !hasChanged, !isContradicted || pin.phase != .established {
-        guard routineCount < Self.routineCopiesPerScan else { continue }
-        routineCount += 1
+      let isNeeded = isContradicted && pin.phase == .established
+      let isMisdirected = known.map { $0.pin.server != pin.server } ?? isNeeded
+      let priority: Priority =
+        isMisdirected ? .urgent : hasChanged || isNeeded ? .update : overdue.contains(flow) ? .overdue : .routine
+      counts[priority.rawValue] += 1
+      guard counts[priority.rawValue] <= priority.limit else {
+        if pin.phase == .established { leftOver.insert(flow) }
+        continue
       }
       shared[flow] = (pin, isContradicted)
-      scan.copies.append((flow, pin))
+      if priority == .urgent { scan.copies.append((flow, pin)) } else { lessUrgent.append((flow, pin)) }
     }
+    scan.copies += lessUrgent
+    let exceeded = [Priority.urgent, .update, .overdue].filter { counts[$0.rawValue] > $0.limit }
+    exceededSince = Dictionary(uniqueKeysWithValues: exceeded.map { ($0, exceededSince[$0] ?? now) })
+    scan.isBehind = exceeded.contains { $0 != .overdue }
+    scan.lagging = exceeded.first { now - exceededSince[$0, default: now] >= $0.gracePeriod }
     return scan
   }
 
@@ -86,6 +117,8 @@ package struct PinTracker: Sendable {
 
 /// The flows that a newly connected member has yet to get. Those that the table contradicts go first.
 package struct PinBacklog: Sendable {
+  private static let copiesPerScan = 4_096
+
   private var urgent: ArraySlice<Flow> = []
   private var routine: ArraySlice<Flow> = []
 
@@ -100,8 +133,8 @@ package struct PinBacklog: Sendable {
   package var isEmpty: Bool { urgent.isEmpty && routine.isEmpty }
 
   package mutating func next() -> [Flow] {
-    let first = urgent.prefix(PinTracker.copiesPerScan)
-    let second = routine.prefix(PinTracker.copiesPerScan - first.count)
+    let first = urgent.prefix(Self.copiesPerScan)
+    let second = routine.prefix(Self.copiesPerScan - first.count)
     (urgent, routine) = (urgent.dropFirst(first.count), routine.dropFirst(second.count))
     return Array(first) + second
   }

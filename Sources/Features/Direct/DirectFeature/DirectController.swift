@@ -13,6 +13,9 @@ internal import Synchronization
 enum DirectMessage: Codable {
   case directPins(PinBatch)
   case directPinsWanted
+  case directNames(ServerNames.Report)
+  /// Precedes the response. These servers of a pool with a label drain, and have live flows.
+  case directDraining(pool: String, servers: Set<String>)
   /// Follows each part of the response. It is complete once the rest agrees with the table.
   case directPinsSent(isComplete: Bool)
   case directConditions([Condition])
@@ -30,6 +33,8 @@ struct DirectInbox {
   var servedPools: Set<String> = []
   var draining: Set<NodeName>?
   var responses: [NodeName: Bool] = [:]
+  var names: [ServerNames.Report] = []
+  var drainingServers: [String: Set<String>] = [:]
   var askedBy: Set<NodeName> = []
   /// This node may have missed pins of these members.
   var toAsk: Set<NodeName> = []
@@ -39,6 +44,7 @@ final class DirectController: AgentPart {
   private static let conditionsLast = TimeSpan.seconds(5)
   /// For a heartbeat, the other electors' next status, and their agents' next step.
   private static let leavingTime = Duration.milliseconds(1_500)
+  private static let copyingTime = TimeSpan.seconds(5)
 
   private let cluster: Cluster
   private let heard = Mutex<[NodeName: (conditions: [Condition], at: Instant)]>([:])
@@ -88,6 +94,10 @@ final class DirectController: AgentPart {
       try? await Task.sleep(for: Self.leavingTime)
     }
     await stop()
+    let deadline = Clock.monotonic + Self.copyingTime
+    while status.withLock({ $0?.hasUnsentPins == true }), Clock.monotonic < deadline {
+      guard (try? await Task.sleep(for: tick)) != nil else { break }
+    }
     return true
   }
 
@@ -109,6 +119,8 @@ final class DirectController: AgentPart {
       switch message {
       case .directPins where inbox.batches.count >= DirectInbox.maximumBatchCount: inbox.toAsk.insert(event.peer)
       case .directPins(let batch): inbox.batches.append((batch, Clock.boot))
+      case .directNames(let report): inbox.names = inbox.names.suffix(DirectInbox.maximumBatchCount) + [report]
+      case .directDraining(let pool, let servers): inbox.drainingServers[pool, default: []].formUnion(servers)
       case .directPinsWanted: inbox.askedBy.insert(event.peer)
       case .directPinsSent(let isComplete): inbox.responses[event.peer] = isComplete
       case .directConditions(let conditions): heard.withLock { $0[event.peer] = (conditions, Clock.boot) }

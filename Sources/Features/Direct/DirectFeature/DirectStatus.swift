@@ -20,6 +20,7 @@ struct DirectStatus {
   var counters: [DirectMaps.Counter: UInt64] = [:]
   /// By pool: the servers that complete no handshakes.
   var silent: [String: Set<String>] = [:]
+  var lagging: PinTracker.Priority?
   var vips: [String] = []
   var hasUnsentPins = false
 
@@ -62,6 +63,15 @@ struct DirectStatus {
           isHeld ? .critical : .degraded, .directFailing, .vip(vip),
           "\(node) cannot serve the direct listeners of VIP \(vip): \(cause)", remedy: "run afloat doctor on \(node)",
           nodes: [node]))
+    }
+    if let lagging {
+      let risk =
+        lagging == .urgent ? "a failover would break some" : "idle ones may break if servers change after a failover"
+      all.append(
+        Condition(
+          lagging == .urgent ? .degraded : .warning, .directPinsLagging, .node(node),
+          "\(node) cannot copy its direct flows to the other voters fast enough: \(risk)",
+          remedy: "use session: none for UDP without state, or spread the listeners over more VIPs", nodes: [node]))
     }
     for pool in Set(tables.keys.map(\.pool)).sorted() { all += conditions(of: pool, node: node) }
     for (pool, servers) in silent.sorted(by: { $0.key < $1.key }) {

@@ -33,6 +33,10 @@ struct DirectWorker: ClusterReading {
   private var voterAddresses = VoterAddresses()
   private var draining: Set<NodeName> = []
   private var warmUp = WarmUp()
+  private var stops = PlannedStops()
+  private var awaited = AwaitedServers()
+  private var toldNames: [ServerNames.Report] = []
+  private var countedAt = Instant(nanoseconds: 0)
   private var asked: Set<NodeName> = []
   private var askedBy: Set<NodeName> = []
   private var backlogs: [NodeName: PinBacklog] = [:]
@@ -70,11 +74,13 @@ struct DirectWorker: ClusterReading {
     askedBy.formUnion(inbox.askedBy)
     draining = inbox.draining ?? draining
     for (peer, addresses) in inbox.addresses { voterAddresses.merge(addresses, from: peer) }
+    for report in inbox.names { paths.names.hear(report, now: now) }
+    awaitServers(inbox.drainingServers, now: now)
     do throws(SystemError) {
       if maps == nil, !listeners.isEmpty { maps = try DirectMaps(children) }
       if maps != nil {
         findNetworks(now: now)
-        findVoters(view, dead: dead)
+        findVoters(view, dead: dead, now: now)
         // They precede the pins, so a starting voter has them before it is eligible.
         for peer in inbox.askedBy { peers.send(DirectMessage.directAddresses(voterAddresses), to: peer) }
         try writeTables(of: listeners, view, dead: dead, now: now)
@@ -88,7 +94,8 @@ struct DirectWorker: ClusterReading {
       }
     } catch { failure = "\(error)" }
     warmUp.advance(
-      hasTables: listeners.isEmpty || failure == nil && layout.isComplete, peers: listeners.isEmpty ? [] : otherVoters,
+      hasTables: listeners.isEmpty || failure == nil && layout.isComplete && awaited.areAll(in: states),
+      peers: listeners.isEmpty ? [] : otherVoters,
       dead: dead, now: now)
     let empty = Set(layout.tables.filter { $0.value.weights.isEmpty }.keys.map(\.pool))
     let lost = outages.advance(empty: empty, servedElsewhere: inbox.servedPools, now: now)
@@ -116,7 +123,7 @@ struct DirectWorker: ClusterReading {
     Set(listeners.flatMap { pools.standIns(behind: $0.pool) }.map(\.name))
   }
 
-  private mutating func findVoters(_ view: NodeView, dead: Set<NodeName>) {
+  private mutating func findVoters(_ view: NodeView, dead: Set<NodeName>, now: Instant) {
     let voters = plan.cluster.members.filter { $0.role == .voter }
     let isOverIPv6 = voters.count > 1 && voters.contains { $0.address.family == .v6 }
     paths.poolsWithoutVoters = Set(listeners.filter { isOverIPv6 && $0.bind.contains(where: \.isUDP) }.map(\.pool))
@@ -130,6 +137,13 @@ struct DirectWorker: ClusterReading {
       paths.unreachable = dead.union(blocked)
       paths.leaving = Set(elector.members.filter(\.draining).map(\.name)).union(draining)
     }
+    paths.restarting = stops.advance(paths, now: now)
+  }
+
+  private mutating func awaitServers(_ heard: [String: Set<String>], now: Instant) {
+    awaited.advance(heard: heard.filter { poolNames(of: listeners).contains($0.key) }, now: now)
+    cluster.update { [names = awaited.names] in $0.awaitedServers = names }
+    if !awaited.areAll(in: states) { cluster.refillPools() }
   }
 
   private mutating func findNetworks(now: Instant) {
@@ -160,6 +174,7 @@ struct DirectWorker: ClusterReading {
     let seen = view.balancer?.pools.filter { names.contains($0.name) }
     let believed = seen.map { checks.filter($0, of: pools, isAlone: isAlone, now: now) }
     states.follow(believed, named: names, now: now)
+    paths.names.follow(states, now: now)
     let tunnelled = Set(vips.filter(\.isOnEveryVoter).flatMap { $0.addresses.map(\.address) })
     layout.update(listeners, pools: pools, tunnelled: tunnelled, states: states, paths: paths)
     (status.tables, status.servers) = (layout.tables, states.servers)
@@ -188,6 +203,10 @@ struct DirectWorker: ClusterReading {
     let pins = try maps.pins()
     let result = tracker.scan(pins, layout: layout, now: now)
     for (_, pin) in pins where !pin.isCopy { packetAt = max(packetAt ?? pin.seenAt, pin.seenAt) }
+    // Datagrams without a session leave no pins.
+    if maps.counters[.flows] != status.counters[.flows] { packetAt = max(packetAt ?? countedAt, countedAt) }
+    countedAt = now
+    describeServers(result, now: now)
     send(result.copies, to: otherVoters)
     for (flow, pin) in result.expired { try maps.remove(pin, of: flow) }
     for peer in exchange(&askedBy, with: []) { backlogs[peer] = PinBacklog(pins, layout: layout) }
@@ -203,10 +222,26 @@ struct DirectWorker: ClusterReading {
       let count = pins.count { $0.flow.port.isUDP == isUDP && now - $0.pin.seenAt < PinTracker.liveFor }
       return (isUDP ? "udp" : "tcp", count, maps.capacity(isUDP: isUDP))
     }
-    let isBehind = result.copies.count >= PinTracker.copiesPerScan || backlogs.values.contains(where: \.hasUrgent)
+    let isBehind = result.isBehind || backlogs.values.contains(where: \.hasUrgent)
     (status.vips, status.hasUnsentPins) = (vips.map(\.name), isBehind)
+    status.lagging = otherVoters.isEmpty ? nil : result.lagging
     // A stall of the agent must not pass for the cost of a scan.
     scanAt = now + max(Self.scanInterval, min(Clock.boot - now, Self.scanInterval) * (isBehind ? 2 : Self.scanShare))
+  }
+
+  /// It precedes the pins, so the other voters can place them.
+  private mutating func describeServers(_ scan: PinTracker.Scan, now: Instant) {
+    let told = exchange(&toldNames, with: paths.names.keep(scan.pinned, now: now))
+    for report in toldNames {
+      for peer in told.contains(report) ? askedBy : otherVoters {
+        peers.send(DirectMessage.directNames(report), to: peer)
+      }
+    }
+    for pool in pools where pool.labelled != nil && !askedBy.isEmpty {
+      let draining = (states.servers[pool.name] ?? []).filter { $0.state == .drain }.map(\.name)
+      let used = Set(draining.filter { scan.flows[pool.name]?[$0] != nil })
+      for peer in askedBy { peers.send(DirectMessage.directDraining(pool: pool.name, servers: used), to: peer) }
+    }
   }
 
   /// The balancer learns of a drain before the kernel does, so a server counts as used until a scan proves otherwise.
@@ -248,10 +283,14 @@ struct DirectWorker: ClusterReading {
       holders[vip.name] =
         vip.role == .holder ? .thisNode : vip.holder == nil || vip.holder == plan.node ? .nobody : .another
     }
-    // One of two voters is alone whenever the other restarts.
-    let isAlone = warmUp.phase == .done && otherVoters.count > 1 && otherVoters.isSubset(of: dead)
+    // Voters that have announced their stop serve no flows.
+    let isAlone =
+      warmUp.phase == .done && otherVoters.isSubset(of: dead)
+      && !otherVoters.isSubset(of: paths.leaving)
     isolation.advance(
-      holders: holders, isAlone: isAlone, hearsAll: otherVoters.isDisjoint(with: dead), packetAt: packetAt, now: now)
+      holders: holders, isAlone: isAlone, hearsAll: otherVoters.isDisjoint(with: dead), isPair: otherVoters.count == 1,
+      packetAt: packetAt, now: now)
+    if isolation.awaitsClients { scanSoon() }
   }
 
   private mutating func judge(

@@ -8,9 +8,10 @@ struct IsolationTests {
   private var watch = IsolationWatch()
 
   private mutating func yields(
-    _ holder: IsolationWatch.Holder, _ seconds: Double, isAlone: Bool = false, packet: Double = 0
+    _ holder: IsolationWatch.Holder, _ seconds: Double, isAlone: Bool = false, packet: Double = 0, isPair: Bool = false
   ) -> Bool {
-    watch.advance(holders: ["v": holder], isAlone: isAlone, hearsAll: false, packetAt: at(packet), now: at(seconds))
+    watch.advance(
+      holders: ["v": holder], isAlone: isAlone, hearsAll: false, isPair: isPair, packetAt: at(packet), now: at(seconds))
     return watch.vips == ["v"]
   }
 
@@ -25,6 +26,12 @@ struct IsolationTests {
   @Test mutating func aHolderListensBrieflyForAnotherHolder() {
     let seen = [yields(.thisNode, 2, isAlone: true), yields(.thisNode, 2.5), yields(.thisNode, 3)]
     #expect(seen == [true, true, false])
+  }
+
+  @Test(arguments: [0, 2.1]) mutating func oneOfTwoVotersWaitsBrieflyForClients(packet: Double) {
+    let first = yields(.thisNode, 2, isAlone: true, isPair: true)
+    let later = yields(.thisNode, 2.4, isAlone: true, packet: packet, isPair: true)
+    #expect(!first && later == (packet == 0))
   }
 
   @Test mutating func theLastVoterTakesOverAndStaysEligible() {

@@ -51,12 +51,25 @@ struct PinTests {
   @Test mutating func routineCopiesLeaveRoomForUrgentOnes() {
     let pins = (0..<10_000).map { (flow: flow($0), pin: pin($0 < 5_000 ? 1 : 2, 0)) }
     let rounds = (0..<6).map { _ in tracker.scan(pins, layout: layout, now: at(1)).copies.count }
-    #expect(rounds == [4_096, 2_952, 1_024, 1_024, 904, 0])
+    #expect(rounds == [6_024, 3_976, 0, 0, 0, 0])
     var backlog = PinBacklog(pins, layout: layout)
     let first = backlog.next() + backlog.next()
     #expect(first.starts(with: pins[5_000...].map(\.flow)) && !backlog.hasUrgent)
     let rest = backlog.next()
     #expect(Set(first + rest).count == pins.count && backlog.isEmpty)
+  }
+
+  @Test mutating func endedFlowsDoNotDelayAnUrgentCopy() {
+    _ = tracker.scan((0..<5_000).map { (flow($0), pin(2, 0)) }, layout: layout, now: at(0))
+    let pins = (0...5_000).map { (flow: flow($0), pin: pin(2, 1, $0 < 5_000 ? .closed : .established)) }
+    let scan = tracker.scan(pins, layout: layout, now: at(1))
+    #expect(scan.copies.first?.flow == flow(5_000) && scan.isBehind)
+  }
+
+  @Test mutating func onlyALastingLagIsReported() {
+    let pins = (0..<33_000).map { (flow: flow($0), pin: pin(2, 0)) }
+    let lags = [0, 3, 4].map { tracker.scan(pins, layout: layout, now: at($0)).lagging }
+    #expect(lags == [nil, .urgent, nil])
   }
 
   @Test func aCopyReplacesAStalePinButNoneInUse() {

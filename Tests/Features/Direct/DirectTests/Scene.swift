@@ -43,6 +43,7 @@ struct Scene {
 
   mutating func see(_ servers: [ServerStatus]?, seconds: Double = 0) {
     states.follow(servers.map { [PoolStatus(name: pool, servers: $0)] }, named: [pool], now: at(seconds))
+    paths.names.follow(states, now: at(seconds))
     let binds = [false, true].map { DirectListener.Bind(Endpoint(address: vip, port: 53), isUDP: $0) }
     layout.update(
       [DirectListener(name: "l", bind: binds, pool: pool)],
