@@ -50,6 +50,7 @@ class RoutedHost(Host):
             self.sessions += [Session(port, f"eth{index}", 4, f"{prefix}.{4 * link + 1}", f"{prefix}.{4 * link + 2}"),
                               Session(port, f"eth{index}", 6, f"{prefix6}1", f"{prefix6}2")]
         self.address6 = f"2001:db8:{link}:1::2"
+        self.loopbacks = {4: f"192.0.2.{200 + link}", 6: f"2001:db8:eeee::{link}"}
 
     def bring_up_network(self) -> None:
         steps = ["link set lo up"]
@@ -98,6 +99,17 @@ class RoutedNetwork(Lan):
         self.bird.file.write_text(text)
         self.bird.start()
         return self
+
+    def route_loopbacks(self) -> None:
+        """Gives each node an address of each family on `lo`. Host routes over all uplinks lead there, and prefer it as their source."""
+        for node in self.nodes:
+            for family, own in node.loopbacks.items():
+                sessions = [one for one in node.sessions if one.family == family]
+                up, down = (" ".join(f"nexthop via {getattr(one, end)}" for one in sessions) for end in ("router", "host"))
+                others = (other.loopbacks[family] for other in self.nodes if other is not node)
+                _ip([f"addr add {own} dev lo{' nodad' * (family == 6)}", *(f"route add {other} src {own} {up}" for other in others)],
+                    node.namespace)
+                _ip([f"route add {own} {down}"], self.router.namespace)
 
     def routes(self) -> set[tuple[str, str]]:
         """Every announcement that the router has, as its address and its session's name."""

@@ -36,6 +36,27 @@ package struct HeartbeatSocket: ~Copyable, Sendable {
     self.group = address
   }
 
+  /// Receives at `own` through any interface, and sends as the routes say. The address may come later.
+  /// Without it in the binding, the kernel might deliver to a `HeartbeatSpeaker`.
+  package init(group: Endpoint, routedAt own: IPAddress) throws(SystemError) {
+    let socket = try Self(group: group, receives: false)
+    var address = SocketAddress(Endpoint(address: own, port: group.port))
+    let (raw, size) = (socket.descriptor.raw, socklen_t(MemoryLayout<Int32>.size))
+    var (on, room): (Int32, Int32) = (1, 1 << 20)
+    let (level, option) = address.isV4 ? (Int32(IPPROTO_IP), IP_FREEBIND) : (Int32(IPPROTO_IPV6), AFLOAT_IPV6_FREEBIND)
+    setsockopt(raw, level, option, &on, size)
+    if setsockopt(raw, SOL_SOCKET, SO_RCVBUFFORCE, &room, size) != 0 {
+      setsockopt(raw, SOL_SOCKET, SO_RCVBUF, &room, size)
+    }
+    try checkedCall("bind the heartbeat port at \(own)") { afloat_bind(raw, &address.storage, address.length) }
+    self = socket
+  }
+
+  /// Of an error of `send`: there is no route, or one of the type unreachable, blackhole or prohibit.
+  package static func lacksRoute(_ code: Int32) -> Bool {
+    code == ENETUNREACH || code == EHOSTUNREACH || code == EINVAL || code == EACCES
+  }
+
   /// Ties the socket to an interface, again if need be: from now on it sends and receives there only, multicasts from
   /// `source` (which IPv6 chooses itself). `joins`: joins the group as well.
   /// Takes the kernel's rtnl lock: may block for as long as other programs change the network. Safe beside `send` and

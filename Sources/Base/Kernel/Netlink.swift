@@ -16,6 +16,8 @@ package struct NetworkLink: Equatable, Sendable {
   /// A network card, a bond, a VLAN or a container's `eth` interface, unless it is a port of a bridge or a bond.
   /// Other interfaces usually lead to guests or VPN clients.
   package var isUplink = false
+  /// `lo` or a dummy interface. The packets of its addresses pass through other interfaces.
+  package var isAddressOnly = false
   package var mtu = 0
 
   package init(index: UInt32, name: String, hardwareAddress: UInt64, isUp: Bool, hasCarrier: Bool) {
@@ -59,6 +61,7 @@ extension NetworkLink {
     mtu = Int(link.mtu)
     hasCarrier = link.carrier != 0
     let kind = withUnsafeBytes(of: &link.kind) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
+    isAddressOnly = index == 1 || kind == "dummy"
     isUplink = link.is_port == 0 && (["", "bond", "team", "vlan"].contains(kind) || name.starts(with: "eth"))
   }
 }

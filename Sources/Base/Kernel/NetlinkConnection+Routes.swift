@@ -1,10 +1,19 @@
-// Host routes in the main table, from which a routing daemon learns them.
+// Looks up routes, and sets host routes in the main table, from which a routing daemon learns them.
 
 internal import CLinux
 internal import Glibc
 package import Primitives
 
 extension NetlinkConnection {
+  private static let maximumPathCount = 64
+
+  /// One index for each path of the route. Empty without a route.
+  package borrowing func interfaces(towards address: IPAddress) -> [UInt32] {
+    var list = [UInt32](repeating: 0, count: Self.maximumPathCount)
+    let count = afloat_netlink_paths(connection, address.bytes, Int32(address.bytes.count), &list, Int32(list.count))
+    return Array(list.prefix(max(0, Int(count))))
+  }
+
   /// Safe to repeat. Routes through other interfaces stay as they are.
   package borrowing func setRoute(to address: IPAddress, through interface: UInt32, exists: Bool) throws(SystemError) {
     var route = afloat_host_route()

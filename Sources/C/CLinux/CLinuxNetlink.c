@@ -33,6 +33,7 @@ struct afloat_netlink {
   // Where the messages of a running call go.
   struct afloat_address *addresses;
   struct afloat_link *links;
+  uint32_t *paths;
   int room, count;
   struct afloat_news news[NEWS_ROOM];
   int first_news, news_count, lost;
@@ -82,6 +83,23 @@ static int read_link(struct nlmsghdr *header, struct afloat_link *link) {
   return 1;
 }
 
+static void add_path(struct afloat_netlink *connection, uint32_t interface) {
+  if (connection->count < connection->room) connection->paths[connection->count] = interface;
+  connection->count++;
+}
+
+static void read_paths(struct nlmsghdr *header, struct afloat_netlink *connection) {
+  struct nlattr *one = nlmsg_find_attr(header, sizeof(struct rtmsg), RTA_OIF);
+  struct nlattr *several = nlmsg_find_attr(header, sizeof(struct rtmsg), RTA_MULTIPATH);
+  if (one) add_path(connection, nla_get_u32(one));
+  if (!several) return;
+  int left = nla_len(several);
+  for (struct rtnexthop *hop = nla_data(several); left >= (int)sizeof *hop && RTNH_OK(hop, left); hop = RTNH_NEXT(hop)) {
+    add_path(connection, (uint32_t)hop->rtnh_ifindex);
+    left -= RTNH_ALIGN(hop->rtnh_len);
+  }
+}
+
 // Answers to a listing.
 static int listed(struct nl_msg *message, void *context) {
   struct afloat_netlink *connection = context;
@@ -94,6 +112,8 @@ static int listed(struct nl_msg *message, void *context) {
   } else if (connection->links && header->nlmsg_type == RTM_NEWLINK && read_link(header, &link)) {
     if (connection->count < connection->room) connection->links[connection->count] = link;
     connection->count++;
+  } else if (connection->paths && header->nlmsg_type == RTM_NEWROUTE) {
+    read_paths(header, connection);
   }
   return NL_OK;
 }
@@ -160,6 +180,23 @@ int afloat_netlink_request(struct afloat_netlink *connection, void *message, int
   if (code >= 0) code = nl_wait_for_ack(connection->socket);
   nlmsg_free(message);
   return code < 0 || connection->error ? failure(connection, code) : 0;
+}
+
+int afloat_netlink_paths(struct afloat_netlink *connection, const uint8_t *address, int length, uint32_t *list, int room) {
+  struct nl_msg *message = nlmsg_alloc_simple(RTM_GETROUTE, 0);
+  if (!message) return -ENOMEM;
+  struct rtmsg body = {.rtm_family = length == 4 ? AF_INET : AF_INET6, .rtm_dst_len = 8 * length, .rtm_flags = RTM_F_FIB_MATCH};
+  connection->paths = list;
+  connection->room = room;
+  connection->count = connection->error = 0;
+  int code = nlmsg_append(message, &body, sizeof body, NLMSG_ALIGNTO);
+  if (code >= 0) code = nla_put(message, RTA_DST, length, address);
+  if (code >= 0) code = nl_send_auto(connection->socket, message);
+  if (code >= 0) code = nl_recvmsgs_default(connection->socket);
+  if (code >= 0 && !connection->error) code = nl_wait_for_ack(connection->socket);
+  nlmsg_free(message);
+  connection->paths = NULL;
+  return code < 0 || connection->error ? failure(connection, code) : connection->count;
 }
 
 static int change_address(struct afloat_netlink *connection, int type, int flags, const struct afloat_address *address,

@@ -150,6 +150,7 @@ package enum FirewallLook {
     silent: [IPAddress]
   ) -> [Finding] {
     var (chains, seen, findings) = read()
+    let cluster = onUplink(cluster)
     let faults =
       judge(Firewall(chains), cluster) + ListenerLook.judge(Firewall(chains), listeners, cluster.vips)
       + SteeringLook.judge(Firewall(chains), cluster)
@@ -167,6 +168,23 @@ package enum FirewallLook {
     }
     return findings + faults
       + (zonePort.map { ZoneLook.judge(Firewall(chains), cluster, port: $0, silent: silent) } ?? [])
+  }
+
+  /// Packets for an address on `lo` or a dummy interface meet the rules of an uplink.
+  private static func onUplink(_ cluster: ElectorConfiguration) -> ElectorConfiguration {
+    guard let peer = cluster.members.first(where: { $0.name != cluster.node }),
+      let links = try? NetlinkConnection().links(),
+      let index = try? NetlinkConnection().interfaces(towards: peer.address).first,
+      let uplink = links.first(where: { $0.index == index })?.name
+    else { return cluster }
+    let unused = links.filter(\.isAddressOnly).map(\.name)
+    var changed = cluster
+    changed.interfaces = cluster.interfaces.map { unused.contains($0) ? uplink : $0 }
+    for vip in cluster.vips.indices
+    where unused.contains(cluster.vips[vip].interface) && unused.contains(cluster.interfaces[0]) {
+      changed.vips[vip].interface = uplink
+    }
+    return changed
   }
 
   static func tool(_ name: String) -> String? { places.map { $0 + name }.first(where: Files.isExecutable) }

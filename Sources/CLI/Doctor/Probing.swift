@@ -101,7 +101,9 @@ struct Probing {
       guard let link = network[interface]?.link else { continue }
       do throws(SystemError) {
         let socket = try HeartbeatSocket(group: cluster.group(ofPath: path), groupOnlyOn: agentRuns ? link.index : nil)
-        try socket.join(interface: link.index, source: own.addresses[path])
+        if !link.isAddressOnly || cluster.transport == .multicast {
+          try socket.join(interface: link.index, source: own.addresses[path])
+        }
         ears.append(Ear(socket: socket, path: path, source: own.addresses[path]))
       } catch { faults.append("\(error) (\(interface))") }
     }

@@ -79,7 +79,9 @@ package enum ElectorProgram {
     AddressDetour.removeAllRules(on: netlink)
     let shared = try ElectorShared(
       paths: try configuration.interfaces.enumerated().map {
-        try HeartbeatPath(interface: $1, group: configuration.group(ofPath: $0))
+        let isRouted = interfaces[$1]?.isAddressOnly == true && configuration.transport == .unicast
+        return try HeartbeatPath(
+          interface: $1, group: configuration.group(ofPath: $0), routedAt: isRouted ? plan.addresses[$0] : nil)
       })
     for (path, address) in zip(shared.paths, plan.addresses) {
       guard let link = interfaces[path.interface] else { continue }

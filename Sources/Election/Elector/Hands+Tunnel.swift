@@ -92,7 +92,7 @@ extension Hands {
   }
 
   private func storeTunnel(in deadlines: GateDeadlines, probes: Bool) {
-    let underlay = interfaces[plan.configuration.interfaces[0]]
+    let underlay = interfaces.underlay(of: plan.configuration)
     let mtu = underlay.map { SteeringTunnel.mtu(over: $0, family: plan.addresses[0].family) } ?? 0
     let uplink = plan.offeredVIPs.contains { $0.bgp != nil } ? interfaces.mainUplink(gated: plan.configuration) : nil
     deadlines.setTunnel(device: tunnelDevice ?? 0, mtu: mtu, tokens: plan.tokens)

@@ -12,16 +12,21 @@ import Synchronization
 final class HeartbeatPath: Sendable {
   let interface: String
   let socket: HeartbeatSocket
+  /// The routes choose the interface, so the socket is never tied to one.
+  let isRouted: Bool
   /// The index that the socket is tied to; 0 before it is.
   private let index = Atomic<UInt32>(0)
 
-  init(interface: String, group: Endpoint) throws(SystemError) {
-    self.interface = interface
-    socket = try HeartbeatSocket(group: group)
+  init(interface: String, group: Endpoint, routedAt own: IPAddress?) throws(SystemError) {
+    let socket =
+      if let own { try HeartbeatSocket(group: group, routedAt: own) } else { try HeartbeatSocket(group: group) }
+    (self.interface, isRouted) = (interface, own != nil)
+    self.socket = socket
   }
 
   /// See `HeartbeatSocket.join`.
   func join(_ link: NetworkLink, source: IPAddress, joins: Bool) throws(SystemError) {
+    if isRouted { return }
     index.store(link.index, ordering: .relaxed)
     try socket.join(interface: link.index, source: source, joins: joins)
   }
@@ -45,8 +50,11 @@ final class PeerWay: Sendable {
 
   /// 0, or the errno of the refusal.
   func send(_ bytes: UnsafeRawBufferPointer, from own: SocketAddress, over path: HeartbeatPath) -> Int32 {
-    speaker?.send(bytes, to: address, from: own, interface: path.interfaceIndex)
+    let code =
+      speaker?.send(bytes, to: address, from: own, interface: path.interfaceIndex)
       ?? path.socket.send(bytes, to: address, from: own)
+    // A member's route ends with that member. This is a loss on the way, and must not shut the survivor's gate.
+    return path.isRouted && HeartbeatSocket.lacksRoute(code) ? 0 : code
   }
 }
 

@@ -57,8 +57,15 @@ struct Interfaces {
   func uplinks(gated configuration: ElectorConfiguration) -> [NetworkLink] {
     let named = configuration.vips.map(\.interface) + configuration.interfaces
     return (named.compactMap { self[$0] } + links).filter {
-      ($0.isUplink || named.contains($0.name)) && $0.hasCarrier && $0.hardwareAddress != 0
+      ($0.isUplink || named.contains($0.name)) && $0.hasCarrier && $0.hardwareAddress != 0 && !$0.isAddressOnly
     }
+  }
+
+  /// The interface that limits the size of the tunnel's packets.
+  func underlay(of configuration: ElectorConfiguration) -> NetworkLink? {
+    let first = self[configuration.interfaces[0]]
+    guard first?.isAddressOnly == true else { return first }
+    return uplinks(gated: configuration).min { $0.mtu < $1.mtu } ?? first
   }
 
   /// The Ethernet interface by which routed clients arrive. Strict rp_filter accepts their packets only on the default route's.

@@ -84,6 +84,10 @@ extension Reader {
     configuration.tlsPositions = tlsPositions
     configuration.errorPagePositions = errorPagePositions
     configuration.passwordPositions = passwordPositions
+    addWarnings(to: &configuration, references)
+  }
+
+  private func addWarnings(to configuration: inout Configuration, _ references: References) {
     configuration.warnings += remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
       // One that a route can be switched to waits for that.

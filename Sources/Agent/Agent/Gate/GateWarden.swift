@@ -30,6 +30,7 @@ package final class GateWarden: Sendable {
     var attached: [String: UInt32] = [:]
     /// Only with a BGP VIP or one that standbys have, whose packets and ARP requests may arrive on any of these interfaces.
     var uplinks: Set<String> = []
+    var routing: (uplinks: Set<String>, sources: Set<IPAddress>) = ([], [])
     /// Why it cannot be had at all, or not for these VIPs.
     var fault: String?
     /// Why not on an interface.
@@ -121,6 +122,16 @@ package final class GateWarden: Sendable {
     state.withLock { state in
       guard exchange(&state.exempt, with: vips) != vips, state.gate != nil else { return }
       guardAddresses(&state)
+    }
+  }
+
+  /// See `ChildControls.setRouting`.
+  func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>) {
+    state.withLock { state in
+      guard !state.ended, state.routing != (uplinks, tunnelSources) else { return }
+      state.routing = (uplinks, tunnelSources)
+      _ = look(&state)
+      wakeUp.signal()
     }
   }
 
@@ -217,7 +228,7 @@ package final class GateWarden: Sendable {
   /// Takes it off interfaces that this or an earlier agent guarded under another configuration.
   private func sweep(_ state: inout State) {
     let links = (try? NetlinkConnection().links()) ?? []
-    let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links))
+    let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links, routed: state.routing.uplinks))
     for link in links where !wanted.contains(link.name) {
       KernelGate.detach(from: link)
       state.attached[link.name] = nil
@@ -232,13 +243,13 @@ package final class GateWarden: Sendable {
   /// Attaches it where it is missing, and guards what can be. Returns what another program took away, in words.
   private func look(_ state: inout State) -> [String] {
     guard let gate = state.gate.take() else { return [] }
-    let isReplaced = state.parts.update(&state.steering, of: gate)
+    let isReplaced = state.parts.update(&state.steering, of: gate, sources: state.routing.sources)
     state.gate = consume gate
     var news: [String] = []
     do {
       let links = try NetlinkConnection().links()
       state.blindness = nil
-      let former = exchange(&state.uplinks, with: state.parts.uplinks(among: links))
+      let former = exchange(&state.uplinks, with: state.parts.uplinks(among: links, routed: state.routing.uplinks))
       for name in former.subtracting(state.uplinks).subtracting(Self.interfaces(state)) {
         for link in links where link.name == name { KernelGate.detach(from: link) }
         (state.attached[name], state.faults[name]) = (nil, nil)

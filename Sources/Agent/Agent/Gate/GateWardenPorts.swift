@@ -32,15 +32,17 @@ struct GuardedParts {
   var hasProbes: Bool { vips.contains { $0.reach?.probePort != nil } }
 
   /// A gate on every interface would cut a standby's guests off from the holder.
-  func uplinks(among links: [NetworkLink]) -> Set<String> {
+  func uplinks(among links: [NetworkLink], routed: Set<String>) -> Set<String> {
     guard vips.contains(where: { $0.bgp != nil || $0.isOnEveryVoter }) else { return [] }
-    return Set(links.filter { $0.isUplink || heartbeatInterfaces.contains($0.name) }.map(\.name))
+    return Set(
+      links.filter { $0.isUplink || heartbeatInterfaces.contains($0.name) || routed.contains($0.name) }.map(\.name))
   }
 
-  func update(_ programs: inout SteeringPrograms, of gate: borrowing KernelGate) -> Bool {
+  func update(_ programs: inout SteeringPrograms, of gate: borrowing KernelGate, sources: Set<IPAddress>) -> Bool {
     let steered = isVoter ? vips.compactMap(\.steering) : []
     return programs.update(
-      gate, peers: isVoter && vips.contains(where: \.usesOffers) ? members : nil, shared: steered.flatMap(\.shared),
+      gate, peers: isVoter && vips.contains(where: \.usesOffers) ? members.union(sources) : nil,
+      shared: steered.flatMap(\.shared),
       hasDirect: steered.contains(where: \.hasDirectListeners))
   }
 

@@ -29,9 +29,11 @@ final class GuardianSender {
     usesGroup = configuration.transport == .multicast
     paths = zip(configuration.interfaces, node.addresses).enumerated().compactMap { index, way in
       guard let link = links.first(where: { $0.name == way.0 }),
-        let socket = try? HeartbeatSocket(group: configuration.group(ofPath: index), receives: false),
-        (try? socket.join(interface: link.index, source: way.1, joins: false)) != nil
+        let socket = try? HeartbeatSocket(group: configuration.group(ofPath: index), receives: false)
       else { return nil }
+      if !link.isAddressOnly || configuration.transport == .multicast {
+        guard (try? socket.join(interface: link.index, source: way.1, joins: false)) != nil else { return nil }
+      }
       return Path(
         socket: socket, own: SocketAddress(Endpoint(address: way.1, port: 0)),
         members: others.filter { index < $0.addresses.count }.map {

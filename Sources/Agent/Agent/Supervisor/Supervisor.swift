@@ -190,6 +190,9 @@ package final class Supervisor: ChildControls {
     }
   }
   package func directMap(named name: String) -> FileDescriptor? { gate?.directMap(named: name) }
+  package func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>) {
+    gate?.setRouting(uplinks: uplinks, tunnelSources: tunnelSources)
+  }
   package func showAdoption(_ adoption: APIAdoption?) { board.update { $0.adoption = adoption } }
   package func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws
     -> any RequirementWatching

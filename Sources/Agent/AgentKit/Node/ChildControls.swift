@@ -28,6 +28,8 @@ package protocol ChildControls: NodeControls {
 
   /// See `KernelGate.directMap`. Unlike the other calls, it may wait for the kernel's rtnl lock.
   func directMap(named name: String) -> FileDescriptor?
+  /// Further interfaces for the gate, and further senders for the tunnel. Blocks until both are in force.
+  func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>)
 
   func showAdoption(_ adoption: APIAdoption?)
 

@@ -46,6 +46,8 @@ int afloat_netlink_promote_secondaries(struct afloat_netlink *connection, uint32
 // Fill at most `room` entries; the return value may be larger than `room`.
 int afloat_netlink_addresses(struct afloat_netlink *connection, struct afloat_address *list, int room);
 int afloat_netlink_links(struct afloat_netlink *connection, struct afloat_link *list, int room);
+// The interfaces of all paths of the route to an address of 4 or 16 bytes.
+int afloat_netlink_paths(struct afloat_netlink *connection, const uint8_t *address, int length, uint32_t *list, int room);
 
 // From now on the packet socket also receives ARP packets, of all interfaces, whose sender claims one of these addresses
 // (host order); of more than AFLOAT_CLAIMED_ADDRESSES, every ARP packet. Again: another set. 0, or errno with *step.

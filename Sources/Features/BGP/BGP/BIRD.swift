@@ -81,7 +81,7 @@ package struct BIRD: Dialect {
       switch (words[0], words[1]) {
       case ("Neighbor", "range:"): return nil
       case ("BGP", "state:"): session.state = value.shown
-      case ("Neighbor", "address:"): session.hasBFD = watched.contains(value)
+      case ("Neighbor", "address:"): (session.neighbour, session.hasBFD) = (value, watched.contains(value))
       case (let side, "capabilities"): isLocal = side == "Local"
       case ("AF", "supported:") where isLocal && !value.isEmpty: asksToKeep = true
       case ("Graceful", "restart") where !isLocal: routerKeeps = true

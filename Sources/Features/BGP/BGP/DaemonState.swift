@@ -14,6 +14,12 @@ package struct Session: Codable, Hashable, Sendable {
   /// The daemon shows a route as exported while it still holds the update back.
   package var delaysUpdates = false
   package var lastError: String?
+  /// An address, an interface, or both around a `%`. Other members are not told.
+  package var neighbour: String?
+
+  private enum CodingKeys: String, CodingKey {
+    case name, state, families, hasBFD, holdSeconds, restartsGracefully, delaysUpdates, lastError
+  }
 
   package init(name: String, state: String) { (self.name, self.state) = (name.shown, state.shown) }
 

@@ -70,6 +70,7 @@ private struct Neighbour: Decodable {
       let isAgreed = neighborCapabilities?.multiprotocolExtensions.map { $0[key]?.advertisedAndReceived == true }
       if addressFamilyInfo?[key] != nil, isAgreed ?? true { session.families.insert(family) }
     }
+    session.neighbour = name
     session.hasBFD = peerBfdInfo?.status == "Up"
     session.delaysUpdates = (minBtwnAdvertisementRunsTimerMsecs ?? 0) > 0
     session.lastError = session.isEstablished ? nil : lastResetDueTo?.shown

@@ -16,12 +16,20 @@ package struct MemberReport: Codable, Equatable, Sendable {
     case failed
   }
 
+  /// Each list of addresses leaves further ones out.
+  package static let maximumAddressCount = 16
+
   package var sessions: [Session] = []
   /// By VIP. A sound standby has no entry.
   package var exports: [String: Export] = [:]
   /// The VIPs for each cause, so that the causes of many VIPs fit into one message.
   package var problems: [String: [String]] = [:]
   package var leak: AddressPrefix?
+  /// The unlisted addresses from which this member may send the tunnel's packets.
+  package var tunnelSources: [IPAddress]?
+  /// See `ProbeTracker`.
+  package var reached: [IPAddress]?
+  package var unreached: [IPAddress]?
 
   package init() {}
 

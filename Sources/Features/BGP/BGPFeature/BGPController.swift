@@ -4,6 +4,7 @@ internal import APIModel
 internal import AgentKit
 internal import BGP
 internal import Control
+internal import Dispatch
 internal import Kernel
 internal import Logging
 internal import Primitives
@@ -21,6 +22,8 @@ actor BGPController: AgentPart, ClusterReading {
   nonisolated let cluster: Cluster
   private let context: FeatureContext
   private let fuse: FuseSupervisor
+  /// Keeps the blocking calls in order.
+  private let gateQueue = DispatchQueue(label: "bgp-gate")
   private var own: BGPPlan?
   private var tracker: AnnouncementTracker?
   private var heard: [NodeName: (report: MemberReport, at: Instant)] = [:]
@@ -32,6 +35,14 @@ actor BGPController: AgentPart, ClusterReading {
   private var reportAt = Instant(nanoseconds: 0)
   /// Nil during a poll.
   private var polledAt: Instant? = Instant(nanoseconds: 0)
+  /// Nil during a round of probes.
+  private var probedAt: Instant? = Instant(nanoseconds: 0)
+  private var probes = ProbeTracker()
+  /// An interface stays an uplink after its session ends, because the router may keep the route.
+  private var uplinks: Set<String> = []
+  private var sectionOfUplinks: BGPConfiguration?
+  /// A silent member keeps its entry, because its kernel still uses the tunnel.
+  private var tunnelSources: [NodeName: [IPAddress]] = [:]
 
   init(_ cluster: Cluster, _ context: FeatureContext) {
     (self.cluster, self.context, fuse) = (cluster, context, FuseSupervisor(context))
@@ -67,11 +78,12 @@ actor BGPController: AgentPart, ClusterReading {
     }
     tracker?.retry()
     if let first { tracker?.take(first.result, startedAt: first.startedAt) }
-    (own, toldProblems) = (next, nil)
+    (own, toldProblems, probes) = (next, nil, ProbeTracker())
     fuse.configure(detectionTime: next?.detectionTime)
     guard next == nil else { return advance() }
     (told, drainBlockers) = (nil, [:])
     tell(problems: [:])
+    Task { await tellGate() }
   }
 
   // MARK: Steps
@@ -84,7 +96,10 @@ actor BGPController: AgentPart, ClusterReading {
   }
 
   func receive(_ event: PeerEvent) {
-    if case .bgpReport(let report)? = event.message(Message.self) { heard[event.peer] = (report, Clock.monotonic) }
+    guard case .bgpReport(let report)? = event.message(Message.self) else { return }
+    heard[event.peer] = (report, Clock.monotonic)
+    let sources = Array((report.tunnelSources ?? []).prefix(MemberReport.maximumAddressCount))
+    if tunnelSources.updateValue(sources, forKey: event.peer) ?? [] != sources { Task { await tellGate() } }
   }
 
   private func advance() {
@@ -100,9 +115,12 @@ actor BGPController: AgentPart, ClusterReading {
     guard let tracker else { return }
     if let last = polledAt, now >= last + tracker.pollInterval {
       polledAt = nil
-      Task { take(await own.poll(), of: own.section) }
+      Task { await poll(own) }
     }
-    let report = tracker.report
+    var report = tracker.report
+    probe(own, view, report, now: now)
+    probes.add(to: &report)
+    report.tunnelSources = tunnelSources[plan.node]
     tell(problems: own.vips.reduce(into: [:]) { $0[$1.name] = report.problem(of: $1.name) })
     guard tracker.hasPolled, report != told || now >= reportAt else { return }
     recordChanges(to: report)
@@ -129,7 +147,48 @@ actor BGPController: AgentPart, ClusterReading {
     return seen
   }
 
-  private func take(_ poll: BGPPlan.Poll, of section: BGPConfiguration) {
+  /// A standby with a problem of its own may have lost its routers.
+  private func probe(_ own: BGPPlan, _ view: NodeView, _ report: MemberReport, now: Instant) {
+    let holders: [IPAddress: NodeName] = own.probed.reduce(into: [:]) { holders, target in
+      guard let holder = view.elector?.vips.first(where: { $0.name == target.vip })?.holder,
+        [.announced, .partial].contains(heard[holder]?.report.exports[target.vip]),
+        report.problem(of: target.vip) == nil
+      else { return }
+      holders[target.endpoint.address] = holder
+    }
+    probes.follow(holders, reachedByOthers: heard.values.flatMap { $0.report.reached ?? [] })
+    guard !holders.isEmpty, let last = probedAt, now >= last + ListenerProbe.interval else { return }
+    probedAt = nil
+    let targets = own.probed.map(\.endpoint).filter { holders[$0.address] != nil }
+    Task {
+      for (address, isReached) in await BGPPlan.onThread({ BGPPlan.probe(targets) }) {
+        if let holder = holders[address] { probes.note(address, at: holder, isReached: isReached) }
+      }
+      probedAt = now
+    }
+  }
+
+  private func tellGate() async {
+    let sources = Set(plan.cluster.members.map(\.name).filter { $0 != plan.node }.flatMap { tunnelSources[$0] ?? [] })
+    await withCheckedContinuation { [uplinks, children = context.controls] done in
+      gateQueue.async { done.resume(returning: children.setRouting(uplinks: uplinks, tunnelSources: sources)) }
+    }
+  }
+
+  /// The gate guards a session's interface before that session makes this node eligible.
+  private func poll(_ polled: BGPPlan) async {
+    let (poll, section) = (await polled.poll(), polled.section)
+    let found = await BGPPlan.onThread {
+      (try? NetlinkConnection().links()).map { links in
+        let uplinks = BGPPlan.uplinks(of: (try? poll.result.get())?.sessions ?? [], among: links)
+        return (all: links.map(\.name), uplinks: uplinks, sources: polled.tunnelSources(among: links))
+      }
+    }
+    if let found, section == own?.section {
+      if exchange(&sectionOfUplinks, with: section) != section { uplinks = [] }
+      (uplinks, tunnelSources[plan.node]) = (uplinks.intersection(found.all).union(found.uplinks), found.sources)
+      await tellGate()
+    }
     // The holder may have changed during the poll.
     advance()
     if section == own?.section { tracker?.take(poll.result, startedAt: poll.startedAt) }
@@ -163,10 +222,11 @@ actor BGPController: AgentPart, ClusterReading {
     var reports = heard.mapValues(\.report)
     reports[plan.node] = told
     let status = BGPStatus(reports: reports, shared: Set(vips.filter(\.servesAll).map(\.name)))
-    for vip in vips.map(\.name) {
+    for (vip, addresses) in vips.map({ ($0.name, $0.addresses.map(\.address)) }) {
       let holder = sources.view.elector?.vips.first { $0.name == vip }?.holder
       sources.reach[vip] = status.reach(of: vip, holder: holder)
       sources.conditions += status.conditions(of: vip, holder: holder)
+      if let holder { sources.conditions += status.probeConditions(of: vip, addresses: addresses, holder: holder) }
     }
     sources.conditions += status.sessionConditions
     sources.bgpSessions = status.sessions

@@ -19,6 +19,9 @@ struct BGPPlan: Sendable {
   let vips: [VIPConfiguration]
   let serviceVIPs: Set<String>
   let detectionTime: TimeSpan
+  let members: [IPAddress]
+  /// With `serve: all`, every voter has the address, so none can probe it.
+  let probed: [(vip: String, endpoint: Endpoint)]
 
   /// Nil on a node that announces nothing.
   init?(_ plan: SupervisorPlan, _ configuration: Configuration) {
@@ -29,16 +32,27 @@ struct BGPPlan: Sendable {
     self.section = section
     serviceVIPs = Set(configuration.services.compactMap(\.vip))
     detectionTime = elector.heartbeat * Int64(elector.deadAfter)
+    members = elector.members.flatMap(\.addresses)
+    let binds = configuration.listeners.flatMap(\.bind)
+    let targets = vips.filter { !$0.servesAll }.flatMap { vip in
+      vip.addresses.map(\.address).map { address in
+        let port = binds.first { $0.address.receives(at: address) }?.port ?? elector.group.port
+        return (vip: vip.name, endpoint: Endpoint(address: address, port: port))
+      }
+    }
+    probed = Array(targets.prefix(MemberReport.maximumAddressCount))
   }
 
   var dialect: any Dialect { section.daemon == .bird ? BIRD() : FRR() }
 
   func poll() async -> Poll {
     let start = Clock.monotonic
-    return await withCheckedContinuation { continuation in
-      DispatchQueue.global().async {
-        continuation.resume(returning: (Result { () throws(DaemonError) in try query() }, start))
-      }
+    return await Self.onThread { (Result { () throws(DaemonError) in try query() }, start) }
+  }
+
+  static func onThread<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value {
+    await withCheckedContinuation { continuation in
+      DispatchQueue.global().async { continuation.resume(returning: work()) }
     }
   }
 

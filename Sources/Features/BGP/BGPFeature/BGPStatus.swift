@@ -77,6 +77,17 @@ package struct BGPStatus {
     }
   }
 
+  package func probeConditions(of vip: String, addresses: [IPAddress], holder: NodeName) -> [Condition] {
+    let standbys = reports.filter { $0.key != holder }.map(\.value)
+    let lost = Set(standbys.flatMap { $0.unreached ?? [] }).subtracting(standbys.flatMap { $0.reached ?? [] })
+    return addresses.filter(lost.contains).map {
+      Condition(
+        .degraded, .bgpFailing, .vip(vip), "\(holder) announces VIP \(vip), but the standbys no longer reach \($0)",
+        remedy: "check the routers' import filters and prefix limits, and the firewall of \(holder)",
+        nodes: [holder.text])
+    }
+  }
+
   package var sessionConditions: [Condition] {
     let down = reports.flatMap { node, report in
       report.sessions.filter { !$0.isEstablished }.map {

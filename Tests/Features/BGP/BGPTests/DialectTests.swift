@@ -39,6 +39,7 @@ struct DialectTests {
     #expect(state.sessions.map(\.hasBFD) == [true, true, true, false])
     #expect(state.sessions.map(\.holdSeconds) == [90, 90, 90, nil])
     #expect(state.sessions.last?.families == [.v6] && state.sessions.last?.lastError != nil)
+    #expect(state.sessions.allSatisfy { IPAddress($0.neighbour ?? "") != nil })
     #expect(state.exports.mapValues(\.count) == [v4: 2, v6: 1])
   }
 
