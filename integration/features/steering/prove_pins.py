@@ -20,7 +20,7 @@ rate, began = int(sys.argv[2]), time.monotonic()
 count = rate * int(sys.argv[3])
 for n in range(count):
     with socket.socket(type=socket.SOCK_DGRAM) as one:
-        one.bind((f"203.0.113.{{1 + n % 50}}", 2000 + n // 50))
+        one.bind((f"198.51.100.{{200 + n % 50}}", 2000 + n // 50))
         one.sendto(b"x", (sys.argv[1], {DIRECT}))
     if n % 100 == 0:
         time.sleep(max(0, began + n / rate - time.monotonic()))
