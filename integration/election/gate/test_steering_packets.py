@@ -155,6 +155,26 @@ def test_a_connection_here_gets_its_segments_and_errors(gate, own, extras):
             assert (steered(gate, build(stray)), received(gate, build(stray), OFFER)) == ((OFFER, READY), (REFUSAL, 1))
 
 
+def test_an_accepted_syn_with_a_translated_response_makes_a_connection(gate, flow):
+    response = ethernet(flow.reply().tcp(SYN | ACK))
+    gate.output(response)
+    assert not pins(gate), "this node may only be routing for another member"
+    gate.input(tunnelled(flow.tcp(SYN), TAKE))
+    assert received(gate, flow.tcp(), OFFER) == (REFUSAL, 1)
+    gate.output(response)
+    for packet in (flow.tcp(), error_for(flow)):
+        assert (steered(gate, packet), received(gate, packet, OFFER)) == ("pass", "enter")
+    assert steered(gate, flow.tcp(SYN)) == (TAKE, READY)
+    assert steered(gate, flow.tcp()) == (OFFER, READY)
+
+
+def test_a_connection_with_a_socket_gets_no_pin(gate, own):
+    gate.input(tunnelled(own.tcp(SYN), TAKE))
+    assert list(gate.maps["afloat_syns"])
+    gate.output(ethernet(own.reply().tcp(SYN | ACK)))
+    assert not pins(gate) and not list(gate.maps["afloat_syns"])
+
+
 def test_a_half_open_connection_counts(gate, flow, listener):
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 30)
     with connected(flow) as (_, own):
