@@ -30,6 +30,7 @@ extension Condition {
     case directFailing = "direct_failing"
     case directServerUnusable = "direct_server_unusable"
     case directServerSilent = "direct_server_silent"
+    case directMTUDiffers = "direct_mtu_differs"
     case directPinsFull = "direct_pins_full"
     case directPinsLagging = "direct_pins_lagging"
     case vipNoStandby = "vip_no_standby"

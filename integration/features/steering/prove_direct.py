@@ -115,6 +115,7 @@ def test_a_server_without_the_vip_is_reported(steered: Make) -> None:
                 close([lab.flow(source, DIRECT, timeout=0.2)])
         return str(standby.afloat("status").stdout)
 
+    lab.lan["b2"].run("sysctl", "net.ipv4.icmp_echo_ignore_all=1")
     lab.lan["b2"].run("ip", "addr", "del", f"{lab.vips[0]}/32", "dev", "lo")
     wait_until(lambda: "afloat direct setup" in status(), 40, "the condition")
     text = status()

@@ -22,6 +22,7 @@ package struct APIEnvironment: RunningAgent {
   let registry: (any ServerRegistry)?
   let cloud: (any CloudPreflight)?
   let activity = ActivityCollector()
+  private let cluster: Cluster?
   private let board: ConfigurationBoard
   private let started: APITime
   private let stateDirectory: String
@@ -33,6 +34,7 @@ package struct APIEnvironment: RunningAgent {
     else { preconditionFailure("every agent has a reloader and overrides") }
     (node, controls, events) = (context.plan.node, context.controls, context.events)
     (board, stateDirectory) = (context.board, context.stateDirectory)
+    cluster = context.cluster
     self.started = started
     self.parts = parts
     self.plans = plans
@@ -63,6 +65,8 @@ package struct APIEnvironment: RunningAgent {
     status.stateDirectory = stateDirectory
     return status
   }
+
+  func figures() async throws -> BalancerFigures { try await controls.figures().adding(cluster?.state.directFigures) }
 
   func status() async -> APIStatus { status(of: await sources()) }
 }

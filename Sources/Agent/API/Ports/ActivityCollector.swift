@@ -2,7 +2,7 @@
 
 internal import APIModel
 package import AgentKit
-internal import Control
+package import Control
 internal import Kernel
 internal import Primitives
 
@@ -15,7 +15,7 @@ actor ActivityCollector {
     if let round { return await round.value }
     let begun = Task {
       async let asked = environment.others?.activity()
-      let own = await NodeActivity.read(environment.node.text, environment.controls, environment.events)
+      let own = NodeActivity.read(environment.node.text, try? await environment.figures(), environment.events)
       let others = await asked ?? (nodes: [], missing: [])
       return ClusterActivity(
         time: APITime(unixNanoseconds: Clock.unixNanoseconds), nodes: [own] + others.nodes, missing: others.missing)
@@ -32,7 +32,7 @@ actor ActivityCollector {
 
 extension NodeActivity {
   /// This node's own.
-  package static func read(_ node: String, _ controls: any NodeControls, _ log: any EventSource) async -> Self {
-    NodeActivity(node: node, events: log.events(after: 0).events, figures: try? await controls.figures())
+  package static func read(_ node: String, _ figures: BalancerFigures?, _ log: any EventSource) -> Self {
+    NodeActivity(node: node, events: log.events(after: 0).events, figures: figures)
   }
 }

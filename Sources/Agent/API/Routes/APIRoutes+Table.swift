@@ -42,7 +42,7 @@ extension APIRoutes {
     table.get(Endpoints.vips) { _ in await agent.sources().vips }
     table.get(Endpoints.pools) { _ in await agent.sources().pools }
     table.get(Endpoints.listeners) { _ in await agent.sources().listeners }
-    table.get(Endpoints.figures) { _ in try await agent.controls.figures() }
+    table.get(Endpoints.figures) { _ in try await agent.figures() }
     table.get(Endpoints.drains) { _ in await agent.drains.drains() }
     table.get(Endpoints.rules) { _ in
       let file = agent.configuration
@@ -76,7 +76,7 @@ extension APIRoutes {
   private static func metrics(_ agent: APIEnvironment) async -> Response {
     let sources = await agent.sources()
     // Without a balancer the rest is worth knowing all the more.
-    var metrics = MetricsText(sources, try? await agent.controls.figures())
+    var metrics = MetricsText(sources, try? await agent.figures())
     for part in agent.parts { part.addMetrics(to: &metrics, sources) }
     return Response(
       status: .ok, headers: [.contentType: MetricsText.contentType],

@@ -123,6 +123,17 @@ extension APISources {
   }
 
   package var listeners: [APIListener] {
+    let direct = configuration.directListeners.map { listener in
+      let status = view.balancer?.listeners.first { $0.name == listener.name }
+      return APIListener(
+        name: listener.name, bind: listener.bind.map(\.description), mode: "direct", pool: listener.pool,
+        connections: status?.connections ?? 0, accepted: status?.accepted ?? 0, requests: status?.requests ?? 0,
+        refused: 0, switched: [:])
+    }
+    return proxiedListeners + direct
+  }
+
+  private var proxiedListeners: [APIListener] {
     let inForce = switches.filter { $0.obstacle(configuration.listeners, configuration.pools) == nil }
     return zip(configuration.listeners, inForce.applied(to: configuration.listeners, configuration.pools)).map {
       listener, now in

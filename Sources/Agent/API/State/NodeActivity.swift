@@ -75,7 +75,7 @@ package struct NodeActivity: Codable, Equatable, Sendable {
     }
     takenMilliseconds = figures.map { $0.taken / 1_000_000 }
     for pool in figures?.pools ?? [] {
-      let used = pool.servers.filter { $0.requests > 0 }
+      let used = pool.servers.filter { $0.requests > 0 || $0.connections > 0 }
       if !used.isEmpty { pools.append(Counts(pool.name, used, pool.traffic)) }
       for server in used {
         var counts = Counts("\(pool.name)/\(server.name)", [server], server.traffic)

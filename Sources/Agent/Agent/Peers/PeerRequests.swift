@@ -74,7 +74,8 @@ package final class PeerRequests: AgentPart, OtherMembers, ClusterReading {
     case (.tellActivity, let reply)?:
       // Encoding thousands of servers must not hold up the router.
       Task.detached { [self] in
-        let parts = await NodeActivity.read(plan.node.text, controls, events).parts
+        let figures = try? await controls.figures().adding(cluster.state.directFigures)
+        let parts = NodeActivity.read(plan.node.text, figures, events).parts
         guard parts.allSatisfy({ peers.send(Message.activity(id: reply.id, $0), to: peer) }) else { return }
         reply.send(.recorded(digest: 0))
       }

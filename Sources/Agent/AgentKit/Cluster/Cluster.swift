@@ -41,6 +41,7 @@ package final class Cluster: Sendable {
     // The direct feature, by pool: the servers that other voters keep for their flows, and each server's live flows.
     package var awaitedServers: [String: Set<String>] = [:]
     package var directFlows: [String: [String: Int]] = [:]
+    package var directFigures = DirectFigures()
   }
 
   package let controls: any NodeControls

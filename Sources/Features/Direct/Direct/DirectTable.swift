@@ -17,6 +17,8 @@ package struct ServerPaths: Sendable {
   package var restarting: Set<NodeName> = []
   /// Pools of UDP listeners, if the tunnel runs over IPv6 and so cannot fragment.
   package var poolsWithoutVoters: Set<String> = []
+  /// Servers that fail their probes. They count as down, but `on_down` does not apply.
+  package var excluded: [DirectTable.Key: Set<ServerID>] = [:]
 
   package init() {}
 }
@@ -105,13 +107,14 @@ package struct DirectTable: Equatable, Sendable {
           server.state == .down || server.state == .drain && server.passedAt == nil && !server.lastCheck.isEmpty
         if fails, pool.onDown == .reset { continue }
         let isUnreachable = voter.map(paths.unreachable.contains) ?? false
+        let isExcluded = paths.excluded[key]?.contains(id) == true
         let isGone = isUnreachable && voter.map(paths.restarting.contains) != true
         if servers[id]?.isDown != false {
           servers[id] = Server(
-            pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone,
+            pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone || isExcluded,
             isDraining: server.state == .drain)
         }
-        guard server.state.takesNewClients(weight: server.weight) else { continue }
+        guard server.state.takesNewClients(weight: server.weight), !isExcluded else { continue }
         if isUnreachable { throw .unreachableMember }
         if let voter, paths.leaving.contains(voter) { leaving.append(server) } else { usable.append(server) }
       } catch { obstacles["\(pool.name)/\(server.name)"] = error }

@@ -20,6 +20,7 @@ enum DirectMessage: Codable {
   case directPinsSent(isComplete: Bool)
   case directConditions([Condition])
   case directAddresses(VoterAddresses)
+  case directView(VoterView)
   /// The pools in which the sender has a usable server.
   case directServedPools(Set<String>)
 }
@@ -30,6 +31,7 @@ struct DirectInbox {
 
   var batches: [(batch: PinBatch, at: Instant)] = []
   var addresses: [NodeName: VoterAddresses] = [:]
+  var views: [NodeName: VoterView] = [:]
   var servedPools: Set<String> = []
   var draining: Set<NodeName>?
   var responses: [NodeName: Bool] = [:]
@@ -124,6 +126,7 @@ final class DirectController: AgentPart {
       case .directPinsWanted: inbox.askedBy.insert(event.peer)
       case .directPinsSent(let isComplete): inbox.responses[event.peer] = isComplete
       case .directConditions(let conditions): heard.withLock { $0[event.peer] = (conditions, Clock.boot) }
+      case .directView(let view): inbox.views[event.peer] = view
       case .directAddresses(let addresses): inbox.addresses[event.peer] = addresses
       case .directServedPools(let pools): inbox.servedPools.formUnion(pools)
       case nil: break

@@ -23,6 +23,18 @@ struct DirectStatus {
   var lagging: PinTracker.Priority?
   var vips: [String] = []
   var hasUnsentPins = false
+  var observed: [Condition] = []
+  private(set) var figures = DirectFigures()
+
+  mutating func show(_ counter: FlowCounter) {
+    figures.live = counter.servers.mapValues { $0.mapValues(\.live) }
+    figures.totals = counter.servers.mapValues { $0.mapValues(\.total) }
+    figures.listeners = counter.listeners.sorted { $0.key < $1.key }.map { name, count in
+      ListenerFigures(
+        name: name, connections: count.live, accepted: count.total, requests: count.total, refused: 0, splicedBytes: 0,
+        traffic: TrafficFigures(), endings: [:])
+    }
+  }
 
   /// The core drains only the servers that are listed by a member's first address.
   private func hasUndrainedFlows(on node: NodeName) -> Bool {
@@ -40,10 +52,15 @@ struct DirectStatus {
 
   func contribute(to sources: inout APISources) {
     for (index, pool) in (sources.view.balancer?.pools ?? []).enumerated() {
-      guard let counts = flows[pool.name] else { continue }
+      guard let totals = figures.totals[pool.name] else { continue }
       for (place, server) in pool.servers.enumerated() {
-        sources.view.balancer?.pools[index].servers[place].connections += counts[server.name] ?? 0
+        sources.view.balancer?.pools[index].servers[place].connections += flows[pool.name]?[server.name] ?? 0
+        sources.view.balancer?.pools[index].servers[place].requests &+= totals[server.name] ?? 0
       }
+    }
+    sources.view.balancer?.listeners += figures.listeners.map {
+      ListenerStatus(
+        name: $0.name, connections: $0.connections, accepted: $0.accepted, requests: $0.requests, refused: 0)
     }
     sources.conditions += conditions(node: sources.node.text, sources.view)
     let node = sources.node.text
@@ -83,7 +100,7 @@ struct DirectStatus {
           remedy: "run the commands from afloat direct setup on the server, and check that it listens at the VIP",
           nodes: [node]))
     }
-    return all
+    return all + observed
   }
 
   /// The core reports a pool without healthy servers.

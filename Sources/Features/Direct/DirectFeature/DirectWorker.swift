@@ -27,6 +27,8 @@ struct DirectWorker: ClusterReading {
   private var layout: DirectLayout
   private var tracker = PinTracker()
   private var handshakes = HandshakeWatch()
+  private var observer = DirectObserver()
+  private var counter = FlowCounter()
   private var outages = OutageWatch()
   private var isolation = IsolationWatch()
   private var packetAt: Instant?
@@ -72,6 +74,7 @@ struct DirectWorker: ClusterReading {
     var failure: String?
     asked.subtract(inbox.toAsk)
     askedBy.formUnion(inbox.askedBy)
+    observer.hear(inbox.views, now: now)
     draining = inbox.draining ?? draining
     for (peer, addresses) in inbox.addresses { voterAddresses.merge(addresses, from: peer) }
     for report in inbox.names { paths.names.hear(report, now: now) }
@@ -108,6 +111,10 @@ struct DirectWorker: ClusterReading {
     if now >= reportAt {
       reportAt = now + .seconds(1)
       pulse(vips.map(\.name))
+      if let own = observer.compare(view.balancer != nil && layout.isComplete ? states : nil, now: now) {
+        peers.send(DirectMessage.directView(own), to: nil)
+      }
+      status.observed = observer.conditions(node: plan.node.text)
       if view.balancer != nil {
         peers.send(DirectMessage.directServedPools(Set(layout.tables.keys.map(\.pool)).subtracting(empty)), to: nil)
       }
@@ -160,6 +167,7 @@ struct DirectWorker: ClusterReading {
     let own = addresses.filter { !$0.isOurs && !$0.prefix.address.isLinkLocal && !$0.prefix.address.isLoopback }
     let listed = Set(states.servers.values.joined().map(\.endpoint.address))
     voterAddresses.set(own.map(\.prefix.address), of: plan.node, preferred: listed)
+    observer.see(links, own: own, vips: vips, plan: plan)
     networks += own.map { ($0.prefix, $0.interface) }
     paths.networks = networks.filter { ethernet.contains($0.link) }
   }
@@ -176,6 +184,7 @@ struct DirectWorker: ClusterReading {
     states.follow(believed, named: names, now: now)
     paths.names.follow(states, now: now)
     let tunnelled = Set(vips.filter(\.isOnEveryVoter).flatMap { $0.addresses.map(\.address) })
+    paths.excluded = observer.probe(listeners, pools: pools, layout: layout, states: states, now: now)
     layout.update(listeners, pools: pools, tunnelled: tunnelled, states: states, paths: paths)
     (status.tables, status.servers) = (layout.tables, states.servers)
     let holding = view.elector?.vips.map(\.holder) ?? []
@@ -216,6 +225,9 @@ struct DirectWorker: ClusterReading {
       backlogs[peer] = backlog.isEmpty ? nil : backlog
     }
     tellDrains(result.flows)
+    counter.scan(pins, of: listeners, layout: layout, states: states, now: now)
+    status.show(counter)
+    cluster.update { [figures = status.figures] in $0.directFigures = figures }
     status.silent = handshakes.scan(pins, layout: layout, now: now)
     (status.flows, status.counters) = (result.flows, maps.counters)
     status.pins = [false, true].map { isUDP in

@@ -1,0 +1,123 @@
+// The probes of servers, the comparison of voters, and the counts of flows.
+
+import Control
+import Direct
+import Primitives
+import Testing
+
+private let listeners = [
+  DirectListener(name: "l", bind: [.init(Endpoint(address: address(101), port: 53), isUDP: false)], pool: "p")
+]
+
+private struct Link {
+  var scene = Scene((1...4).map { server($0) })
+  var probes = ServerProbes()
+  var verdict = ProbeVerdict()
+  var (seconds, mtu, logsMartians) = (0.0, 1_500, false)
+  var check = HealthCheckConfiguration(kind: .udp(send: [], expect: nil))
+
+  var faults: [ProbeVerdict.Fault: Set<String>] { verdict.faults["p"] ?? [:] }
+  var used: [Int] { (1...4).filter { scene.table?.weights[id($0)] != nil } }
+
+  mutating func run(losing isLost: (Int, ServerProbes.Question) -> Bool = { _, _ in false }) {
+    let own = [AddressPrefix("192.0.2.99/25")].compactMap { $0 }
+    let links = [ProbeLink(index: 2, mac: 1, mtu: mtu, addresses: own, logsMartians: logsMartians)]
+    let pool = PoolConfiguration(name: "p", balance: .roundRobin, affinity: .none, servers: [], check: check)
+    for _ in 0..<8 {
+      seconds += 1
+      let due = probes.advance(listeners, layout: scene.layout, states: scene.states, links: links, now: at(seconds))
+      for probe in due where !isLost(Int(probe.server.low & 255), probe.question) {
+        probes.receive(
+          probe.question == .neighbour ? .neighbour(probe.server, mac: 2) : .echo(serial: probe.serial), on: 2)
+      }
+      verdict = ProbeVerdict(probes, listeners, pools: [pool], layout: scene.layout, states: scene.states)
+      scene.paths.excluded = verdict.excluded
+      scene.see((1...4).map { server($0) })
+    }
+  }
+}
+
+struct ProbeTests {
+  private let vip = ServerProbes.Question.echo(address(101))
+
+  @Test(arguments: [(1, 3), (3, 2), (4, 4)])
+  func `at most half of the servers leave for a lost VIP`(lacking: Int, left: Int) {
+    var link = Link()
+    link.run()
+    link.run { $0 <= lacking && $1 == vip }
+    #expect(link.faults[.lacks(address(101))]?.count == lacking)
+    #expect(link.used.count == left)
+    link.run()
+    #expect(link.faults.isEmpty && link.used.count == 4)
+  }
+
+  @Test func `a server that never responded at the VIP is only reported`() {
+    var link = Link()
+    link.run { $1 == vip }
+    #expect(Array(link.faults.keys) == [.mayLack(address(101))])
+    link.run { $0 == 1 && $1 == vip }
+    #expect(link.faults == [.lacks(address(101)): ["s1"]])
+    #expect(link.used.count == 4)
+  }
+
+  @Test func `filtered pings and isolation prove nothing`() {
+    var link = Link()
+    link.run()
+    link.run { $0 == 1 && $1 == vip }
+    link.run { $0 == 1 && $1 != .neighbour }
+    #expect(link.faults.isEmpty)
+    link.run { _, _ in true }
+    #expect(link.faults.isEmpty)
+  }
+
+  @Test func `a dead host leaves only if its check cannot notice it`() {
+    var link = Link()
+    link.run()
+    link.run { host, _ in host == 1 }
+    #expect(link.used == [2, 3, 4])
+    link.check.kind = .none
+    link.run { host, _ in host == 1 }
+    #expect(link.used.count == 4)
+  }
+
+  @Test func `where martians are logged, the VIP is asked for again after a reboot`() {
+    var link = Link()
+    link.logsMartians = true
+    link.run()
+    link.run { $1 == vip }
+    #expect(link.faults.isEmpty)
+    link.run { host, _ in host == 1 }
+    link.run { $0 == 1 && $1 == vip }
+    #expect(link.used == [2, 3, 4])
+  }
+
+  @Test func `a lost large response shows a larger MTU`() {
+    var link = Link()
+    link.mtu = 1_400
+    link.run { $1 == .echo(address(1), size: 1_500) }
+    #expect(link.faults == [.largerMTU: ["s1"]])
+  }
+
+  @Test func `only lasting differences from a living voter count`() throws {
+    var comparison = VoterComparison()
+    let own = VoterView(mtus: ["v": 1_400], states: Scene([server(1, .down), server(2, .down)]).states)
+    let other = VoterView(mtus: ["v": 1_500], states: Scene([server(1, .down), server(2)]).states)
+    var counts: [Int] = []
+    for seconds in [0.0, 9, 10, 20] {
+      if seconds < 20 { comparison.hear(other, from: try #require(NodeName("n2")), now: at(seconds)) }
+      counts.append(comparison.compare(own, now: at(seconds)).count)
+    }
+    #expect(counts == [0, 0, 2, 0])
+  }
+
+  @Test func `a flow counts once, on the node that it first passes`() {
+    let scene = Scene([server(1)])
+    var counter = FlowCounter()
+    for isCopy in [true, false] {
+      let pins = [(flow(1), pin(1, 0)), (flow(2), pin(1, 0, .closed)), (flow(3), pin(1, 0, isCopy: isCopy))]
+      counter.scan(pins, of: listeners, layout: scene.layout, states: scene.states, now: at(1))
+      #expect(counter.listeners["l"]?.total == 2)
+      #expect(counter.servers["p"]?["s1"]?.live == (isCopy ? 1 : 2))
+    }
+  }
+}

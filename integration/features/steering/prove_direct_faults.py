@@ -1,0 +1,101 @@
+"""Faults of direct mode that the health checks miss, and direct flows in the statistics."""
+# mypy: disable-error-code="untyped-decorator"
+
+import json
+import time
+
+from features.steering.scenes import Make, assert_kept, wait_for_spread
+from lab import wait_until
+from lab.agent import Agent
+from lab.steered import DIRECT, Steered, servers_of
+
+BOTH = {"b1", "b2"}
+
+
+def start(steered: Make) -> Steered:
+    lab = steered(members=3, servers=2, serve="holder", direct=sorted(BOTH), heartbeat="200ms")
+    wait_for_spread(lab, BOTH, DIRECT)
+    time.sleep(4)  # for the first responses to the probes
+    return lab
+
+
+def get(agent: Agent, path: str) -> str:
+    return str(agent.host.run("curl", "-s", "--unix-socket", agent.socket, f"http://localhost{path}").stdout)
+
+
+def faults(agent: Agent) -> str:
+    return "\n".join(one["message"] for one in agent.query("status")["conditions"] if one["code"].startswith("direct_"))
+
+
+def wait_for(lab: Steered, *texts: str) -> None:
+    """Until every member shows all the texts, or no fault if there are none."""
+    def shows(shown: str) -> bool:
+        return all(text in shown for text in texts) if texts else not shown
+
+    began = time.monotonic()
+    wait_until(lambda: all(shows(faults(agent)) for agent in lab.agents), 30, f"the conditions {texts}", every=0.5)
+    print(f"{texts} after {time.monotonic() - began:.1f} s")
+
+
+def test_a_server_that_loses_the_vip_leaves_the_table(steered: Make) -> None:
+    lab = start(steered)
+    server, holder = lab.lan["b2"], lab.holder().name
+    server.run("sysctl", "net.ipv4.ip_forward=1")
+    for prefix in (f"{lab.vips[0]}/32", f"{lab.vips[1]}/128"):
+        server.run("ip", "addr", "del", prefix, "dev", "lo")
+    wait_for(lab, f"{holder} can ping udp4/b2", f"{holder} can ping udp6/b2")
+    assert servers_of(lab.flows(40, DIRECT) + lab.flows(40, DIRECT, udp=True)) == {"b1"}
+    server.run("ip", "addr", "add", f"{lab.vips[0]}/32", "dev", "lo", "scope", "host")
+    server.run("ip", "addr", "add", f"{lab.vips[1]}/128", "dev", "lo", "preferred_lft", "0")
+    wait_for(lab)
+    wait_for_spread(lab, BOTH, DIRECT)
+
+    flows = lab.flows(40, DIRECT, udp=True)
+    server.run("sysctl", "net.ipv4.icmp_echo_ignore_all=1", "net.ipv6.icmp.echo_ignore_all=1")
+    time.sleep(10)
+    assert not faults(lab.holder())
+    assert_kept(flows, "pings filtered")
+
+
+def test_a_dead_host_leaves_despite_a_check_without_expect(steered: Make) -> None:
+    lab = start(steered)
+    for agent in lab.agents:
+        agent.write(lab.configuration().replace(', "expect": " 4"}, "every": "1s", "timeout": "900ms"', "}"))
+        lab.afloat("reload", on=agent)
+    lab.settle()
+    dead = f"{lab.holder().name} cannot pass packets to"
+    lab.lan.pull_cable(lab.lan["b2"])
+    wait_for(lab, f"{dead} udp4/b2", f"{dead} udp6/b2")
+    assert servers_of(lab.flows(40, DIRECT, udp=True)) == {"b1"}
+    lab.lan.pull_cable(lab.lan["b1"])
+    wait_for(lab, f"{dead} udp4/b1")
+
+
+def test_all_members_show_the_faults_of_the_holder(steered: Make) -> None:
+    lab = start(steered)
+    holder = lab.holder()
+    holder.host.run("ip", "link", "set", "eth0", "mtu", "1400")
+    holder.host.run("ip", "route", "add", "prohibit", lab.lan["b2"].address)
+    wait_for(lab, "its MTU is 1400", f"{holder.name} has a smaller MTU than tcp4/b1", f"{holder.name} has failing checks of tcp4/b2")
+    holder.host.run("ip", "route", "del", "prohibit", lab.lan["b2"].address)
+    for host in lab.lan.nodes + lab.lan.backends:
+        host.run("ip", "link", "set", "eth0", "mtu", "1400")
+    wait_for(lab)
+
+
+def test_direct_flows_are_in_the_statistics(steered: Make) -> None:
+    lab = start(steered)
+    holder, standby = lab.holder(), lab.standbys()[0]
+    flows = lab.flows(40, DIRECT)
+
+    def live(agent: Agent) -> int:
+        return next(int(one["connections"]) for one in agent.query("listeners") if one["name"] == "tcp4")
+
+    wait_until(lambda: live(holder) == 20, 20, "the listener's flows")
+    assert live(standby) == 0
+    assert {one["name"]: one["connections"] for one in holder.query("top", "--once")["listeners"]}["tcp4"] == 20
+    assert 'listener_connections{listener="tcp4"} 20' in get(holder, "/metrics")
+    nodes = json.loads(get(standby, "/v1/activity"))["nodes"]
+    servers = [one for node in nodes for one in node["servers"] if one["name"].startswith("tcp4/")]
+    assert sum(one["connections"] for one in servers) == 20 <= sum(one["requests"] for one in servers)
+    assert_kept(flows, "counted")
