@@ -304,7 +304,7 @@ let targets: [[Target]] = [
   layer(
     "Features/Steering",
     [
-      tests("SteeringFeatureTests", ["APIModel", "Primitives", "SteeringFeature"]),
+      tests("SteeringFeatureTests", ["APIModel", "Control", "Primitives", "SteeringFeature"]),
       module(
         "SteeringFeature",
         [

@@ -23,7 +23,8 @@ struct MoveCommand: ParsableCommand {
   @Argument(help: "The new holder or leader.")
   var node: String
 
-  @Flag(help: "Move a service even to a site that is unhealthy for its DNS names.")
+  @Flag(
+    help: "Move a service even to a site that is unhealthy for its DNS names, or a BGP VIP across a failing tunnel.")
   var force = false
 
   @OptionGroup var connection: ConnectionOptions

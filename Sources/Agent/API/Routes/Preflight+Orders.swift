@@ -36,18 +36,21 @@ extension Preflight {
   }
 
   static func checkTunnel(for order: APIMoveRequest, _ sources: APISources) throws(Refusal) {
-    guard sources.configuration.vips.contains(where: { $0.name == order.vip && $0.isOnEveryVoter }) else { return }
-    // Only one end of a broken link has the condition. A member that the holder does not reach either has no connections.
+    let isShared = sources.configuration.vips.contains { $0.name == order.vip && $0.isOnEveryVoter }
+    let cutOff = NodeName(order.to).flatMap { sources.brokenTunnels[order.vip]?[$0] }
+    guard isShared || cutOff != nil && order.force != true else { return }
+    // Only one end of a broken link has the condition. A shared VIP may leave a holder that is to blame.
     let holder = sources.view.elector?.vips.first { $0.name == order.vip }?.holder
-    let ofHolder = holder.flatMap { sources.brokenTunnels[$0] } ?? []
-    let lost = (NodeName(order.to).flatMap { sources.brokenTunnels[$0] } ?? []).filter {
-      $0 != holder && !ofHolder.contains($0)
-    }
-    let ends = [order.to] + lost.map(\.text)
+    let ends = [order.to, isShared && cutOff == holder ? nil : cutOff?.text].compactMap(\.self)
     guard let broken = ends.compactMap({ sources.conditions.first(.steeringFailing, of: .node($0)) }).first else {
       return
     }
-    throw Refusal(.conflict, "moving \(order.vip) would reset the other members' connections: \(broken.text)")
+    if isShared {
+      throw Refusal(.conflict, "moving \(order.vip) would reset the other members' connections: \(broken.text)")
+    }
+    throw Refusal(
+      .conflict, "moving \(order.vip) would reset its connections: \(broken.message)",
+      advice: "fix that, choose another node, or override with --force", override: "--force")
   }
 
   static func checkTarget(of order: APIMoveRequest, _ sources: APISources) throws(Refusal) {

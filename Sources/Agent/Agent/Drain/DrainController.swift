@@ -71,11 +71,10 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
     return admission.refusal(of: node) ?? blockedSuccessor(of: node)
   }
 
-  private func brokenTunnel(of vip: String, between ends: [NodeName]) -> String? {
-    guard plan.cluster.vips.contains(where: { $0.name == vip && $0.isOnEveryVoter }),
-      cluster.state.brokenTunnels.contains(where: { ends.contains($0.key) && $0.value.contains(where: ends.contains) })
-    else { return nil }
-    return "the tunnel between them fails, so open connections would be reset"
+  private func brokenTunnel(of vip: String, at next: NodeName) -> String? {
+    cluster.state.brokenTunnels[vip]?[next].map {
+      "the tunnel between it and \($0) fails, so open connections would be reset"
+    }
   }
 
   /// A member behind a closed firewall is the last resort of a VIP, and a candidate like any other where the VIP requires nothing.
@@ -106,7 +105,7 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
       let others = eligible.isEmpty ? closedPorts.keys.filter { $0 != node } : eligible
       guard let next = others.max(by: { rank($0) < rank($1) }),
         let words = closedPorts[next] ?? unreachedPool(of: next, unlike: node)
-          ?? brokenTunnel(of: vip.name, between: [node, next])
+          ?? brokenTunnel(of: vip.name, at: next)
       else { continue }
       return Refusal(
         ofDrain: node, "VIP \(vip.name) would go to \(next), but \(words)",

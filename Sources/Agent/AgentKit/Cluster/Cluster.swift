@@ -36,8 +36,8 @@ package final class Cluster: Sendable {
     // The cloud feature: the VIPs that this member could not fetch.
     /// The key is `cloud` or `bgp`.
     package var unroutableVIPs: [String: Set<String>] = [:]
-    // The steering feature: for each member, those that it does not reach through the tunnel.
-    package var brokenTunnels: [NodeName: [NodeName]] = [:]
+    // The steering feature: by VIP and next holder, a member whose connections that move would reset.
+    package var brokenTunnels: [String: [NodeName: NodeName]] = [:]
     // The direct feature, by pool: the servers that other voters keep for their flows, and each server's live flows.
     package var awaitedServers: [String: Set<String>] = [:]
     package var directFlows: [String: [String: Int]] = [:]

@@ -50,7 +50,7 @@ package struct APISources: Sendable {
   package var reach: [String: APIReach] = [:]
   package var shares: [String: [APIMemberShare]] = [:]
   /// See `Cluster.State.brokenTunnels`.
-  package var brokenTunnels: [NodeName: [NodeName]] = [:]
+  package var brokenTunnels: [String: [NodeName: NodeName]] = [:]
   package var reachRequestCount = 0
   package var bgpSessions: [APIBGPSession]?
 

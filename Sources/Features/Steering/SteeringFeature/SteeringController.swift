@@ -17,6 +17,10 @@ actor SteeringController: AgentPart, ClusterReading {
   private static let longestStop = TimeSpan.seconds(6)
   /// A member needs a moment to become ready after a start, a reload or a drain.
   private static let readyTimeout = TimeSpan.seconds(5)
+  /// By then a new member's closed port shows in the reports.
+  private static let probeTimeout = TimeSpan.seconds(4)
+  /// If all tunnels fail at once, the other members' reports say so within this time.
+  private static let isolationDelay = TimeSpan.milliseconds(600)
 
   nonisolated let cluster: Cluster
   private let children: any ChildControls
@@ -24,6 +28,15 @@ actor SteeringController: AgentPart, ClusterReading {
   /// This member's own report is among them.
   private var heard: [NodeName: (report: SteeringReport, at: Instant)] = [:]
   private var survey = SteeringSurvey(reports: [:], holders: [:])
+  private var heardSince: [NodeName: Instant] = [:]
+  private var losses = LossWatch()
+  /// By VIP.
+  private var faultTimers: [String: ShareFaultTimer] = [:]
+  private var faults: [String: ShareFault] = [:]
+  private var judgedDigest: UInt64?
+  private var isolatedSince: Instant?
+  /// The VIPs that this member hands over because it is isolated. Nil until that is decided.
+  private var abandonedVIPs: Set<String>?
   private var departures: [String: Departure] = [:]
   /// By VIP: the members that should serve a share, and do not.
   private var idleSince: [String: [NodeName: Instant]] = [:]
@@ -90,24 +103,71 @@ actor SteeringController: AgentPart, ClusterReading {
     // One more round follows the removal of the last VIP.
     guard exchange(&isActive, with: plan.cluster.vips.contains(where: \.usesOffers)) || isActive else { return }
     let (view, now) = (controls.view, Clock.monotonic)
-    let (before, own) = (heard[plan.node]?.report, reporter.report(plan, view, now: now))
+    let before = heard[plan.node]?.report
+    var own = reporter.report(plan, view, now: now)
+    for (vip, fault) in faults { own?.vips[vip]?.fault = fault.rawValue }
     let living = Set(members.filter(\.alive).map(\.name))
     heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && living.contains($0.key) }
     heard[plan.node] = own.map { ($0, now) }
     let holders: [String: NodeName] = (view.elector?.vips ?? []).reduce(into: [:]) { $0[$1.name] = $1.holder }
     survey = SteeringSurvey(reports: heard.mapValues(\.report), holders: holders)
-    cluster.update { [heard] in $0.brokenTunnels = heard.mapValues(\.report.unreachable) }
+    followTunnel(now: now)
+    followFaults(view, holders: holders, now: now)
     let vips = plan.cluster.vips.filter { $0.isOnEveryVoter && plan.cluster.isVoter }
     followDepartures(from: vips, own, now: now)
     followIdleMembers(view, holders: holders, now: now)
     let hasNews = vips.contains {
       let (old, new) = (before?.vips[$0.name], own?.vips[$0.name])
-      return old?.targets != new?.targets || old?.steers != new?.steers
+      return old?.targets != new?.targets || old?.steers != new?.steers || old?.fault != new?.fault
     }
-    guard hasNews || now >= reportAt || !isActive else { return }
+    let standbyVIPs = vips.filter { holders[$0.name] != plan.node }
+    tellProblems(view, standbyOf: standbyVIPs)
+    guard hasNews || before?.unreachable != own?.unreachable || now >= reportAt || !isActive else { return }
     reportAt = now + Self.reportInterval
     if let own { peers.send(Message.steeringReport(own), to: nil) }
-    tellChildren(standbyOf: vips.filter { holders[$0.name] != plan.node })
+    tellBalancer(standbyOf: standbyVIPs)
+  }
+
+  private func followTunnel(now: Instant) {
+    let (plan, before) = (plan, heardSince)
+    let voters = plan.voterNames
+    heardSince = heard.keys.reduce(into: [:]) { $0[$1] = before[$1] ?? now }
+    let settled = Set(voters.filter { now - (heardSince[$0] ?? now) >= Self.probeTimeout })
+    var broken: [String: [NodeName: NodeName]] = [:]
+    for vip in plan.cluster.vips where vip.usesOffers && voters.contains(where: survey.lacksTunnel) {
+      broken[vip.name] = voters.reduce(into: [:]) {
+        $0[$1] = survey.memberCutOff(byMoving: vip.name, to: $1, isOnEveryVoter: vip.isOnEveryVoter, settled: settled)
+      }
+    }
+    cluster.update { $0.brokenTunnels = broken }
+    isolatedSince = survey.isIsolated(plan.node) ? isolatedSince ?? now : nil
+    guard let isolatedSince, now - isolatedSince >= Self.isolationDelay else { return abandonedVIPs = nil }
+    // Decide only once, because the others go on counting connections that this member has reset.
+    guard abandonedVIPs == nil else { return }
+    abandonedVIPs = Set(
+      plan.cluster.vips.filter(\.servesAll).map(\.name).filter { survey.isCheaperToMove($0, from: plan.node) })
+  }
+
+  private func followFaults(_ view: NodeView, holders: [String: NodeName], now: Instant) {
+    let (plan, node) = (plan, plan.node)
+    let vips = plan.cluster.vips.filter(\.servesAll)
+    losses.follow(view.elector == nil || vips.isEmpty ? [] : view.links, members: plan.cluster.members.map(\.name))
+    faults = [:]
+    guard exchange(&judgedDigest, with: plan.cluster.digest) == plan.cluster.digest, plan.cluster.isVoter,
+      intents.drain(of: node) == nil
+    else { return faultTimers = [:] }
+    let serving = freshReports.compactMapValues(\.network?.serving)
+    for vip in vips {
+      var seen = Set([survey.linkFault(of: node, for: vip.name)].compactMap(\.self))
+      if losses.isToBlame(node) { seen.insert(.packetLoss) }
+      if survey.failsHandshakes(node, at: vip.name) { seen.insert(.failingHandshakes) }
+      for pool in serving[node]?.deadPools ?? [] where serving.values.contains(where: { $0.livePools.contains(pool) }) {
+        let listeners = plan.balancer?.listeners ?? []
+        if listeners.contains(where: { $0.receives(at: vip) && $0.pools.contains(pool) }) { seen.insert(.deadPool) }
+      }
+      faults[vip.name] = faultTimers[vip.name, default: .init()].follow(
+        seen, isHolder: holders[vip.name] == node, now: now)
+    }
   }
 
   private func followDepartures(from vips: [VIPConfiguration], _ own: SteeringReport?, now: Instant) {
@@ -134,17 +194,26 @@ actor SteeringController: AgentPart, ClusterReading {
     }
   }
 
-  private func tellChildren(standbyOf vips: [VIPConfiguration]) {
+  private func tellBalancer(standbyOf vips: [VIPConfiguration]) {
     let isLeaving = isStopping || intents.drain(of: plan.node) != nil
     let addresses = isLeaving ? vips.flatMap(\.addresses).map(\.address) : []
     if exchange(&endsKeepAlive, with: !addresses.isEmpty) || endsKeepAlive {
       children.endKeepAlive(at: addresses, for: "steering")
     }
-    // As the holder, this member would reset the others' connections. If it holds the VIP already, a move would reset its own.
+  }
+
+  private func tellProblems(_ view: NodeView, standbyOf vips: [VIPConfiguration]) {
+    // As the holder, an isolated member would reset the others' connections.
     let cause = "the other members do not respond on UDP port \(SteeringTunnel.port)"
     var problems: [String: String] = survey.isIsolated(plan.node) ? vips.reduce(into: [:]) { $0[$1.name] = cause } : [:]
+    for vip in abandonedVIPs ?? [] { problems[vip] = cause }
     for vip in plan.cluster.vips where vip.servesAll && problems[vip.name] == nil {
       problems[vip.name] = survey.routeProblem(of: plan.node, for: vip.name)
+      guard problems[vip.name] == nil, let fault = survey.fault(of: plan.node, for: vip.name) else { continue }
+      // A member that cannot serve stays eligible while there is no better one.
+      let unable = cluster.state.networkFaults.closedPorts
+      let eligible = (view.elector?.vips.first { $0.name == vip.name }?.eligible ?? []).filter { unable[$0] == nil }
+      if survey.givesUpShare(plan.node, of: vip.name, eligible: eligible) { problems[vip.name] = fault.cause }
     }
     if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "steering") }
   }
@@ -157,10 +226,19 @@ actor SteeringController: AgentPart, ClusterReading {
     let (vips, now) = (plan.cluster.vips, Clock.monotonic)
     sources.brokenTunnels = cluster.state.brokenTunnels
     sources.conditions += survey.conditions(isRequired: vips.contains(where: \.isOnEveryVoter))
+    let lossy = losses.lossyLinks.filter { $0.isSubset(of: plan.voterNames) && !$0.contains(where: losses.isToBlame) }
+    if let ends = lossy.map({ $0.map(\.text).sorted() }).min(by: { $0.lexicographicallyPrecedes($1) }) {
+      sources.conditions.append(
+        Condition(
+          .degraded, .steeringFailing, .cluster,
+          "the link between \(ends.joined(separator: " and ")) keeps losing packets",
+          remedy: "check the network, and drain the member at fault", nodes: ends))
+    }
     for vip in vips.filter(\.servesAll).map(\.name) {
       sources.shares[vip] = survey.shares(of: vip, among: plan.voterNames)
-      sources.conditions += survey.losingClients(of: vip)
-      for node in (idleSince[vip] ?? [:]).filter({ now - $0.value >= Self.readyTimeout }).keys.sorted() {
+      sources.conditions += plan.voterNames.compactMap { faultCondition(of: $0, for: vip) }
+      for node in (idleSince[vip] ?? [:]).filter({ now - $0.value >= Self.readyTimeout }).keys.sorted()
+      where survey.fault(of: node, for: vip) == nil {
         let differs = sources.view.elector?.vips.first { $0.name == vip }?.otherAddresses.isEmpty == false
         let cause = survey.routeProblem(of: node, for: vip)
         let remedy = differs ? "give all members the same configuration" : "run afloat vips on that node for the cause"
@@ -172,6 +250,14 @@ actor SteeringController: AgentPart, ClusterReading {
             nodes: [node.text]))
       }
     }
+  }
+
+  private func faultCondition(of node: NodeName, for vip: String) -> Condition? {
+    guard let fault = survey.fault(of: node, for: vip) else { return nil }
+    let state = survey.ready(for: vip).contains(node) ? "may fail clients" : "serves no share"
+    return Condition(
+      .degraded, .steeringNoShare, fault == .failingHandshakes ? .node(node.text) : .vip(vip),
+      "\(node) \(state) of VIP \(vip): \(fault.cause)", remedy: fault.remedy, nodes: [node.text])
   }
 
   nonisolated func addMetrics(to metrics: inout MetricsText, _ sources: APISources) { metrics.addSteering(sources) }

@@ -15,6 +15,8 @@ package struct SteeringReport: Codable, Equatable, Sendable {
     package var completed: UInt32?
     /// The VIP's families in which this member has no default route.
     package var unrouted: [IPAddress.Family]?
+    /// A `ShareFault`. It is a number, so that a later version can add values.
+    package var fault: UInt8?
 
     package init() {}
   }

@@ -58,7 +58,20 @@ struct SteeringReporter {
       }
       report.vips[vip.name] = one
     }
+    separateSharedListeners(in: &report, plan, view)
     return report
+  }
+
+  /// A listener counts the connections of all its addresses, so those of a healthy VIP would hide another VIP's failures.
+  private func separateSharedListeners(in report: inout SteeringReport, _ plan: ClusterPlan, _ view: NodeView) {
+    let vips = plan.cluster.vips.filter { heldAt[$0.name] == nil && report.vips[$0.name]?.completed != nil }
+    for group in Dictionary(grouping: vips, by: { Self.listeners(at: $0, plan, view).map(\.name) }).values {
+      let total = group.reduce(0) { $0 + Int(report.vips[$1.name]?.accepted ?? 0) }
+      for vip in group {
+        guard let one = report.vips[vip.name], let completed = one.completed else { continue }
+        report.vips[vip.name]?.completed = UInt32(clamping: Int(completed) - (total - Int(one.accepted)))
+      }
+    }
   }
 
   private static func problem(_ plan: ClusterPlan, _ gate: GateView?, _ status: SteeringStatus) -> String? {

@@ -70,19 +70,41 @@ package struct SteeringSurvey {
   }
 
   /// A flood of SYNs hits all members, so one of them must do well. The holder also counts SYNs for other ports.
-  package func losingClients(of vip: String) -> [Condition] {
+  package func failsHandshakes(_ node: NodeName, at vip: String) -> Bool {
     let all = reports.compactMapValues { $0.vips[vip] }
-    let isServed = all.values.contains {
-      $0.accepted >= Self.handshakeSampleSize / 3 && $0.completed ?? 0 > $0.accepted / 2
-    }
-    return ready(for: vip).sorted().compactMap { node in
-      guard isServed, let own = all[node], let completed = own.completed, own.accepted >= Self.handshakeSampleSize,
-        node == holders[vip] ? completed == 0 : completed < own.accepted / 3
-      else { return nil }
-      return Condition(
-        .degraded, .steeringNoShare, .node(node.text),
-        "most connection attempts at VIP \(vip) fail on \(node), but not on other members",
-        remedy: "drain it, then check its firewall, its routes, and whether the network lets it send from the VIP")
+    guard let own = all[node], let completed = own.completed, own.accepted >= Self.handshakeSampleSize,
+      ready(for: vip).contains(node)
+    else { return false }
+    let samples = all.values.filter { $0.accepted >= Self.handshakeSampleSize / 3 }
+    let best = samples.map { Double($0.completed ?? 0) / Double($0.accepted) }.max() ?? 0
+    if node == holders[vip] { return best > 0.5 && completed == 0 }
+    if completed < own.accepted / 3 { return best > 0.5 }
+    // A rule may cover only one address or port. The holder's ratio may include other VIPs' connections.
+    let standbys = all.filter { $0.key != node && $0.key != holders[vip] }.values
+    return best > 0.9 && Self.failsPartly(own) && own.accepted - completed >= Self.handshakeSampleSize
+      && !standbys.contains { $0.accepted >= Self.handshakeSampleSize / 3 && Self.failsPartly($0, share: 0.15) }
+  }
+
+  private static func failsPartly(_ counts: SteeringReport.VIP, share: Double = 1.0 / 3) -> Bool {
+    Double(counts.completed ?? counts.accepted) < Double(counts.accepted) * (1 - share)
+  }
+
+  // MARK: Giving up a share
+
+  package func fault(of node: NodeName, for vip: String) -> ShareFault? {
+    reports[node]?.vips[vip]?.fault.flatMap(ShareFault.init)
+  }
+
+  /// Enough of the `eligible` members must remain. Strangers can make handshakes fail, so those remove only a minority of standbys.
+  package func givesUpShare(_ node: NodeName, of vip: String, eligible: [NodeName]) -> Bool {
+    guard let own = fault(of: node, for: vip) else { return false }
+    let faults = reports.compactMapValues { $0.vips[vip]?.fault }
+    let healthyCount = ready(for: vip).intersection(eligible).count { faults[$0] == nil }
+    let place = faults.count { ($0.value, $0.key) <= (own.rawValue, node) }
+    switch own {
+    case .deadPool: return healthyCount > 0
+    case .packetLoss, .brokenLink, .otherEndOfLink: return place <= healthyCount
+    case .failingHandshakes: return place < healthyCount && node != holders[vip]
     }
   }
 
@@ -92,6 +114,42 @@ package struct SteeringSurvey {
 
   /// Two other members reach each other and not this one, so either of them is a better holder.
   package func isIsolated(_ node: NodeName) -> Bool { (blocked[node] ?? []).count { !lacksTunnel($0) } >= 2 }
+
+  /// An isolated holder loses its own connections if it hands the VIP over, and otherwise those of the members beyond its reach.
+  package func isCheaperToMove(_ vip: String, from node: NodeName) -> Bool {
+    func count(_ node: NodeName) -> Int { Int(reports[node]?.vips[vip]?.connections ?? 0) }
+    return (blocked[node] ?? []).filter { !lacksTunnel($0) }.map(count).reduce(0, +) > count(node)
+  }
+
+  private func isBroken(_ one: NodeName, _ other: NodeName) -> Bool {
+    blocked[one]?.contains(other) == true || blocked[other]?.contains(one) == true
+  }
+
+  /// The standbys that the holder reaches, and `node` does not.
+  private func standbys(beyond node: NodeName, holder: NodeName) -> [NodeName] {
+    Set(reports.keys).union(blocked.keys).filter { $0 != holder && isBroken(node, $0) && !isBroken(holder, $0) }
+      .sorted()
+  }
+
+  /// Either end of a broken link would reset the other's connections as the holder, or as the routers' next hop.
+  package func linkFault(of node: NodeName, for vip: String) -> ShareFault? {
+    guard let holder = holders[vip], !isBroken(node, holder) else { return nil }
+    let ends = standbys(beyond: node, holder: holder)
+    if ends.contains(where: { blocked[node]?.contains($0) == true }) { return .brokenLink }
+    return ends.contains { reports[$0]?.vips[vip]?.connections ?? 0 > 0 } ? .otherEndOfLink : nil
+  }
+
+  /// The member whose connections a move to `node` would reset. The probes of the `settled` members have had time to fail.
+  package func memberCutOff(byMoving vip: String, to node: NodeName, isOnEveryVoter: Bool, settled: Set<NodeName>)
+    -> NodeName?
+  {
+    guard let holder = holders[vip] else { return nil }
+    if isOnEveryVoter { return isBroken(holder, node) ? holder : standbys(beyond: node, holder: holder).first }
+    // A BGP cluster need not open the port.
+    let hasTunnel =
+      settled.contains(holder) && settled.contains { $0 != holder && !isBroken(holder, $0) && !lacksTunnel($0) }
+    return hasTunnel && isBroken(holder, node) ? holder : nil
+  }
 
   /// Unless `isRequired`, the tunnel only keeps connections during planned moves.
   package func conditions(isRequired: Bool) -> [Condition] {

@@ -1,6 +1,7 @@
 // Shares, blame and departures in a cluster of three, in which n1 holds the VIP.
 
 import APIModel
+import Control
 import Primitives
 import SteeringFeature
 import Testing
@@ -46,15 +47,83 @@ struct SteeringSurveyTests {
   }
 
   @Test func `failing handshakes are reported, but not a flood or a scan of the holder`() {
-    func blamed(_ completed: UInt32?...) -> [Condition.Subject] {
-      survey {
+    func blamed(_ completed: UInt32?...) -> [Int] {
+      let all = survey {
         $1.vips["web"]?.accepted = 100
         $1.vips["web"]?.completed = completed[$0]
-      }.losingClients(of: "web").map(\.subject)
+      }
+      return nodes.indices.filter { all.failsHandshakes(nodes[$0], at: "web") }
     }
-    #expect(blamed(95, 10, nil) == [.node("n2")])
-    #expect(blamed(0, 95, 95) == [.node("n1")])
-    #expect(blamed(5, 5, 5).isEmpty && blamed(5, 95, 95).isEmpty)
+    #expect(blamed(95, 10, nil) == [1] && blamed(95, 50, 95) == [1])
+    #expect(blamed(0, 95, 95) == [0])
+    #expect(blamed(5, 5, 5).isEmpty && blamed(5, 95, 95).isEmpty && blamed(200, 50, 50).isEmpty)
+  }
+
+  @Test func `enough members keep their shares`() {
+    func leaving(_ faults: ShareFault?..., eligible: [NodeName] = nodes) -> [Int] {
+      let all = survey { $1.vips["web"]?.fault = faults[$0]?.rawValue }
+      return nodes.indices.filter { all.givesUpShare(nodes[$0], of: "web", eligible: eligible) }
+    }
+    #expect(leaving(nil, .failingHandshakes, nil) == [1])
+    #expect(leaving(nil, .failingHandshakes, .failingHandshakes).isEmpty)
+    #expect(leaving(.failingHandshakes, nil, nil).isEmpty)
+    #expect(leaving(nil, .otherEndOfLink, .brokenLink) == [2])
+    #expect(leaving(.deadPool, .deadPool, nil) == [0, 1])
+    #expect(leaving(.packetLoss, nil, nil, eligible: []).isEmpty)
+  }
+
+  @Test func `a member retries its handshakes after growing pauses`() {
+    var timer = ShareFaultTimer()
+    let steps: [(Int64, Bool)] = [(0, true), (3, true), (32, false), (33, true), (36, true), (95, false), (96, false)]
+    let isOut = steps.map { timer.follow($1 ? [.failingHandshakes] : [], isHolder: false, now: at($0)) != nil }
+    #expect(isOut == [false, true, true, false, true, true, false])
+  }
+
+  @Test func `sustained loss is blamed on one member, but an outage or common loss is not`() {
+    func blamed(_ losses: [Double], into hearers: [NodeName]) -> [NodeName] {
+      var watch = LossWatch()
+      for loss in losses {
+        let links = nodes.flatMap { hearer in
+          nodes.filter { $0 != hearer }.map {
+            LinkStatus(
+              hearer: hearer, other: $0, isHeard: true, loss: hearers.contains(hearer) ? loss : 0, roundTrip: nil)
+          }
+        }
+        watch.follow(links, members: nodes)
+      }
+      return nodes.filter(watch.isToBlame)
+    }
+    let rising = [0.03, 0.04, 0.05, 0.06, 0.07, 0.04]
+    #expect(blamed(rising, into: [nodes[2]]) == [nodes[2]])
+    #expect(blamed(rising + [0.01], into: [nodes[2]]).isEmpty && blamed(rising, into: nodes).isEmpty)
+    #expect(blamed(Array(repeating: 0.4, count: 30), into: [nodes[2]]).isEmpty)
+  }
+
+  @Test func `a broken link between standbys counts against both ends`() {
+    let seen = survey {
+      $1.unreachable = $0 == 1 ? [nodes[2]] : []
+      $1.vips["web"]?.connections = 1
+    }
+    #expect(nodes.map { seen.linkFault(of: $0, for: "web") } == [nil, .otherEndOfLink, .brokenLink])
+    let cutOff = nodes.map { seen.memberCutOff(byMoving: "web", to: $0, isOnEveryVoter: true, settled: []) }
+    #expect(cutOff == [nil, nodes[2], nodes[1]])
+  }
+
+  @Test func `a BGP move needs the tunnel only if it works elsewhere`() {
+    func isRefused(closed: [NodeName], settled: [NodeName] = nodes) -> Bool {
+      survey { if $0 == 0 { $1.unreachable = closed } }
+        .memberCutOff(byMoving: "web", to: nodes[2], isOnEveryVoter: false, settled: Set(settled)) != nil
+    }
+    #expect(isRefused(closed: [nodes[2]]))
+    #expect(!isRefused(closed: [nodes[1], nodes[2]]) && !isRefused(closed: [nodes[2]], settled: [nodes[0], nodes[2]]))
+  }
+
+  @Test(arguments: [19, 20] as [UInt32]) func `an isolated holder leaves if that loses fewer connections`(own: UInt32) {
+    let seen = survey {
+      $1.unreachable = $0 == 0 ? [] : [nodes[0]]
+      $1.vips["web"]?.connections = $0 == 0 ? own : 10
+    }
+    #expect(seen.isCheaperToMove("web", from: nodes[0]) == (own < 20))
   }
 
   @Test func `the view of the steering member decides readiness`() {

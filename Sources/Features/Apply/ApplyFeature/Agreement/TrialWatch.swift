@@ -42,6 +42,8 @@ struct TrialWatch: Sendable {
   private let closesPorts: Bool
   private let hadPeers: Bool
   private let vips: Set<String>
+  /// The VIPs that need the tunnel from this version on.
+  private let newlySteered: [VIPConfiguration]
   private let errors: ErrorRate
   private let staticRoutes: Set<String>
   private let staticErrors: ErrorRate
@@ -81,6 +83,8 @@ struct TrialWatch: Sendable {
     changesOnlyFiles = next?.pools == before.pools && next?.listeners == before.listeners
     let isPrevious = place.store.installed?.replaces.first == next?.digest
     let isRollback = stated ?? isPrevious
+    let steered = before.vips.filter(\.isOnEveryVoter).map(\.name)
+    newlySteered = (next?.vips ?? []).filter { stated != true && $0.isOnEveryVoter && !steered.contains($0.name) }
     // A rollback is meant to bring the earlier responses back.
     let watched = isRollback ? [] : Self.watchedPools(before, next ?? before)
     // The pool behind a new sign-in is meant to respond with 401.
@@ -185,6 +189,16 @@ struct TrialWatch: Sendable {
     }
   }
 
+  /// A closed port shows only after some probes, so even a short trial waits for their responses.
+  private func tunnelDoubt(_ elector: ElectorStatus?) -> String? {
+    for vip in elector?.vips ?? [] where newlySteered.contains(where: { $0.name == vip.name && $0.servesAll }) {
+      guard let ready = elector?.steering?.vips[vip.name]?.ready, let node = Set(vip.eligible).subtracting(ready).min()
+      else { continue }
+      return "\(node) does not respond on UDP port \(SteeringTunnel.port)"
+    }
+    return nil
+  }
+
   private func isChanged(_ path: String) -> Bool { place.directory.name(of: path).map(changed.contains) ?? false }
 
   mutating func judge(_ agent: any RunningAgent) async -> ApplyJob.Result {
@@ -200,6 +214,8 @@ struct TrialWatch: Sendable {
     }
     // This member loses clients. With a VIP as its subject, the same code only means that the others serve them.
     bad += new.filter { $0.code == .steeringNoShare && $0.subject == .node(sources.node.text) }
+    let provesTunnel = !newlySteered.isEmpty && !isStaged && !isCatchingUp
+    if provesTunnel { bad += all.filter { $0.code == .steeringFailing } }
     // The standbys lack a port for as long as only the holder still has it.
     if isStaged, closesPorts { bad.removeAll { $0.code == .vipNoStandby } }
     let others = sources.view.elector?.members.filter { $0.name != sources.node } ?? []
@@ -212,7 +228,9 @@ struct TrialWatch: Sendable {
       bad.append(Condition(.critical, .poolOutage, .cluster, message))
     }
     firstSeen = Dictionary(bad.map { (Key($0), firstSeen[Key($0)] ?? now) }, uniquingKeysWith: { $1 })
-    var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map(\.message)
+    var problems = bad.filter { now - firstSeen[Key($0), default: now] >= Self.gracePeriod }.map {
+      $0.code == .steeringFailing ? $0.text : $0.message
+    }
     // The balancer keeps the earlier content of a broken certificate, which a restart would lose.
     problems += sources.certificates.filter { isChanged($0.file) }
       .compactMap(\.fault)
@@ -257,6 +275,7 @@ struct TrialWatch: Sendable {
       return .failed(problems.fittingFrame)
     }
     if case .quiet(let message) = arrivals { return .later(message) }
+    if provesTunnel, let doubt = tunnelDoubt(sources.view.elector) { return .later(doubt) }
     // Scanners may be a standby's only clients.
     let hasShare = sources.shares.values.joined().contains { $0.node == sources.node.text && $0.ready }
     if !isCatchingUp, hasShare || sources.view.elector?.vips.contains(where: { $0.role == .holder }) == true {

@@ -138,11 +138,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     version.signature = Hexadecimal.text(signing.sign(Array(version.signedText.utf8)))
     var terms = draft.terms
     terms.isStaged = !before.movesAddresses(to: after) && !before.changesReach(to: after)
-    warnings += before.endsOfSharing(in: after)
-    if before.movesAddresses(to: after) {
-      warnings.append(
-        "an address changes to another VIP; if that VIP has another holder, its open connections are reset")
-    }
+    warnings += before.interruptions(by: after)
     let (outcome, kept) = try await driver.propose(version, terms, bundle, running: running, agent)
     if outcome.kind == .undone { warnings += await driver.undoCopiesOnPeers(of: version) }
     var report = ApplyReport(outcome, version, committed: await driver.node.record.committed)
@@ -162,11 +158,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     }
     report.answer.warnings += warnings + draft.warnings
     report.addUndoneEdits(kept.map { "\(place.directory.root)/\($0)" })
-    if draft.terms.isCheck {
-      (report.answer.before, report.answer.after) = (
-        FileText.shownWithoutSecrets(running.bytes), FileText.shownWithoutSecrets(bundle.main.bytes)
-      )
-    }
+    if draft.terms.isCheck { report.addTexts(from: running.bytes, to: bundle.main.bytes) }
     return report.answer
   }
 

@@ -87,4 +87,8 @@ struct ApplyReport {
     answer.warnings.append(
       "this member's files were restored; your edits are kept as \(kept.shortList)")
   }
+
+  mutating func addTexts(from before: [UInt8], to after: [UInt8]) {
+    (answer.before, answer.after) = (FileText.shownWithoutSecrets(before), FileText.shownWithoutSecrets(after))
+  }
 }

@@ -23,7 +23,13 @@ extension Configuration {
     }
   }
 
-  func endsOfSharing(in after: Configuration) -> [String] {
+  /// Warnings.
+  func interruptions(by after: Configuration) -> [String] {
+    let move = "an address changes to another VIP; if that VIP has another holder, its open connections are reset"
+    return endsOfSharing(in: after) + (movesAddresses(to: after) ? [move] : [])
+  }
+
+  private func endsOfSharing(in after: Configuration) -> [String] {
     vips.filter { old in old.servesAll && after.vips.contains { $0.name == old.name && !$0.servesAll } }.map {
       "VIP \($0.name) changes from `serve: all` to holder, which interrupts the other members' connections"
     }

@@ -1,0 +1,178 @@
+"""Members with partial faults give up their shares, and moves, drains and applies respect a failing tunnel."""
+# mypy: disable-error-code="untyped-decorator"
+
+import contextlib
+import time
+
+import pytest
+
+from features.steering.scenes import Make, assert_kept
+from lab import Agent, wait_until
+from lab.agent import keygen
+from lab.steered import PROXIED, SOURCES4, SOURCES6, TUNNEL_PORT, Steered, close, members_of, ready_members
+
+TUNNEL = f"udp dport {TUNNEL_PORT}"
+
+
+def drop(agent: Agent, match: str, hook: str = "input") -> None:
+    agent.host.run("nft", f"table inet fault {{ chain one {{ type filter hook {hook} priority -1; {match} drop; }}; }}")
+
+
+def repair(agent: Agent) -> None:
+    agent.host.run("nft", "delete table inet fault")
+
+
+def wait_for_reason(agent: Agent, text: str) -> None:
+    wait_until(lambda: text in str(agent.query("status")["reasons"]), 60, text, every=0.3)
+
+
+def restart(lab: Steered, configuration: str) -> None:
+    for agent in lab.agents:
+        agent.stop()
+        agent.write(configuration)
+    lab.cluster.start()
+
+
+def test_sustained_loss_costs_the_share_but_an_outage_does_not(steered: Make) -> None:
+    lab = steered(members=3, heartbeat="60ms")
+    holder, agent = lab.holder(), lab.standbys()[0]
+    drop(agent, "udp dport 7076", "output")
+    time.sleep(2)
+    repair(agent)
+    time.sleep(8)
+    assert ready_members(holder) == lab.names
+    drop(agent, "meta l4proto udp numgen random mod 100 < 15")
+    wait_for_reason(holder, f"{agent.name} serves no share of VIP web: it keeps losing packets")
+    assert members_of(lab.flows(60)) == lab.names - {agent.name}
+    repair(agent)
+    lab.settle()
+
+
+def test_loss_between_two_members_is_reported(steered: Make) -> None:
+    lab = steered(members=2)
+    holder = lab.holder()
+    drop(holder, "meta l4proto udp numgen random mod 100 < 15")
+    wait_for_reason(holder, "the link between n1 and n2 keeps losing packets")
+
+
+@pytest.mark.parametrize("hook,match", [("input", "ip daddr {}"), ("output", "ip saddr {}"), ("input", f"tcp dport {PROXIED}")])
+def test_failing_handshakes_cost_the_share_for_a_while(steered: Make, hook: str, match: str) -> None:
+    lab = steered(members=3)
+    holder, agent = lab.holder(), lab.standbys()[0]
+    drop(agent, match.format(lab.vips[0]), hook)
+    began = time.monotonic()
+
+    def is_avoided() -> bool:
+        for source in SOURCES4[:45] + SOURCES6[:30]:
+            with contextlib.suppress(ConnectionError):
+                close([lab.flow(source, timeout=0.05)])
+        return agent.name not in ready_members(holder)
+
+    wait_until(is_avoided, 40, "the loss of the share")
+    print(f"avoided after {time.monotonic() - began:.1f} s")
+    wait_for_reason(holder, "many connection attempts fail")
+    assert members_of(lab.flows(60)) == lab.names - {agent.name}
+    repair(agent)
+    lab.settle()
+
+
+@pytest.mark.parametrize("network", ["bridged", "bird"])
+def test_a_failover_avoids_both_ends_of_a_broken_link(steered: Make, network: str) -> None:
+    lab = steered(network)
+    holder, (one, other, third), flows = lab.holder(), lab.standbys(), lab.flows(100)
+    drop(one, f"ip saddr {other.host.address} {TUNNEL}")
+    wait_until(lambda: ready_members(holder) == {holder.name, third.name}, 20, "both ends without a share")
+    time.sleep(4)  # until the ends no longer wait for each other
+    assert_kept(flows, "a broken link")
+    lab.cut_power(holder)
+    assert lab.holder() is third
+    if not lab.is_routed:
+        assert_kept([flow for flow in flows if flow.member != holder.name], "the failover")
+
+
+def test_a_drain_to_an_end_of_a_broken_link_is_refused(steered: Make) -> None:
+    lab = steered(members=3)
+    holder, (one, other) = lab.holder(), lab.standbys()
+    drop(one, f"ip saddr {other.host.address} {TUNNEL}")
+    wait_for_reason(holder, "serves no share")
+    assert "would be reset" in holder.afloat("drain", holder.name, "--detach").stderr
+
+
+@pytest.mark.parametrize("network,yields", [("bird", True), ("bird", False), ("bridged", True)])
+def test_the_smaller_side_loses_when_the_holders_tunnel_fails(steered: Make, network: str, yields: bool) -> None:
+    lab = steered(network, members=3)
+    holder, flows = lab.holder(), lab.flows(120)
+    kept = [flow for flow in flows if (flow.member != holder.name) == yields]
+    close([flow for flow in flows if flow not in kept][10:])
+    time.sleep(1.5)  # for the reports
+    drop(holder, TUNNEL)
+    end = time.monotonic() + 8
+    while time.monotonic() < end:
+        assert_kept(kept, "the holder's tunnel fails")
+        time.sleep(1)
+    assert (lab.holder() is not holder) == yields
+
+
+def test_a_bgp_move_needs_the_tunnel_only_if_it_works_elsewhere(steered: Make) -> None:
+    lab = steered("bird", members=3, serve="holder")
+    holder, (closed, other) = lab.holder(), lab.standbys()
+    drop(closed, TUNNEL)
+    time.sleep(6)
+    assert "would reset" in other.afloat("move", "web", closed.name).stderr
+    if "would be reset" not in holder.afloat("drain", holder.name, "--check").stderr:
+        repair(closed)
+        closed, other = other, closed
+        drop(closed, TUNNEL)
+        wait_until(lambda: "would be reset" in holder.afloat("drain", holder.name, "--check").stderr, 20, "a refusal", every=0.3)
+    lab.afloat("move", "web", closed.name, "--force")
+    drop(other, TUNNEL)
+    time.sleep(4)
+    lab.afloat("move", "web", holder.name)
+    lab.afloat("drain", holder.name)
+
+
+def test_an_apply_needs_the_tunnel(steered: Make) -> None:
+    lab = steered(members=3, serve="holder")
+    lab.write_key("apply.key", keygen())
+    lab.cluster.parts["cluster"] = {"apply": "true"}
+    restart(lab, lab.configuration())
+    lab.settle()
+    author, closed = lab.holder(), lab.standbys()[0]
+    drop(closed, TUNNEL)
+    lab.serve = "all"
+    author.write(lab.configuration())
+    done = author.afloat("apply", "--watch", "1s")
+    assert done.returncode and f"UDP port {TUNNEL_PORT}" in done.stdout + done.stderr, done
+    repair(closed)
+    author.write(lab.configuration())
+    lab.afloat("apply", "--watch", "1s", on=author)
+    lab.settle()
+
+
+def test_the_holder_of_an_ordinary_vip_loses_its_share_without_servers(steered: Make) -> None:
+    lab = steered(members=2)
+    lab.cluster.parts["vips"] = ["  plain: {addresses: [192.0.2.101/24]}"]
+    for agent in lab.agents:
+        agent.write(lab.configuration().replace('"none"', '"tcp"'))
+        lab.afloat("reload", on=agent)
+    lab.settle()
+    agent = lab.cluster[wait_until(lambda: lab.agents[0].holder("plain"), 20, "a holder")]
+    agent.host.run("ip", "route", "add", "unreachable", lab.lan["b1"].address)
+    wait_for_reason(agent, "serves no share of VIP web: it reaches no server")
+    assert members_of(lab.flows(40)) == lab.names - {agent.name}
+    assert agent.holder("plain") == agent.name
+    agent.host.run("ip", "route", "del", "unreachable", lab.lan["b1"].address)
+    lab.settle()
+
+
+def test_a_witness_drains(steered: Make) -> None:
+    lab = steered(members=3)
+    witness = lab.agents[2]
+    address = witness.host.address
+    restart(lab, lab.configuration().replace(f"n3: {address}", f"n3: {{address: {address}, role: witness}}"))
+    lab.settle(without=[witness])
+    flows = lab.flows(40)
+    for agent in (witness, lab.holder()):
+        lab.afloat("drain", witness.name, "--deadline", "15s", on=agent)
+        lab.afloat("undrain", witness.name, on=agent)
+    assert_kept(flows, "drains of the witness")
