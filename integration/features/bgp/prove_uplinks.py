@@ -81,7 +81,7 @@ def test_loopback_members_outlast_an_uplink_and_their_peers_routes(routed: Any, 
 
 @pytest.mark.parametrize("daemon", DAEMONS)  # type: ignore[untyped-decorator]
 def test_with_quorum_a_frozen_holder_does_not_respond_on_a_bridge(routed: Any, daemon: str) -> None:
-    cluster = routed(daemon, uplinks=2, start=False, vip_options={"quorum": "majority", "lease": "2s"})
+    cluster = routed(daemon, uplinks=2, start=False, vip_options={"quorum": "majority", "lease": "1s"})
     network = cluster.lan
     for node in network.nodes:
         steps = ["addr flush eth1", "link add fabric up type bridge", "link set eth1 master fabric", "link add guests up type bridge"]
