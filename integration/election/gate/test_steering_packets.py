@@ -168,6 +168,17 @@ def test_an_accepted_syn_with_a_translated_response_makes_a_connection(gate, flo
     assert steered(gate, flow.tcp()) == (OFFER, READY)
 
 
+@pytest.mark.parametrize("by_server", [False, True])
+def test_a_closed_translated_connection_expires(gate, flow, by_server):
+    gate.input(tunnelled(flow.tcp(SYN), TAKE))
+    gate.output(ethernet(flow.reply().tcp(SYN | ACK)))
+    closed = gate.output(ethernet(flow.reply().tcp(RST))) if by_server else gate.input(ethernet(flow.tcp(FIN | ACK)))
+    until, seat = struct.unpack("QQ", gate.maps["afloat_pins"][flow.key()])
+    assert closed.verdict == PASS and until and steered(gate, flow.tcp()) == "pass"
+    gate.maps["afloat_pins"][flow.key()] = struct.pack("QQ", EXPIRED, seat)
+    assert (received(gate, flow.tcp(), OFFER), steered(gate, flow.tcp())) == ((REFUSAL, 1), (OFFER, READY))
+
+
 def test_a_connection_with_a_socket_gets_no_pin(gate, own):
     gate.input(tunnelled(own.tcp(SYN), TAKE))
     assert list(gate.maps["afloat_syns"])

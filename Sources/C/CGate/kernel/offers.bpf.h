@@ -5,7 +5,8 @@
 
 struct pin {
   // A search has found nobody. Until this time the flow's segments skip it.
-  __u64 unclaimed_until;
+  // A translated connection that is closed ends at this time.
+  __u64 until;
   __u64 seat;
 };
 
@@ -46,10 +47,18 @@ INLINE int has_socket(struct __sk_buff *frame, const struct packet *packet) {
   return state && state != BPF_TCP_LISTEN && (state != BPF_TCP_TIME_WAIT || packet->is_closing);
 }
 
+// A closed connection must not hide a newer one on another member. A half-closed one goes on while packets pass.
+INLINE int is_translated(struct pin *pin, const struct packet *packet) {
+  if (!pin || pin->seat != translated_here) return 0;
+  if (!pin->until && !packet->is_closing) return 1;
+  __u64 now = bpf_ktime_get_boot_ns();
+  if (pin->until && now > pin->until) return 0;
+  pin->until = now + 10ull * second;
+  return 1;
+}
+
 INLINE int has_connection(struct __sk_buff *frame, const struct packet *packet) {
-  if (has_socket(frame, packet)) return 1;
-  struct pin *pin = bpf_map_lookup_elem(&afloat_pins, &packet->flow);
-  return pin && pin->seat == translated_here;
+  return has_socket(frame, packet) || is_translated(bpf_map_lookup_elem(&afloat_pins, &packet->flow), packet);
 }
 
 INLINE void forget_pin(const struct flow *flow) {
@@ -62,11 +71,13 @@ INLINE void note_syn(const struct packet *packet) {
   bpf_map_update_elem(&afloat_syns, &packet->flow, &nothing, BPF_ANY);
 }
 
-// A response to a SYN without a matching socket has been translated, unless it is a SYN cookie.
-static __noinline void note_syn_response(struct __sk_buff *frame, const struct packet *response) {
+// Of this node's SYN or reset. A response to a SYN without a matching socket has been translated, unless it is a SYN cookie.
+static __noinline void note_response(struct __sk_buff *frame, const struct packet *response) {
   const struct flow *back = &response->flow;
   struct packet request = {.flow = {back->vip, back->client, back->port, back->client_port, IPPROTO_TCP}, .is_v6 = response->is_v6};
-  if (bpf_map_delete_elem(&afloat_syns, &request.flow) || has_connection(frame, &request)) return;
+  request.is_closing = response->is_closing;
+  int is_awaited = !bpf_map_delete_elem(&afloat_syns, &request.flow);
+  if (has_connection(frame, &request) || !is_awaited || request.is_closing) return;
   struct pin pin = {.seat = translated_here};
   if (frame->ingress_ifindex || frame->sk) bpf_map_update_elem(&afloat_pins, &request.flow, &pin, BPF_ANY);
 }
@@ -98,12 +109,12 @@ INLINE __u32 other_seats(void) {
 // `tried` is empty for a segment from a client. This node has no socket for it.
 INLINE int search(struct __sk_buff *frame, const struct packet *packet, __u32 tried) {
   __u32 others = other_seats(), left = others & ~tried;
-  if (!others) return send_to_seat(frame, first_choice(packet), TAKE, 0);
   struct pin pin = {.seat = AFLOAT_SEATS}, *known = bpf_map_lookup_elem(&afloat_pins, &packet->flow);
   if (known) pin = *known;
-  if (pin.seat == translated_here) return LOCAL;
+  if (is_translated(known, packet)) return LOCAL;
+  if (!others) return send_to_seat(frame, first_choice(packet), TAKE, 0);
   __u32 pinned = 1 << (pin.seat & 31);
-  if (pin.unclaimed_until && pinned & ready_seats(packet) && bpf_ktime_get_boot_ns() < pin.unclaimed_until) {
+  if (pin.until && pinned & ready_seats(packet) && bpf_ktime_get_boot_ns() < pin.until) {
     return send_to_seat(frame, pin.seat, TAKE, 0);
   }
   if (left & pinned) return send_to_seat(frame, pin.seat, OFFER, tried | pinned);
@@ -111,7 +122,7 @@ INLINE int search(struct __sk_buff *frame, const struct packet *packet, __u32 tr
   int is_first_choice = left >> (next & 31) & 1;
   if (left && !is_first_choice) next = afloat_best_seat(left & ready ?: left, source_of(packet));
   if (!packet->is_error && (known || !is_first_choice)) {
-    pin = (struct pin){.seat = next, .unclaimed_until = left ? 0 : bpf_ktime_get_boot_ns() + second};
+    pin = (struct pin){.seat = next, .until = left ? 0 : bpf_ktime_get_boot_ns() + second};
     bpf_map_update_elem(&afloat_pins, &packet->flow, &pin, BPF_ANY);
   }
   // The first choice checks an unclaimed segment for a SYN cookie, or resets it.
@@ -161,10 +172,10 @@ INLINE int may_handle_refusal(void) {
   return may;
 }
 
-INLINE int has_syn(struct __sk_buff *frame, const struct packet *packet) {
+INLINE __u8 flags_of(struct __sk_buff *frame, const struct packet *packet) {
   struct segment segment;
   if (packet->flow.protocol != IPPROTO_TCP || packet->is_later_fragment) return 0;
-  return !load(frame, packet->payload_at, &segment, sizeof segment) && segment.flags & flag_syn;
+  return load(frame, packet->payload_at, &segment, sizeof segment) ? 0 : segment.flags;
 }
 
 // Lowers the maximum segment size in this node's SYN, so that the client's segments pass the tunnel unfragmented.

@@ -46,10 +46,11 @@ SEC("tc") int AFLOAT_STEERING_OUTPUT(struct __sk_buff *frame) {
   int is_guarded = read_packet(frame, OUTPUT, &packet);
   if (!is_guarded && is_unrelated(&packet)) return pass();
   if (!is_guarded || !word(packet.slot, AFLOAT_GATE_VIEW)) return judge(frame, ETH_HLEN, OUTPUT);
-  if (frame->ifindex != loopback && has_syn(frame, &packet)) {
-    limit_segment_size(frame, &packet);
+  __u8 flags = frame->ifindex == loopback ? 0 : flags_of(frame, &packet);
+  if (flags & flag_syn) limit_segment_size(frame, &packet);
+  if (flags & (flag_syn | flag_reset)) {
     read_ports(frame, &packet);
-    note_syn_response(frame, &packet);
+    note_response(frame, &packet);
   }
   if (packet.flow.protocol == IPPROTO_ICMPV6) read_ports(frame, &packet);
   // The gate lets a standby look for its neighbours only in its own name.
