@@ -193,6 +193,7 @@ extension Hands {
     let isNew = !otherAddresses.contains { Self.same($0, address) }
     otherAddresses.removeAll { Self.same($0, address) }
     otherAddresses.append(address)
+    noteOwnAddresses()
     // This node's own address is back: heartbeats leave from it again. A lease that is renewed tells of it as well, and
     // changes nothing; joining again would leave the group for a moment.
     if isNew, plan.addresses.contains(address.prefix.address),
@@ -208,6 +209,7 @@ extension Hands {
   func addressVanished(_ address: InterfaceAddress) {
     if let index = otherAddresses.firstIndex(where: { Self.same($0, address) }) {
       otherAddresses.remove(at: index)
+      noteOwnAddresses()
       if plan.addresses.contains(address.prefix.address) {
         let name = interfaces.name(of: address.interface)
         reporter.event(.warning, subject: name, cause: "\(ownWords(address.prefix.address)) is gone")

@@ -5,6 +5,7 @@ import Control
 import Kernel
 import Membership
 import Primitives
+import Synchronization
 
 extension Hands {
   /// What a look at the members found new: the names, by interface.
@@ -37,6 +38,12 @@ extension Hands {
       return PathStatus(
         interface: interfaces[path], isHeard: found[path].isHeard, lastHeardAgo: views[path].heardAt.map { now - $0 },
         isMulticast: found[path].isHeard == true ? isMulticast : nil)
+    }
+  }
+
+  func noteOwnAddresses() {
+    for (path, own) in zip(shared.paths, plan.addresses) {
+      path.lacksAddress.store(!otherAddresses.contains { $0.prefix.address == own }, ordering: .relaxed)
     }
   }
 

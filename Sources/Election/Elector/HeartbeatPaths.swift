@@ -14,6 +14,8 @@ final class HeartbeatPath: Sendable {
   let socket: HeartbeatSocket
   /// The routes choose the interface, so the socket is never tied to one.
   let isRouted: Bool
+  /// The kernel reports a missing source address with the same errors as a missing route.
+  let lacksAddress = Atomic<Bool>(false)
   /// The index that the socket is tied to; 0 before it is.
   private let index = Atomic<UInt32>(0)
 
@@ -54,7 +56,7 @@ final class PeerWay: Sendable {
       speaker?.send(bytes, to: address, from: own, interface: path.interfaceIndex)
       ?? path.socket.send(bytes, to: address, from: own)
     // A member's route ends with that member. This is a loss on the way, and must not shut the survivor's gate.
-    return path.isRouted && HeartbeatSocket.lacksRoute(code) ? 0 : code
+    return path.isRouted && HeartbeatSocket.lacksRoute(code) && !path.lacksAddress.load(ordering: .relaxed) ? 0 : code
   }
 }
 

@@ -30,7 +30,8 @@ package final class GateWarden: Sendable {
     var attached: [String: UInt32] = [:]
     /// Only with a BGP VIP or one that standbys have, whose packets and ARP requests may arrive on any of these interfaces.
     var uplinks: Set<String> = []
-    var routing: (uplinks: Set<String>, sources: Set<IPAddress>) = ([], [])
+    /// Nil until the first poll of the BGP daemon.
+    var routing: (uplinks: Set<String>, sources: Set<IPAddress>)?
     /// Why it cannot be had at all, or not for these VIPs.
     var fault: String?
     /// Why not on an interface.
@@ -128,8 +129,8 @@ package final class GateWarden: Sendable {
   /// See `ChildControls.setRouting`.
   func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>) {
     state.withLock { state in
-      guard !state.ended, state.routing != (uplinks, tunnelSources) else { return }
-      state.routing = (uplinks, tunnelSources)
+      guard !state.ended, state.routing.map({ $0 == (uplinks, tunnelSources) }) != true else { return }
+      if exchange(&state.routing, with: (uplinks, tunnelSources)) == nil, state.gate != nil { sweep(&state) }
       _ = look(&state)
       wakeUp.signal()
     }
@@ -227,8 +228,10 @@ package final class GateWarden: Sendable {
 
   /// Takes it off interfaces that this or an earlier agent guarded under another configuration.
   private func sweep(_ state: inout State) {
+    // A killed agent's gate must stay on the routed uplinks, which are not known yet.
+    if state.routing == nil, state.parts.vips.contains(where: { $0.bgp != nil }) { return }
     let links = (try? NetlinkConnection().links()) ?? []
-    let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links, routed: state.routing.uplinks))
+    let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links, routed: state.routing?.uplinks ?? []))
     for link in links where !wanted.contains(link.name) {
       KernelGate.detach(from: link)
       state.attached[link.name] = nil
@@ -243,13 +246,14 @@ package final class GateWarden: Sendable {
   /// Attaches it where it is missing, and guards what can be. Returns what another program took away, in words.
   private func look(_ state: inout State) -> [String] {
     guard let gate = state.gate.take() else { return [] }
-    let isReplaced = state.parts.update(&state.steering, of: gate, sources: state.routing.sources)
+    let isReplaced = state.parts.update(&state.steering, of: gate, sources: state.routing?.sources ?? [])
     state.gate = consume gate
     var news: [String] = []
     do {
       let links = try NetlinkConnection().links()
       state.blindness = nil
-      let former = exchange(&state.uplinks, with: state.parts.uplinks(among: links, routed: state.routing.uplinks))
+      let former = exchange(
+        &state.uplinks, with: state.parts.uplinks(among: links, routed: state.routing?.uplinks ?? []))
       for name in former.subtracting(state.uplinks).subtracting(Self.interfaces(state)) {
         for link in links where link.name == name { KernelGate.detach(from: link) }
         (state.attached[name], state.faults[name]) = (nil, nil)

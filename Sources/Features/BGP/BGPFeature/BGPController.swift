@@ -40,6 +40,7 @@ actor BGPController: AgentPart, ClusterReading {
   private var probes = ProbeTracker()
   /// An interface stays an uplink after its session ends, because the router may keep the route.
   private var uplinks: Set<String> = []
+  private var isGuarding = false
   private var sectionOfUplinks: BGPConfiguration?
   /// A silent member keeps its entry, because its kernel still uses the tunnel.
   private var tunnelSources: [NodeName: [IPAddress]] = [:]
@@ -68,7 +69,10 @@ actor BGPController: AgentPart, ClusterReading {
   func prepare(_ reload: inout Reload) async -> PreparedReload? {
     let next = BGPPlan(reload.plan, reload.configuration)
     let first = next?.section == own?.section ? nil : await next?.poll()
-    return PreparedReload(commit: { await self.configure(next, first: first) })
+    return PreparedReload(commit: {
+      if let next, let first { await self.guardUplinks(of: first, next) }
+      await self.configure(next, first: first)
+    })
   }
 
   func configure(_ next: BGPPlan?, first: BGPPlan.Poll? = nil) {
@@ -169,25 +173,40 @@ actor BGPController: AgentPart, ClusterReading {
   }
 
   private func tellGate() async {
+    guard sectionOfUplinks != nil else { return }
     let sources = Set(plan.cluster.members.map(\.name).filter { $0 != plan.node }.flatMap { tunnelSources[$0] ?? [] })
     await withCheckedContinuation { [uplinks, children = context.controls] done in
       gateQueue.async { done.resume(returning: children.setRouting(uplinks: uplinks, tunnelSources: sources)) }
     }
   }
 
-  /// The gate guards a session's interface before that session makes this node eligible.
-  private func poll(_ polled: BGPPlan) async {
-    let (poll, section) = (await polled.poll(), polled.section)
+  private func guardUplinks(of poll: BGPPlan.Poll, _ polled: BGPPlan) async {
+    let (section, current) = (polled.section, own?.section)
     let found = await BGPPlan.onThread {
       (try? NetlinkConnection().links()).map { links in
-        let uplinks = BGPPlan.uplinks(of: (try? poll.result.get())?.sessions ?? [], among: links)
+        let uplinks = polled.uplinks(of: (try? poll.result.get())?.sessions ?? [], among: links)
         return (all: links.map(\.name), uplinks: uplinks, sources: polled.tunnelSources(among: links))
       }
     }
-    if let found, section == own?.section {
+    if let found, current == own?.section {
       if exchange(&sectionOfUplinks, with: section) != section { uplinks = [] }
       (uplinks, tunnelSources[plan.node]) = (uplinks.intersection(found.all).union(found.uplinks), found.sources)
       await tellGate()
+    }
+  }
+
+  /// The gate guards a session's interface before that session makes this node eligible. Other results must not wait for netlink.
+  private func poll(_ polled: BGPPlan) async {
+    let (poll, section) = (await polled.poll(), polled.section)
+    let known = Set((told?.sessions ?? []).filter(\.isEstablished).map(\.name))
+    let hasNewSession = (try? poll.result.get())?.sessions.contains { $0.isEstablished && !known.contains($0.name) }
+    if section == own?.section, hasNewSession == true {
+      await guardUplinks(of: poll, polled)
+    } else if section == own?.section, !exchange(&isGuarding, with: true) {
+      Task {
+        await guardUplinks(of: poll, polled)
+        isGuarding = false
+      }
     }
     // The holder may have changed during the poll.
     advance()

@@ -11,9 +11,10 @@ extension BGPPlan {
   private static let distant = [IPAddress(v4: 0xcb00_71fe), IPAddress(v6High: 0x2001_0db8_ffff_ffff, low: 1)]
 
   /// The interfaces of the default routes and of the sessions, including bridges and tunnels.
-  static func uplinks(of sessions: [Session], among links: [NetworkLink]) -> Set<String> {
+  func uplinks(of sessions: [Session], among links: [NetworkLink]) -> Set<String> {
     guard let netlink = try? NetlinkConnection() else { return [] }
     let ends = sessions.filter(\.isEstablished).compactMap { $0.neighbour?.split(separator: "%").last.map(String.init) }
+    let distant = Self.distant.filter { far in vips.flatMap(\.addresses).contains { $0.address.family == far.family } }
     var indices: [UInt32] = []
     for address in distant + ends.compactMap({ IPAddress($0) }) where !address.isLinkLocal {
       indices += netlink.interfaces(towards: address)

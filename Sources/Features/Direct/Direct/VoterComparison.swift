@@ -17,6 +17,11 @@ package struct VoterView: Codable, Equatable, Sendable {
     let all = states.servers.flatMap { pool, servers in servers.filter { $0.state == .down }.map { (pool, $0.name) } }
     for (pool, server) in all.sorted(by: <).prefix(Self.maximumServerCount) { down[pool, default: []].insert(server) }
   }
+
+  /// A full list may have left the server out.
+  func isUp(_ server: String, in pool: String) -> Bool {
+    down[pool]?.contains(server) != true && down.values.joined().count < Self.maximumServerCount
+  }
 }
 
 package struct VoterComparison: Sendable {
@@ -41,11 +46,13 @@ package struct VoterComparison: Sendable {
     others = others.filter { now - $0.value.at < Self.viewsLast }
     var found: [Difference] = []
     for (vip, mtu) in own?.mtus ?? [:] {
-      guard let largest = others.values.compactMap({ $0.view.mtus[vip] }).max(), largest > mtu else { continue }
+      // One voter with jumbo frames among ordinary ones harms nobody.
+      let larger = others.values.compactMap { $0.view.mtus[vip] }.filter { $0 > mtu }
+      guard let largest = larger.max(), mtu < 1_500 || 2 * larger.count > others.count else { continue }
       found.append(.smallerMTU(vip: vip, own: mtu, largest: largest))
     }
     for (pool, servers) in own?.down ?? [:] {
-      for server in servers where others.values.contains(where: { $0.view.down[pool]?.contains(server) != true }) {
+      for server in servers where others.values.contains(where: { $0.view.isUp(server, in: pool) }) {
         found.append(.downOnlyHere(pool: pool, server: server))
       }
     }

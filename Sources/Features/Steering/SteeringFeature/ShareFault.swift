@@ -41,20 +41,30 @@ package enum ShareFault: UInt8, CaseIterable, Sendable {
 package struct ShareFaultTimer: Sendable {
   private static let firstPause = TimeSpan.seconds(30)
   private static let longestPause = TimeSpan.seconds(240)
-  private static let lossPause = TimeSpan.seconds(5)
+  private static let firstLossPause = TimeSpan.seconds(5)
 
   private var since: [ShareFault: Instant] = [:]
   private var until: [ShareFault: Instant] = [:]
   private var pause = firstPause
+  private var lossPause = firstLossPause
 
   package init() {}
 
   /// Returns the fault to report. A member without a share gets no handshakes, so only a retry can show their repair.
-  package mutating func follow(_ seen: Set<ShareFault>, isHolder: Bool, now: Instant) -> ShareFault? {
+  package mutating func follow(_ seen: Set<ShareFault>, isHolder: Bool, hasShare: Bool, now: Instant) -> ShareFault? {
     let before = since
     since = seen.reduce(into: [:]) { $0[$1] = before[$1] ?? now }
     let lasting = Set(since.filter { now - $0.value >= $0.key.delay }.keys)
-    if lasting.contains(.packetLoss) { until[.packetLoss] = now + Self.lossPause }
+    if lasting.contains(.packetLoss) {
+      // The share itself may cause the loss, by filling the link.
+      if let end = until[.packetLoss], now >= end {
+        lossPause = now - end < Self.longestPause ? min(lossPause * 4, Self.longestPause) : Self.firstLossPause
+      }
+      until[.packetLoss] = now + lossPause
+    }
+    if hasShare, !seen.contains(.failingHandshakes) {
+      until[.failingHandshakes] = until[.failingHandshakes].map { min($0, now) }
+    }
     let retryAt = until[.failingHandshakes]
     if lasting.contains(.failingHandshakes), !isHolder, now >= retryAt ?? now {
       let isRelapse = retryAt.map { now - $0 < Self.longestPause } ?? false

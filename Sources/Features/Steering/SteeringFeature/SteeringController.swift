@@ -145,7 +145,17 @@ actor SteeringController: AgentPart, ClusterReading {
     // Decide only once, because the others go on counting connections that this member has reset.
     guard abandonedVIPs == nil else { return }
     abandonedVIPs = Set(
-      plan.cluster.vips.filter(\.servesAll).map(\.name).filter { survey.isCheaperToMove($0, from: plan.node) })
+      plan.cluster.vips.filter {
+        $0.servesAll && survey.isCheaperToMove($0.name, from: plan.node, ownCount: Self.connectionCount(at: $0))
+      }.map(\.name))
+  }
+
+  /// The reports count only the balancer's connections, but a holder also has those of other programs and containers.
+  private static func connectionCount(at vip: VIPConfiguration) -> Int {
+    let addresses = Set(vip.addresses.map(\.address))
+    let forwarded = ForwardedConnections.counts(
+      addresses: addresses.reduce(into: [:]) { $0[$1] = .init(age: nil, unreachable: []) })
+    return ((try? ConnectionTable.open(addresses: addresses))?.count ?? 0) + (forwarded ?? [:]).values.reduce(0, +)
   }
 
   private func followFaults(_ view: NodeView, holders: [String: NodeName], now: Instant) {
@@ -166,7 +176,7 @@ actor SteeringController: AgentPart, ClusterReading {
         if listeners.contains(where: { $0.receives(at: vip) && $0.pools.contains(pool) }) { seen.insert(.deadPool) }
       }
       faults[vip.name] = faultTimers[vip.name, default: .init()].follow(
-        seen, isHolder: holders[vip.name] == node, now: now)
+        seen, isHolder: holders[vip.name] == node, hasShare: survey.ready(for: vip.name).contains(node), now: now)
     }
   }
 

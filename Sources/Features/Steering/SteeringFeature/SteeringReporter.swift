@@ -69,7 +69,10 @@ struct SteeringReporter {
       let total = group.reduce(0) { $0 + Int(report.vips[$1.name]?.accepted ?? 0) }
       for vip in group {
         guard let one = report.vips[vip.name], let completed = one.completed else { continue }
-        report.vips[vip.name]?.completed = UInt32(clamping: Int(completed) - (total - Int(one.accepted)))
+        // Some of the other VIPs' SYNs fail too. If more fail than this VIP has got, only the busiest VIP is judged.
+        let left = Int(completed) - (total - Int(one.accepted)) * 9 / 10
+        let isBusiest = group.allSatisfy { report.vips[$0.name]?.accepted ?? 0 <= one.accepted }
+        report.vips[vip.name]?.completed = left >= 0 || isBusiest ? UInt32(clamping: left) : nil
       }
     }
   }

@@ -116,9 +116,9 @@ package struct SteeringSurvey {
   package func isIsolated(_ node: NodeName) -> Bool { (blocked[node] ?? []).count { !lacksTunnel($0) } >= 2 }
 
   /// An isolated holder loses its own connections if it hands the VIP over, and otherwise those of the members beyond its reach.
-  package func isCheaperToMove(_ vip: String, from node: NodeName) -> Bool {
+  package func isCheaperToMove(_ vip: String, from node: NodeName, ownCount: Int = 0) -> Bool {
     func count(_ node: NodeName) -> Int { Int(reports[node]?.vips[vip]?.connections ?? 0) }
-    return (blocked[node] ?? []).filter { !lacksTunnel($0) }.map(count).reduce(0, +) > count(node)
+    return (blocked[node] ?? []).filter { !lacksTunnel($0) }.map(count).reduce(0, +) > max(count(node), ownCount)
   }
 
   private func isBroken(_ one: NodeName, _ other: NodeName) -> Bool {

@@ -26,6 +26,16 @@ struct ProbeTrackerTests {
     #expect(report(after: [true, false, false, false], movesTo: "n2").unreached == [])
   }
 
+  @Test func `a standby that alone gets no response never counts`() {
+    var (tracker, report) = (ProbeTracker(), MemberReport())
+    for others in [[v4], [v4], [v4], [v4], []] {
+      tracker.follow([v4: holder], reachedByOthers: others)
+      tracker.note(v4, at: holder, isReached: false)
+    }
+    tracker.add(to: &report)
+    #expect(report.unreached == [])
+  }
+
   @Test(arguments: [false, true]) func `one standby's response clears the holder`(responds: Bool) {
     let status = BGPStatus(reports: [
       NodeName("n2")!: report(after: [true, false, false, false]), NodeName("n3")!: report(after: [responds]),

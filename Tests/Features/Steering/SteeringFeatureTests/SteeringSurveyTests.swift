@@ -75,8 +75,26 @@ struct SteeringSurveyTests {
   @Test func `a member retries its handshakes after growing pauses`() {
     var timer = ShareFaultTimer()
     let steps: [(Int64, Bool)] = [(0, true), (3, true), (32, false), (33, true), (36, true), (95, false), (96, false)]
-    let isOut = steps.map { timer.follow($1 ? [.failingHandshakes] : [], isHolder: false, now: at($0)) != nil }
+    let isOut = steps.map {
+      timer.follow($1 ? [.failingHandshakes] : [], isHolder: false, hasShare: $1, now: at($0)) != nil
+    }
     #expect(isOut == [false, true, true, false, true, true, false])
+  }
+
+  @Test func `a member that has kept its share needs no pause`() {
+    var timer = ShareFaultTimer()
+    let steps: [(Int64, Bool)] = [(0, true), (3, true), (4, false)]
+    let isOut = steps.map {
+      timer.follow($1 ? [.failingHandshakes] : [], isHolder: false, hasShare: true, now: at($0)) != nil
+    }
+    #expect(isOut == [false, true, false])
+  }
+
+  @Test func `loss that returns with the share gets longer pauses`() {
+    var timer = ShareFaultTimer()
+    let steps: [(Int64, Bool)] = [(0, true), (5, false), (8, true), (27, false), (28, false)]
+    let isOut = steps.map { timer.follow($1 ? [.packetLoss] : [], isHolder: true, hasShare: $1, now: at($0)) != nil }
+    #expect(isOut == [true, false, true, true, false])
   }
 
   @Test func `sustained loss is blamed on one member, but an outage or common loss is not`() {
