@@ -38,7 +38,7 @@ struct DirectWorker: ClusterReading {
   private var stops = PlannedStops()
   private var awaited = AwaitedServers()
   private var toldNames: [ServerNames.Report] = []
-  private var countedAt = Instant(nanoseconds: 0)
+  private var balanced: (count: UInt64?, at: Instant)?
   private var asked: Set<NodeName> = []
   private var askedBy: Set<NodeName> = []
   private var backlogs: [NodeName: PinBacklog] = [:]
@@ -212,9 +212,6 @@ struct DirectWorker: ClusterReading {
     let pins = try maps.pins()
     let result = tracker.scan(pins, layout: layout, now: now)
     for (_, pin) in pins where !pin.isCopy { packetAt = max(packetAt ?? pin.seenAt, pin.seenAt) }
-    // Datagrams without a session leave no pins.
-    if maps.counters[.flows] != status.counters[.flows] { packetAt = max(packetAt ?? countedAt, countedAt) }
-    countedAt = now
     describeServers(result, now: now)
     send(result.copies, to: otherVoters)
     for (flow, pin) in result.expired { try maps.remove(pin, of: flow) }
@@ -294,6 +291,10 @@ struct DirectWorker: ClusterReading {
     for vip in view.elector?.vips ?? [] where names.contains(vip.name) {
       holders[vip.name] =
         vip.role == .holder ? .thisNode : vip.holder == nil || vip.holder == plan.node ? .nobody : .another
+    }
+    // The counter shows new flows sooner than a scan, and also datagrams without a session.
+    if let last = exchange(&balanced, with: (maps?.counters[.flows], now)), last.count != balanced?.count {
+      packetAt = max(packetAt ?? last.at, last.at)
     }
     // Voters that have announced their stop serve no flows.
     let isAlone =
