@@ -41,6 +41,42 @@ def test_a_preferred_node_with_a_wrong_filter_gives_way_until_it_is_reconfigured
         condition(second, "bgp_failing", "does not respond")
 
 
+def test_a_hung_daemon_moves_the_vip_only_when_its_route_is_gone(routed: Any) -> None:
+    cluster = routed("bird")
+    holder, standby, _ = cluster.roles()
+    time.sleep(4)
+    with frozen([process.pid for process in cluster.daemons[holder.name].processes]):
+        condition(standby, "bgp_failing", "does not respond")
+        time.sleep(4)
+        assert standby.holder() == holder.name
+        cluster.lan.set_sessions(holder.host.sessions, enabled=False)
+        cluster.announcer(other_than=holder)
+
+
+def test_a_node_whose_sessions_return_before_its_routes_leaves_the_vip_alone(routed: Any) -> None:
+    cluster = routed("bird", vip_options={"prefer": "[n1, n2, n3]"})
+    network, first = cluster.lan, cluster.agents[0]
+    cluster.roles()
+
+    def blackhole(action: str) -> None:
+        for other in network.nodes[1:]:
+            for source, target in ((first.host, other), (other, first.host)):
+                network.router.run("ip", "rule", action, "from", source.address, "to", target.address, "blackhole")
+
+    blackhole("add")
+    wait_until(lambda: first.holder() == first.name, 30, "the isolated node as a holder")
+    network.set_sessions(first.host.sessions, enabled=False)
+    holder = cluster.announcer(other_than=first)
+    time.sleep(3)
+    network.set_sessions(first.host.sessions, enabled=True)
+    network.wait_for_sessions()
+    time.sleep(1)
+    assert not any(session.startswith(first.name) for _, session in network.routes())
+    blackhole("del")
+    wait_for_ok(first)
+    assert cluster.roles()[0] is holder
+
+
 def test_a_drain_fails_while_no_successor_announces_the_vip(routed: Any) -> None:
     cluster = routed("bird")
     holder, *standbys = cluster.roles()

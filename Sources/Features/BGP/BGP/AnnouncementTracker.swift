@@ -14,6 +14,8 @@ package struct AnnouncementTracker: Sendable {
     /// This node has a route to export: it holds the VIP, or shares the route under ECMP.
     package var isHeld: Bool
     package var isAnnouncedElsewhere = false
+    /// The standbys' last probes reached every address through the routers.
+    package var isReached = false
     /// A cause outside the daemon, such as the fuse.
     package var obstacle: String?
 
@@ -39,6 +41,14 @@ package struct AnnouncementTracker: Sendable {
   package init(daemon: String) { self.daemon = daemon }
 
   package var hasPolled: Bool { state != nil }
+  /// Nil while that is unknown: a daemon that does not respond may still have its sessions.
+  package var establishedFamilies: Set<IPAddress.Family>? {
+    switch state {
+    case nil: nil
+    case .failure(let error): error.isAbsent ? [] : nil
+    case .success(let state): Set(state.sessions.filter(\.isEstablished).flatMap(\.families))
+    }
+  }
   package var pollInterval: TimeSpan {
     failedPolls == 0 && tracked.values.contains { $0.export == .pending } ? .milliseconds(100) : .seconds(1)
   }
@@ -66,6 +76,12 @@ package struct AnnouncementTracker: Sendable {
     }
   }
 
+  /// A hung daemon cannot withdraw its route, so a move would leave the routers with a route to a standby.
+  package func keepsDespiteHang(_ name: String) -> Bool {
+    guard case .failure(let error) = state, !error.isAbsent, let one = tracked[name] else { return false }
+    return one.vip.isReached && one.vip.obstacle == nil && [.announced, .partial].contains(one.export)
+  }
+
   /// The operator may have fixed an export in a way that the daemon does not show.
   package mutating func retry() {
     for (name, one) in tracked where !one.vip.isHeld { tracked[name]?.retryAt = nil }
@@ -83,7 +99,7 @@ package struct AnnouncementTracker: Sendable {
     for (name, var one) in tracked {
       // The operator may have fixed the export.
       if before?.revision != after?.revision, !one.vip.isHeld { one.retryAt = nil }
-      if startedAt >= one.changedAt { judge(&one, after, at: startedAt) }
+      if startedAt >= one.changedAt, !keepsDespiteHang(name) { judge(&one, after, at: startedAt) }
       tracked[name] = one
     }
   }

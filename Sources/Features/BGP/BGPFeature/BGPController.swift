@@ -38,6 +38,8 @@ actor BGPController: AgentPart, ClusterReading {
   /// Nil during a round of probes.
   private var probedAt: Instant? = Instant(nanoseconds: 0)
   private var probes = ProbeTracker()
+  private var rejoin = RejoinTracker()
+  private var isStopping = false
   /// An interface stays an uplink after its session ends, because the router may keep the route.
   private var uplinks: Set<String> = []
   private var isGuarding = false
@@ -60,7 +62,8 @@ actor BGPController: AgentPart, ClusterReading {
   }
 
   func stop() async {
-    fuse.configure(detectionTime: nil)
+    isStopping = true
+    configureFuse()
     let deadline = Clock.monotonic + Self.stopTimeout
     while fuse.isRunning, Clock.monotonic < deadline, (try? await Task.sleep(for: .milliseconds(5))) != nil {}
   }
@@ -79,15 +82,20 @@ actor BGPController: AgentPart, ClusterReading {
     guard next != nil || own != nil else { return }
     if next?.section != own?.section {
       tracker = next.map { AnnouncementTracker(daemon: $0.dialect.name) }
+      rejoin = RejoinTracker()
     }
     tracker?.retry()
     if let first { tracker?.take(first.result, startedAt: first.startedAt) }
     (own, toldProblems, probes) = (next, nil, ProbeTracker())
-    fuse.configure(detectionTime: next?.detectionTime)
+    configureFuse()
     guard next == nil else { return advance() }
     (told, drainBlockers) = (nil, [:])
     tell(problems: [:])
     Task { await tellGate() }
+  }
+
+  private func configureFuse() {
+    fuse.configure(detectionTime: isStopping || rejoin.withholdsRoutes ? nil : own?.detectionTime)
   }
 
   // MARK: Steps
@@ -112,6 +120,7 @@ actor BGPController: AgentPart, ClusterReading {
     let dead = Set((view.elector?.members ?? []).filter { $0.state == .dead }.map(\.name))
     heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && !dead.contains($0.key) }
     guard let own else { return }
+    followRejoin(own, view, now: now)
     let vips = own.vips.reduce(into: [:]) { $0[$1.name] = observe($1, view) }
     tracker?.follow(vips, now: now)
     for vip in own.vips where !vip.servesAll { followHandover(of: vip.name, vips[vip.name], view, now: now) }
@@ -125,11 +134,28 @@ actor BGPController: AgentPart, ClusterReading {
     probe(own, view, report, now: now)
     probes.add(to: &report)
     report.tunnelSources = tunnelSources[plan.node]
-    tell(problems: own.vips.reduce(into: [:]) { $0[$1.name] = report.problem(of: $1.name) })
+    let judged = own.vips.map(\.name).filter { !tracker.keepsDespiteHang($0) }
+    tell(problems: judged.reduce(into: [:]) { $0[$1] = report.problem(of: $1) })
     guard tracker.hasPolled, report != told || now >= reportAt else { return }
     recordChanges(to: report)
     (told, reportAt) = (report, now + Self.reportInterval)
     peers.send(Message.bgpReport(report), to: nil)
+  }
+
+  private func followRejoin(_ own: BGPPlan, _ view: NodeView, now: Instant) {
+    let families = tracker?.establishedFamilies ?? [.v4, .v6]
+    let voters = plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.map(\.name)
+    let alive = (view.elector?.members ?? []).filter { member in
+      member.state != .dead && member.lastHeardAgo.map { $0 <= member.detectionTime ?? own.detectionTime } == true
+    }.map(\.name)
+    let (reports, didWithhold) = (freshReports, rejoin.withholdsRoutes)
+    let deadPools = ServingState(holdsVIP: false, binds: [], pools: view.balancer?.pools ?? []).deadPools
+    let lacksPool = voters.filter(alive.contains).contains {
+      !Set(deadPools).isSubset(of: reports[$0]?.network?.serving?.deadPools ?? [])
+    }
+    let seen = RejoinTracker.Observation(families: families, heard: voters.map(alive.contains), lacksPool: lacksPool)
+    rejoin.follow(seen, detectionTime: own.detectionTime, now: now)
+    if rejoin.withholdsRoutes != didWithhold { configureFuse() }
   }
 
   private func followHandover(of vip: String, _ seen: AnnouncementTracker.VIP?, _ view: NodeView, now: Instant) {
@@ -146,8 +172,15 @@ actor BGPController: AgentPart, ClusterReading {
     let sharesRoute = view.elector?.steering?.vips[vip.name]?.sharesRoute == true
     var seen = AnnouncementTracker.VIP(addresses: vip.addresses.map(\.address), isHeld: isHeld || sharesRoute)
     seen.isAnnouncedElsewhere = heard.values.contains { [.announced, .partial].contains($0.report.exports[vip.name]) }
+    seen.isReached = Set(heard.values.flatMap { $0.report.reached ?? [] }).isSuperset(of: seen.addresses)
     let lacksGate = vip.lease != nil && view.gate?.fenced.contains(vip.name) != true
     seen.obstacle = fuse.problem ?? (lacksGate ? "with quorum, the kernel gate must guard every interface" : nil)
+    // A longer wait could make a service fail over.
+    let isWaiting =
+      rejoin.isWaiting(for: seen.addresses, isHolder: isHeld) && own?.serviceVIPs.contains(vip.name) != true
+    if seen.obstacle == nil, isWaiting || rejoin.withholdsRoutes {
+      seen.obstacle = "its session is new, and it does not reach all voters and pools yet"
+    }
     return seen
   }
 

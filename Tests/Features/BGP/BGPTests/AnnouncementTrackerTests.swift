@@ -50,6 +50,17 @@ struct AnnouncementTrackerTests {
     check(.missing, .missing, [.bgpOutage, .bgpFailing])
   }
 
+  @Test func `a holder with a hung daemon keeps the VIP while the standbys reach it`() throws {
+    var node = Node()
+    try node.poll(exports: true)
+    for isReached in [true, false] {
+      node.vip.isReached = isReached
+      try node.poll(5, error: DaemonError("no response"))
+      #expect(node.tracker.keepsDespiteHang("web") == isReached)
+      #expect(node.codes == [isReached ? .bgpFailing : .bgpOutage])
+    }
+  }
+
   @Test func `a node needs a session for each family`() throws {
     var node = Node()
     node.vip.addresses = [v4, v6]
