@@ -8,7 +8,7 @@ import pytest
 from features.steering.scenes import Make
 from lab import wait_until
 from lab.measure import TOOLS
-from lab.steered import DIRECT, SESSIONLESS, lost
+from lab.steered import DIRECT, SESSIONLESS, close, lost
 
 PUBLISHED, REDIRECTED = 8001, 8002
 
@@ -40,3 +40,13 @@ def test_translated_connections_survive_moves(steered: Make, network: str, serve
     # This outlasts the first deadline of a previous holder.
     time.sleep(10)
     assert not lost(flows)
+    if serve == "all":
+        # Another member resets these connections, so this member's kernel goes on tracking them.
+        agent = lab.standbys()[0]
+        agent.stop()
+        lab.settle()
+        close(flows)
+        time.sleep(3)
+        lab.start_agent(agent)
+        lab.settle()
+        lab.afloat("drain", "--deadline", "20s", on=agent)

@@ -38,6 +38,7 @@ actor DrainTracker: AgentPart, ClusterReading {
   var formerMembersSeen: Set<NodeName> = []
   /// Since when all members that are there have said so of a node with a drain.
   var formerMembersSince: [NodeName: Instant] = [:]
+  let startedAt = Clock.monotonic
   var ending = EndingOfConnections()
   nonisolated let resetting = DispatchQueue(label: "resets")
 

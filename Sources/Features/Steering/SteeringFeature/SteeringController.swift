@@ -45,6 +45,7 @@ actor SteeringController: AgentPart, ClusterReading {
   private var endsKeepAlive = false
   private var isActive = false
   private var isStopping = false
+  private var detours = StopDetours()
 
   init(_ cluster: Cluster, _ children: any ChildControls) { (self.cluster, self.children) = (cluster, children) }
 
@@ -78,8 +79,14 @@ actor SteeringController: AgentPart, ClusterReading {
       }
       guard waits, (try? await Task.sleep(for: Self.tick)) != nil else { break }
     }
+    let left = plan.cluster.vips.filter { $0.servesAll && $0.bgp == nil && departures[$0.name]?.blocker == nil }
+    do { try detours.begin(for: left, plan, controls.view) } catch {
+      controls.record("warning", subject: plan.node.text, cause: "\(error)")
+    }
     return true
   }
+
+  func stop() { detours.end() }
 
   // MARK: Steps
 
@@ -126,6 +133,7 @@ actor SteeringController: AgentPart, ClusterReading {
     reportAt = now + Self.reportInterval
     if let own { peers.send(Message.steeringReport(own), to: nil) }
     tellBalancer(standbyOf: standbyVIPs)
+    detours.renew(plan, view)
   }
 
   private func followTunnel(now: Instant) {
