@@ -31,9 +31,17 @@ extension Hands {
     routes.announced.noteHandover(of: vip.addresses.map(\.address), isUnderWay: isUnderWay)
   }
 
+  /// Such a node is useless even as a last resort. Its claim would block members that hear it, but that it cannot hear.
+  func lacksFuse(for vip: String) -> Bool {
+    routes.device == nil && plan.configuration.vips.contains { $0.name == vip && $0.bgp != nil }
+  }
+
   func updateRoutes() {
     let device = interfaces[RouteFuse.device].flatMap { $0.isUp ? $0.index : nil }
-    if exchange(&routes.device, with: device) != device { routes.present = [] }
+    if exchange(&routes.device, with: device) != device {
+      routes.present = []
+      tellStandings(of: plan.configuration.vips.filter { $0.bgp != nil }.map(\.name))
+    }
     guard let device else { return routes.announced = AnnouncedRoutes() }
     let now = Clock.monotonic
     let wanted = routes.announced.wanted(held: routedAddresses, now: now)

@@ -314,6 +314,9 @@ final class Hands: @unchecked Sendable {
   }
 
   func watched(_ standing: VIPStanding) -> VIPStanding {
+    if !standing.eligible, lacksFuse(for: standing.vip) {
+      return VIPStanding(vip: standing.vip, eligible: false, strict: true, cause: standing.cause)
+    }
     if standing.eligible, let cause = balancerProblem(of: standing.vip) ?? steeringProblem(of: standing.vip) {
       return VIPStanding(vip: standing.vip, eligible: false, strict: false, cause: cause)
     }

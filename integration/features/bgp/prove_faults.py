@@ -6,6 +6,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from features.bgp.scenes import condition, wait_for_ok
 from lab import wait_until
 from lab.routed import frozen, processes
@@ -86,3 +88,15 @@ def test_a_drain_fails_while_no_successor_announces_the_vip(routed: Any) -> None
         daemon.ask("configure")
     drain = holder.afloat("drain", "--deadline", "5s")
     assert drain.returncode and "no other member announces it" in drain.stdout + drain.stderr, drain
+
+
+@pytest.mark.parametrize("hangs", [False, True])  # type: ignore[untyped-decorator]
+def test_a_holder_whose_own_address_goes_with_its_sessions_lets_go(routed: Any, hangs: bool) -> None:
+    cluster = routed("bird")
+    network, (holder, *standbys) = cluster.lan, cluster.roles()
+    for standby in standbys:
+        network.router.run("ip", "rule", "add", "iif", standby.name, "to", holder.host.address, "blackhole")
+    time.sleep(1)
+    with frozen([process.pid for process in cluster.daemons[holder.name].processes if hangs]):
+        network.set_sessions(holder.host.sessions, enabled=False)
+        cluster.announcer(other_than=holder)

@@ -143,7 +143,7 @@ actor BGPController: AgentPart, ClusterReading {
   }
 
   private func followRejoin(_ own: BGPPlan, _ view: NodeView, now: Instant) {
-    let families = tracker?.establishedFamilies ?? [.v4, .v6]
+    guard let tracker, tracker.hasPolled else { return }
     let voters = plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.map(\.name)
     let alive = (view.elector?.members ?? []).filter { member in
       member.state != .dead && member.lastHeardAgo.map { $0 <= member.detectionTime ?? own.detectionTime } == true
@@ -153,6 +153,13 @@ actor BGPController: AgentPart, ClusterReading {
     let lacksPool = voters.filter(alive.contains).contains {
       !Set(deadPools).isSubset(of: reports[$0]?.network?.serving?.deadPools ?? [])
     }
+    var families = tracker.establishedFamilies ?? [.v4, .v6]
+    // The voters' silence suggests that a hung daemon has lost its sessions, or that the heartbeats need the missing family.
+    let lacksOwnFamily = own.vips.flatMap(\.addresses).map(\.address.family).contains {
+      $0 == own.members.first?.family && !families.contains($0)
+    }
+    let isAlone = !voters.isEmpty && !voters.contains(where: alive.contains)
+    if isAlone, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
     let seen = RejoinTracker.Observation(families: families, heard: voters.map(alive.contains), lacksPool: lacksPool)
     rejoin.follow(seen, detectionTime: own.detectionTime, now: now)
     if rejoin.withholdsRoutes != didWithhold { configureFuse() }
@@ -179,7 +186,7 @@ actor BGPController: AgentPart, ClusterReading {
     let isWaiting =
       rejoin.isWaiting(for: seen.addresses, isHolder: isHeld) && own?.serviceVIPs.contains(vip.name) != true
     if seen.obstacle == nil, isWaiting || rejoin.withholdsRoutes {
-      seen.obstacle = "its session is new, and it does not reach all voters and pools yet"
+      seen.obstacle = "it has not reached all voters and pools since a session was down"
     }
     return seen
   }
