@@ -49,7 +49,9 @@ struct DirectSetupCommand: ParsableCommand {
   private func commands(_ addresses: [IPAddress]) -> [String] {
     let arp = [
       "# These come first, or this server would claim the VIP by ARP. An arp_ignore of 1 or 2 is strict enough.",
-      "grep -q '^[123]$' /proc/sys/net/ipv4/conf/all/arp_ignore || sysctl -qw net.ipv4.conf.all.arp_ignore=3",
+      "# The larger value wins, so 3 would expose addresses that an interface's own 1 or 2 hides.",
+      "if grep -qs '^[12]$' /proc/sys/net/ipv4/conf/*/arp_ignore; then ignore=1; else ignore=3; fi",
+      "grep -q '^[123]$' /proc/sys/net/ipv4/conf/all/arp_ignore || sysctl -qw net.ipv4.conf.all.arp_ignore=$ignore",
       "grep -q '^2$' /proc/sys/net/ipv4/conf/all/arp_announce || sysctl -qw net.ipv4.conf.all.arp_announce=2",
     ]
     // `replace` keeps the scope of an address that exists, and arp_ignore=3 hides only scope host.

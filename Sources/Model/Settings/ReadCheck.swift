@@ -94,7 +94,10 @@ extension Reader {
     } else {
       check.usesTLS = flag(fields["tls"])
     }
-    if case .udp(_, nil) = kind { check.timeout = Self.timeoutWithoutResponse }
+    if case .udp(_, nil) = kind {
+      // A host's ports share one ICMP error a second. Quick retries would use them up, and a closed port would pass.
+      (check.timeout, check.fast, check.fall) = (Self.timeoutWithoutResponse, .seconds(2), 2)
+    }
     readTiming(fields, name == "script" ? Self.shortestOfScripts : Self.shortest, into: &check)
     if case .udp(_, nil) = kind, check.timeout < Self.timeoutWithoutResponse, let timeout = fields["timeout"] {
       add(timeout.position, "\(timeout.path) is so short that a dead host passes", "use 4s or more, or add udp.expect")

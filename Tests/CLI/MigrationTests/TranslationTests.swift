@@ -224,7 +224,10 @@ import Testing
     "direct routing and UDP become direct listeners where they can",
     arguments: [
       ("lb_kind DR\nlb_algo wlc", "", "mode: direct"), ("", "lvs_method DR", "mode: direct"),
-      ("lb_kind DR\nreal_server 198.51.100.1 53 { weight 1 }", "", "mode: tcp"),
+      ("lb_kind DR\nreal_server 198.51.100.1 53 { weight 1 }", "", "mode: direct"),
+      ("lb_kind DR\nreal_server 127.0.0.1 53 { weight 1 }", "", "mode: tcp"),
+      ("lb_kind DR", "SMTP_CHECK {\n}", "timeout: 5s"),
+      ("lb_kind DR\nconnect_timeout 8\nretry 1", "retry 4\nTCP_CHECK {\n}", "timeout: 8s, fall: 5"),
       ("lb_kind DR\nreal_server 192.0.2.22 54 { weight 1 }", "", "192.0.2.22:53"),
       ("lb_kind DR\nsorry_server 192.0.2.22 53", "", "backup: yes"),
       ("lb_kind DR\npersistence_timeout 60", "", "affinity: source"),
@@ -241,6 +244,16 @@ import Testing
     let yaml = try translate(instance("") + block).yaml
     #expect(yaml.contains(expected))
     #expect(yaml.contains("mode: direct") != yaml.contains("adopt: keepalived"))
+  }
+
+  @Test("a UDP timeout is kept, and a lost check or passive FTP needs a decision") func virtualServer() throws {
+    let server = "real_server 192.0.2.21 {\nTCP_CHECK { connect_port 1 }\nTCP_CHECK { connect_port 2 }\n}"
+    let services = ["TCP", "UDP"].map { "virtual_server 192.0.2.100 21 {\nlb_kind DR\nprotocol \($0)\n\(server)\n}\n" }
+    let (yaml, notes) = try translate(instance("") + "global_defs { lvs_timeouts udp 20 }\n" + services.joined())
+    #expect(yaml.contains("session: 20s"))
+    for text in ["check is ignored", "Passive FTP"] {
+      #expect(notes.contains { $0.kind == .incomplete && $0.advice.contains(text) })
+    }
   }
 
   @Test("a prefixed cookie warns that sessions end") func prefixedCookie() throws {

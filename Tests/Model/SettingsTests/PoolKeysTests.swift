@@ -15,6 +15,7 @@ import Testing
     #expect(try pool("check: {udp: {send: '', expect: ''}}").check.kind == .udp(send: [], expect: []))
     let quiet = try pool("check: {udp: {send: A}}").check
     #expect(quiet.kind == .udp(send: [65], expect: nil) && quiet.timeout == .seconds(4))
+    #expect(quiet.fast == .seconds(2) && quiet.fall == 2)
     for wrong in [
       "udp", "{udp: {send: A}, timeout: 3s}", "{udp: {expect: A}}", "{udp: {send: A}, tls: yes}",
       "{udp: {send: A}, expect: B}",

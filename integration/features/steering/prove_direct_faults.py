@@ -3,10 +3,12 @@
 
 import json
 import time
+from pathlib import Path
 
 from features.steering.scenes import Make, assert_kept, wait_for_spread
 from lab import wait_until
-from lab.agent import Agent
+from lab.agent import Agent, executables
+from lab.lan import Lan
 from lab.steered import DIRECT, Steered, servers_of
 
 BOTH = {"b1", "b2"}
@@ -99,3 +101,14 @@ def test_direct_flows_are_in_the_statistics(steered: Make) -> None:
     servers = [one for node in nodes for one in node["servers"] if one["name"].startswith("tcp4/")]
     assert sum(one["connections"] for one in servers) == 20 <= sum(one["requests"] for one in servers)
     assert_kept(flows, "counted")
+
+
+def test_setup_keeps_another_balancers_vip_hidden() -> None:
+    sample, other = Path(__file__).parents[3] / "cluster/direct.yaml", "192.0.2.199"
+    with Lan(0, 1) as lan:
+        server = lan["b1"]
+        server.run("sysctl", "net.ipv4.conf.all.arp_ignore=0", "net.ipv4.conf.eth0.arp_ignore=1")
+        server.run("ip", "addr", "add", f"{other}/32", "dev", "lo")
+        server.run("sh", input=server.run(f"{executables()}/afloat", "direct", "setup", "--config", str(sample)).stdout)
+        lan.client.run("ping", "-c1", "-W5", server.address)
+        assert lan.client.run("ping", "-c1", "-W2", other, check=False).returncode == 1

@@ -14,7 +14,7 @@ extension VirtualServers {
     let changesPort = zip(real, methods).contains { line, method in
       method == "NAT" && line[2].port.map { [$0] != ports } == true
     }
-    if let need = changesPort ? "servers at the listener's own port" : unmetNeed(binds, real) {
+    if let need = changesPort ? "servers at the listener's own port" : unmetNeed(binds, real, isRouted: isRouted) {
       if isUDP {
         block.noteBlock(
           .incomplete,
@@ -36,11 +36,17 @@ extension VirtualServers {
       .open,
       "The nodes' firewalls no longer see this service's packets, so their rules for it stop working. "
         + "Move such rules to the servers.")
-    for port in ports { addListener(block, binds.filter { $0.ports.lowerBound == port }, real, isUDP: isUDP) }
+    if !isUDP, ports.contains(21) {
+      block.note(
+        .incomplete, "Passive FTP needs its data ports too. Add direct listeners for them, with `affinity: source`.")
+    }
+    for port in ports {
+      addListener(block, binds.filter { $0.ports.lowerBound == port }, real, isUDP: isUDP, isRouted: isRouted)
+    }
     return true
   }
 
-  private func unmetNeed(_ binds: [Bind], _ servers: [Directive]) -> String? {
+  private func unmetNeed(_ binds: [Bind], _ servers: [Directive], isRouted: Bool) -> String? {
     if servers.isEmpty { return "a real_server" }
     let vips = blocks.all("vrrp_instance").flatMap(\.children)
       .filter { $0[0].isOne(of: "virtual_ipaddress virtual_ipaddress_excluded") }
@@ -49,21 +55,21 @@ extension VirtualServers {
       guard let vip = vips.first(where: { $0.address.description == bind.host }) else {
         return "an address of a vrrp_instance"
       }
-      // A VIP without a prefix length says nothing about its network.
-      let isAlone = vip.length == vip.address.bytes.count * 8
+      // Direct routing proves that the servers are on a link. A VIP without a prefix length says nothing about its network.
+      let allowsAny = isRouted || vip.length == vip.address.bytes.count * 8
       for server in servers {
         guard let address = IPAddress(server[1]), address.family == vip.address.family, !address.isLoopback,
-          address != vip.address, isAlone || vip.contains(address)
+          address != vip.address, allowsAny || vip.contains(address)
         else { return "servers with their own addresses in the VIP's network" }
       }
     }
     return nil
   }
 
-  private func addListener(_ block: Directive, _ binds: [Bind], _ real: [Directive], isUDP: Bool) {
+  private func addListener(_ block: Directive, _ binds: [Bind], _ real: [Directive], isUDP: Bool, isRouted: Bool) {
     let port = binds[0].ports.lowerBound
     let lines = block.children.filter { line in
-      guard line[0] == "sorry_server", let need = unmetNeed(binds, [line]) else { return true }
+      guard line[0] == "sorry_server", let need = unmetNeed(binds, [line], isRouted: isRouted) else { return true }
       line.noteBlock(.incomplete, "This server is left out: direct mode needs \(need).")
       return false
     }
@@ -85,7 +91,10 @@ extension VirtualServers {
         "Direct mode picks servers by a weighted hash of its own. It neither takes turns nor counts connections.")
     }
     for line in lines.all("sorry_server") where check.mapping != nil {
-      line.note(.changed, "This server becomes a backup, and gets clients only if it passes the pool's check.")
+      line.note(
+        .changed,
+        "This server becomes a backup, and gets clients only if it passes the pool's check. "
+          + "It keeps its flows when the other servers return.")
     }
     var pool = Mapping(["servers": servers(lines, port: port, isDirect: true), "check": check], comment: block.origin)
     pool["affinity"] = affinity(lines) ?? (isBySource ? "source" : nil)
@@ -93,8 +102,14 @@ extension VirtualServers {
     let places = binds.map { YAML.text($0.host.withPort(port) + (isUDP ? "/udp" : "")) }
     var listener = Mapping(["bind": .list(places), "mode": "direct", "pool": .text(name)], comment: block.origin)
     // IPVS keeps an idle UDP flow for five minutes. Each DNS query is a flow, so 220 a second would then use up the pins.
-    let session: YAML = port == 53 ? "5s" : "5m"
-    if isUDP { listener["session"] = lines.take("ops") == nil ? session : "none" }
+    if isUDP { listener["session"] = lines.take("ops") != nil ? "none" : port == 53 ? "5s" : udpTimeout() ?? "5m" }
     draft.listeners.add(name, .map(listener))
+  }
+
+  private func udpTimeout() -> YAML? {
+    guard let line = blocks.all("global_defs").flatMap(\.children).all("lvs_timeouts").last,
+      let index = line.words.firstIndex(of: "udp")
+    else { return nil }
+    return line.take().duration(line[index + 1], 1000...86_400_000)
   }
 }

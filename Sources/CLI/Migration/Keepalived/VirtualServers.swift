@@ -103,15 +103,16 @@ struct VirtualServers {
   }
 
   func check(_ lines: [Directive], isUDP: Bool = false) -> YAML {
-    let checkers = lines.all("real_server").flatMap(\.children).filter {
-      $0[0].hasSuffix("_CHECK") || $0[0].hasSuffix("_GET")
+    let checks = lines.all("real_server").flatMap { server in
+      server.children.filter { $0[0].hasSuffix("_CHECK") || $0[0].hasSuffix("_GET") }
+        .map { (checker: $0, value: check($0.take(), outer: lines + server.children, isUDP: isUDP)) }
     }
-    let checks = checkers.map { check($0.take(), host: lines.take("virtualhost"), isUDP: isUDP) }
     let interval = lines.take("delay_loop")
-    guard var check = checks.first else { return "none" }
-    for (checker, other) in zip(checkers, checks) where other != check {
+    guard var check = checks.first?.value else { return "none" }
+    for (checker, other) in checks where other != check {
+      let testsSame = ["tcp", "udp", "http", "host", "expect", "tls", "port"].allSatisfy { other[$0] == check[$0] }
       checker.note(
-        .changed,
+        testsSame ? .changed : .incomplete,
         "This check is ignored: a pool has only one health check, "
           + "so the first check in this virtual_server applies to all servers.")
     }
@@ -119,13 +120,15 @@ struct VirtualServers {
     return .map(check)
   }
 
-  private func check(_ checker: Directive, host: Directive?, isUDP: Bool) -> Mapping {
-    let lines = checker.children
+  /// The checker inherits settings from `outer`: the lines of its virtual_server, then those of its real_server.
+  private func check(_ checker: Directive, outer: [Directive], isUDP: Bool) -> Mapping {
+    let lines = outer + checker.children
+    let host = lines.take("virtualhost")
     var check = Mapping(["tcp": "yes"])
     if checker[0].hasSuffix("_GET"), let url = lines.all("url").first?.take().children {
       let path = url.take("path")?[1] ?? "/"
       check = Mapping(["http": .text(path.hasPrefix("/") ? path : "/" + path)])
-      check["host"] = (url.take("virtualhost") ?? lines.take("virtualhost") ?? host).map { .text($0[1]) }
+      check["host"] = (url.take("virtualhost") ?? host).map { .text($0[1]) }
       check["expect"] = .of([
         "status": .oneOrList(url.take("status_code")?.words(from: 1) ?? ["200-299"]),
         "body_regex": url.take("regex").map { .text($0[1]) },
@@ -155,10 +158,12 @@ struct VirtualServers {
     if let udp = check["udp"]?.mapping, udp["expect"] == nil {
       lines.take("connect_timeout")?.note(.changed, "The check waits 4 s, because a shorter one misses a dead host.")
     } else {
-      check["timeout"] = lines.take("connect_timeout").flatMap { $0.duration($0[1]) }
+      // keepalived waits 5 s. Afloat's 1 s suffices only for a handshake, which needs no response from the application.
+      let usual: YAML? = check["tcp"] == "yes" ? nil : "5s"
+      check["timeout"] = lines.take("connect_timeout").flatMap { $0.duration($0[1]) } ?? usual
     }
     check["fast"] = lines.take("delay_before_retry").flatMap { $0.duration($0[1]) }
-    check["fall"] = (lines.take("retry") ?? lines.take("nb_get_retry")).flatMap { line in
+    check["fall"] = lines.filter { $0[0].isOne(of: "retry nb_get_retry") }.map { $0.take() }.last.flatMap { line in
       line.number(Int32(line[1]).map { "\(Int($0) + 1)" } ?? line[1], 1...100)
     }
     return check
