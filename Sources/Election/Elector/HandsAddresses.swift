@@ -189,7 +189,7 @@ extension Hands {
 
   func addressAppeared(_ address: InterfaceAddress) {
     // Kernels before 5.18 do not keep our mark.
-    guard !address.isOurs, !isVIP(address.prefix.address) else { return }
+    guard !address.isOurs, !isVIP(address.prefix.address) else { return demote(address) }
     let isNew = !otherAddresses.contains { Self.same($0, address) }
     otherAddresses.removeAll { Self.same($0, address) }
     otherAddresses.append(address)

@@ -61,6 +61,15 @@ extension Hands {
     for address in alone { removeOrOwe(address) }
   }
 
+  /// The kernel promotes a VIP when another program removes the primary address in front of it.
+  func demote(_ vip: InterfaceAddress) {
+    guard !vip.isSecondary, vip.prefix.address.family == .v4 else { return }
+    let own = otherAddresses.first {
+      $0.isSecondary && $0.interface == vip.interface && vip.prefix.contains($0.prefix.address)
+    }
+    if let own { giveWay(to: own) }
+  }
+
   /// Where no subnet matches the next hop, an interface's first address is the source. Replies to a VIP never reach a standby.
   private func putServedAddresses(behind own: InterfaceAddress) {
     guard own.prefix.address.family == .v4, !served.present.isEmpty, let present = try? netlink.addresses() else {

@@ -179,6 +179,15 @@ def test_a_closed_translated_connection_expires(gate, flow, by_server):
     assert (received(gate, flow.tcp(), OFFER), steered(gate, flow.tcp())) == ((REFUSAL, 1), (OFFER, READY))
 
 
+@pytest.mark.parametrize("responds,counts", [(False, (1, 2)), (True, (20,))])
+def test_the_syns_of_a_client_without_responses_count_once(gate, flow, responds, counts):
+    for one in (replace(flow, source_port=port) for port in range(1, 21)):
+        gate.input(tunnelled(one.tcp(SYN), TAKE))
+        if responds:
+            gate.output(ethernet(one.reply().tcp(SYN | ACK)))
+    assert gate.words[Word.ACCEPTED * SLOTS] in counts
+
+
 def test_a_connection_with_a_socket_gets_no_pin(gate, own):
     gate.input(tunnelled(own.tcp(SYN), TAKE))
     assert list(gate.maps["afloat_syns"])

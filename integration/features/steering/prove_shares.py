@@ -2,6 +2,7 @@
 # mypy: disable-error-code="untyped-decorator"
 
 import contextlib
+import random
 import time
 
 import pytest
@@ -60,10 +61,10 @@ def test_failing_handshakes_cost_the_share_for_a_while(steered: Make, hook: str,
     lab = steered(members=3)
     holder, agent = lab.holder(), lab.standbys()[0]
     drop(agent, match.format(lab.vips[0]), hook)
-    began = time.monotonic()
+    began, chance = time.monotonic(), random.Random(1)
 
     def is_avoided() -> bool:
-        for source in SOURCES4[:45] + SOURCES6[:30]:
+        for source in chance.sample(SOURCES4, 45) + chance.sample(SOURCES6, 15):
             with contextlib.suppress(ConnectionError):
                 close([lab.flow(source, timeout=0.05)])
         return agent.name not in ready_members(holder)
@@ -73,6 +74,30 @@ def test_failing_handshakes_cost_the_share_for_a_while(steered: Make, hook: str,
     wait_for_reason(holder, "many connection attempts fail")
     assert members_of(lab.flows(60)) == lab.names - {agent.name}
     repair(agent)
+    lab.settle()
+
+
+def test_a_banned_client_costs_no_share(steered: Make) -> None:
+    lab = steered(members=3)
+    holder, agent = lab.holder(), lab.standbys()[0]
+    banned = next(flow.source for flow in lab.flows(60) if flow.member == agent.name and ":" not in flow.source)
+    drop(agent, f"ip saddr {banned}")
+    for source in SOURCES6[:60]:
+        close([lab.flow(source)])
+        for _ in range(4):
+            with pytest.raises(ConnectionError):
+                lab.flow(banned, timeout=0.03)
+        assert ready_members(holder) == lab.names
+
+
+def test_a_promoted_vip_gives_way_to_the_members_address(steered: Make) -> None:
+    lab = steered(members=3)
+    host, foreign = lab.standbys()[0].host, "192.0.2.99/24"
+    own, vip = f"{host.address}/24", f"{lab.vips[0]}/24"
+    for verb, address in [("add", foreign), ("del", vip), ("del", own), ("add", own), ("del", foreign)]:
+        host.run("ip", "address", verb, address, "dev", "eth0")
+        wait_until(lambda: vip in host.run("ip", "address").stdout, 10, "the VIP")
+    wait_until(lambda: own in host.run("ip", "-4", "address", "show", "primary").stdout, 10, "the member's address in front")
     lab.settle()
 
 

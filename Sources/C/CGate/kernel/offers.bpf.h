@@ -21,6 +21,7 @@ struct shared_port {
 MAP(afloat_pins, LRU_HASH, AFLOAT_OFFER_PINS, struct flow, struct pin);
 MAP(afloat_pieces, LRU_HASH, AFLOAT_OFFER_FRAGMENTS, struct datagram, __u32);
 // Accepted SYNs without a response. They tell this node's own responses from those that it only routes for another member.
+// An entry without a client port has the time when that client last counted.
 MAP(afloat_syns, LRU_HASH, unanswered_limit, struct flow, __u8);
 // The listeners of VIPs with `serve: all`.
 struct {
@@ -65,10 +66,17 @@ INLINE void forget_pin(const struct flow *flow) {
   if (bpf_map_lookup_elem(&afloat_pins, flow)) bpf_map_delete_elem(&afloat_pins, flow);
 }
 
-INLINE void note_syn(const struct packet *packet) {
+// A client that the firewall has banned must not look like a faulty member. So until it gets a response, one SYN in 4 s counts.
+static __noinline void note_syn(const struct packet *packet) {
   __u8 nothing = 0;
   forget_pin(&packet->flow);
   bpf_map_update_elem(&afloat_syns, &packet->flow, &nothing, BPF_ANY);
+  struct flow client = packet->flow;
+  client.client_port = 0;
+  __u8 now = bpf_ktime_get_boot_ns() / second / 4, *counted = bpf_map_lookup_elem(&afloat_syns, &client);
+  if (counted && *counted == now) return;
+  bpf_map_update_elem(&afloat_syns, &client, &now, BPF_ANY);
+  count(packet->slot, AFLOAT_GATE_ACCEPTED);
 }
 
 // Of this node's SYN or reset. A response to a SYN without a matching socket has been translated, unless it is a SYN cookie.
@@ -77,6 +85,9 @@ static __noinline void note_response(struct __sk_buff *frame, const struct packe
   struct packet request = {.flow = {back->vip, back->client, back->port, back->client_port, IPPROTO_TCP}, .is_v6 = response->is_v6};
   request.is_closing = response->is_closing;
   int is_awaited = !bpf_map_delete_elem(&afloat_syns, &request.flow);
+  request.flow.client_port = 0;
+  if (!request.is_closing) bpf_map_delete_elem(&afloat_syns, &request.flow);
+  request.flow.client_port = back->port;
   if (has_connection(frame, &request) || !is_awaited || request.is_closing) return;
   struct pin pin = {.seat = translated_here};
   if (frame->ingress_ifindex || frame->sk) bpf_map_update_elem(&afloat_pins, &request.flow, &pin, BPF_ANY);

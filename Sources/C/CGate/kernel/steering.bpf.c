@@ -29,10 +29,7 @@ static __noinline int steer_input(struct __sk_buff *frame) {
     verdict = direct(frame, &packet);
     if (verdict == UNDECIDED && has_offers) verdict = steer(frame, &packet);
   }
-  if (verdict == LOCAL && packet.is_opening) {
-    count(packet.slot, AFLOAT_GATE_ACCEPTED);
-    note_syn(&packet);
-  }
+  if (verdict == LOCAL && packet.is_opening) note_syn(&packet);
   return verdict == LOCAL ? pass() : verdict;
 }
 
