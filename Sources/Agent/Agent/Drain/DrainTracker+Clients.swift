@@ -59,7 +59,7 @@ extension DrainTracker {
       let age = held.first { $0.name == vip.name }.map {
         TimeSpan(nanoseconds: Clock.unixNanoseconds - $0.sinceUnixNanoseconds)
       }
-      for prefix in vip.addresses { scopes[prefix.address] = .init(age: vip.keepsClientsOnStandbys ? standbyAge : age) }
+      for prefix in vip.addresses { scopes[prefix.address] = .init(age: vip.isOnEveryVoter ? standbyAge : age) }
     }
   }
 }

@@ -39,6 +39,9 @@ actor BGPController: AgentPart, ClusterReading {
   private var probedAt: Instant? = Instant(nanoseconds: 0)
   private var probes = ProbeTracker()
   private var rejoin = RejoinTracker()
+  private var isAlone = false
+  /// The other voters were already silent while this node's sessions worked, so their silence says nothing about its daemon.
+  private var isSurvivor = false
   private var isStopping = false
   /// An interface stays an uplink after its session ends, because the router may keep the route.
   private var uplinks: Set<String> = []
@@ -158,9 +161,13 @@ actor BGPController: AgentPart, ClusterReading {
     let lacksOwnFamily = own.vips.flatMap(\.addresses).map(\.address.family).contains {
       $0 == own.members.first?.family && !families.contains($0)
     }
-    let isAlone = !voters.isEmpty && !voters.contains(where: alive.contains)
-    if isAlone, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
-    let seen = RejoinTracker.Observation(families: families, heard: voters.map(alive.contains), lacksPool: lacksPool)
+    isAlone = !voters.isEmpty && !voters.contains(where: alive.contains)
+    let leased = own.vips.filter { $0.lease != nil }.map(\.name)
+    let holdsLease = (view.elector?.vips ?? []).contains { $0.role == .holder && leased.contains($0.name) }
+    if isAlone, !isSurvivor, !holdsLease, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
+    // A lease shows that the silent voters are cut off, and this node is not.
+    let seen = RejoinTracker.Observation(
+      families: families, heard: voters.map { holdsLease || alive.contains($0) }, lacksPool: lacksPool)
     rejoin.follow(seen, detectionTime: own.detectionTime, now: now)
     if rejoin.withholdsRoutes != didWithhold { configureFuse() }
   }
@@ -185,7 +192,8 @@ actor BGPController: AgentPart, ClusterReading {
     // A longer wait could make a service fail over.
     let isWaiting =
       rejoin.isWaiting(for: seen.addresses, isHolder: isHeld) && own?.serviceVIPs.contains(vip.name) != true
-    if seen.obstacle == nil, isWaiting || rejoin.withholdsRoutes {
+    let isNeeded = !seen.isAnnouncedElsewhere && heard.values.contains { $0.report.exports[vip.name] == .missing }
+    if seen.obstacle == nil, isWaiting && !isNeeded || rejoin.withholdsRoutes {
       seen.obstacle = "it has not reached all voters and pools since a session was down"
     }
     return seen
@@ -251,6 +259,8 @@ actor BGPController: AgentPart, ClusterReading {
     // The holder may have changed during the poll.
     advance()
     if section == own?.section { tracker?.take(poll.result, startedAt: poll.startedAt) }
+    let families = ((try? poll.result.get())?.sessions ?? []).filter(\.isEstablished).flatMap(\.families)
+    if !isAlone || polled.members.contains(where: { families.contains($0.family) }) { isSurvivor = isAlone }
     polledAt = poll.startedAt
     advance()
   }

@@ -38,8 +38,11 @@ struct StopDetours {
       guard ports.count <= AddressDetour.maximumExceptionCount,
         !ForwardedConnections.virtual.keys.contains(where: { $0.address == target })
       else { continue }
+      do throws(SystemError) { for port in ports { try detour.exempt(port: port, on: netlink) } } catch {
+        detour.remove(on: netlink)
+        throw error
+      }
       defer { detours.append((vip, detour)) }
-      for port in ports { try detour.exempt(port: port, on: netlink) }
       try detour.apply(lifetime: Self.lifetime, on: netlink)
       // A connection may have opened while the routes changed.
       for port in try Self.portsOfLocalClients(detour, own: own) { try detour.exempt(port: port, on: netlink) }
