@@ -94,9 +94,21 @@ def test_a_drain_fails_while_no_successor_announces_the_vip(routed: Any) -> None
 def test_a_holder_whose_own_address_goes_with_its_sessions_lets_go(routed: Any, hangs: bool) -> None:
     cluster = routed("bird")
     network, (holder, *standbys) = cluster.lan, cluster.roles()
-    for standby in standbys:
-        network.router.run("ip", "rule", "add", "iif", standby.name, "to", holder.host.address, "blackhole")
-    time.sleep(1)
     with frozen([process.pid for process in cluster.daemons[holder.name].processes if hangs]):
+        for standby in standbys:
+            network.router.run("ip", "rule", "add", "iif", standby.name, "to", holder.host.address, "blackhole")
+        time.sleep(1)
         network.set_sessions(holder.host.sessions, enabled=False)
         cluster.announcer(other_than=holder)
+
+
+def test_the_last_survivor_keeps_its_route_while_its_daemon_hangs(routed: Any) -> None:
+    cluster = routed("bird")
+    holder, *standbys = cluster.roles()
+    for standby in standbys:
+        standby.stop()
+    time.sleep(4)
+    with frozen([process.pid for process in cluster.daemons[holder.name].processes]):
+        wait_until(lambda: "does not respond" in holder.afloat("status").stdout, 30, "the hung daemon's report", every=0.3)
+        time.sleep(2)
+        assert holder.holder() == holder.name and "afloat0" in holder.host.run("ip", "route").stdout
