@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from features.steering.scenes import Make
 from lab import wait_until
+from lab.routed import frozen
 from lab.steered import PROXIED, Flow, close, lost
 
 
@@ -35,3 +36,20 @@ def test_a_stopping_member_sends_its_new_connections_to_the_others(steered: Make
         stop.result()
     for family in ("-4", "-6"):
         assert "7076" not in agent.host.run("ip", family, "rule").stdout
+
+
+def test_a_stopping_member_keeps_no_local_route_without_the_address(steered: Make) -> None:
+    lab = steered(members=2)
+    agent, address = lab.standbys()[0], lab.vips[0]
+    flows = lab.flows(30)
+    with ThreadPoolExecutor(1) as pool:
+        stop = pool.submit(agent.stop)
+        wait_until(lambda: "7076" in agent.host.run("ip", "rule").stdout, 20, "the detour")
+        # This stretches the moment between the elector's end and the agent's.
+        with frozen([agent.elector]):
+            agent.host.run("ip", "address", "del", f"{address}/24", "dev", "eth0")
+            time.sleep(1)
+            routes = agent.host.run("ip", "route", "show", "table", "main", "type", "local").stdout
+        close(flows)
+        stop.result()
+    assert address not in routes

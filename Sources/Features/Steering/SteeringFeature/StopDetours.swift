@@ -49,14 +49,14 @@ struct StopDetours {
     }
   }
 
-  /// IPv6 routes expire, and follow the holder.
+  /// IPv6 routes expire, and follow the holder. IPv4 routes must not be renewed: the kernel accepts the `local` route even after the
+  /// elector has removed the address, and then responds to ARP for it.
   func renew(_ plan: ClusterPlan, _ view: NodeView) {
     guard !detours.isEmpty, let netlink = try? NetlinkConnection() else { return }
-    for (vip, var detour) in detours {
+    for (vip, var detour) in detours where detour.address.prefix.address.family == .v6 {
       if case .link(let interface, let source, _) = detour.way, let gateway = Self.holderAddress(of: vip, plan, view) {
         detour.way = .link(interface: interface, source: source, gateway: gateway)
       }
-      // This fails once the elector has removed the address.
       try? detour.apply(lifetime: Self.lifetime, on: netlink)
     }
   }
