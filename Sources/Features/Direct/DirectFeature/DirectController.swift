@@ -14,7 +14,7 @@ enum DirectMessage: Codable {
   case directPins(PinBatch)
   case directPinsWanted
   case directNames(ServerNames.Report)
-  /// Precedes the response. These servers of a pool with a label drain, and have live flows.
+  /// Precedes the pins. These servers of a pool with a label drain, and have live flows.
   case directDraining(pool: String, servers: Set<String>)
   /// Follows each part of the response. It is complete once the rest agrees with the table.
   case directPinsSent(isComplete: Bool)

@@ -38,6 +38,7 @@ struct DirectWorker: ClusterReading {
   private var stops = PlannedStops()
   private var awaited = AwaitedServers()
   private var toldNames: [ServerNames.Report] = []
+  private var toldDraining: [String: Set<String>] = [:]
   private var balanced: (count: UInt64?, at: Instant)?
   private var asked: Set<NodeName> = []
   private var askedBy: Set<NodeName> = []
@@ -246,10 +247,16 @@ struct DirectWorker: ClusterReading {
         peers.send(DirectMessage.directNames(report), to: peer)
       }
     }
-    for pool in pools where pool.labelled != nil && !askedBy.isEmpty {
+    let toldBefore = exchange(&toldDraining, with: [:])
+    for pool in pools where pool.labelled != nil {
       let draining = (states.servers[pool.name] ?? []).filter { $0.state == .drain }.map(\.name)
       let used = Set(draining.filter { scan.flows[pool.name]?[$0] != nil })
-      for peer in askedBy { peers.send(DirectMessage.directDraining(pool: pool.name, servers: used), to: peer) }
+      toldDraining[pool.name] = used
+      // A voter that lacked the pins when the label went has already dropped the server.
+      let hasGrown = !used.isSubset(of: toldBefore[pool.name] ?? [])
+      for peer in hasGrown ? otherVoters : askedBy {
+        peers.send(DirectMessage.directDraining(pool: pool.name, servers: used), to: peer)
+      }
     }
   }
 
