@@ -77,7 +77,7 @@ struct BGPSetupCommand: ParsableCommand {
       # If it learns routes already, begin its import filter with: if ifname = "\(RouteFuse.device)" then { preference = 250; accept; }
       \(kernels.joined(separator: "\n"))
 
-      # Give each router's session `bfd on;` and `graceful restart off;`, and its channels `export filter afloat;`.
+      # Give each router's session `bfd on;` and `graceful restart aware;`, and its channels `export filter afloat;`.
       # Also give it `error wait time 1, 10;` and `connect retry time 5;`, or a short fault may end it for minutes.
       # BFD needs `protocol bfd {}`.
       # If a channel exports routes already, copy the first line of the filter afloat to the top of its filter instead.

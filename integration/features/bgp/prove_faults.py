@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from features.bgp.scenes import condition, wait_for_ok
+from features.bgp.scenes import condition, is_served, wait_for_ok
 from lab import wait_until
-from lab.routed import frozen, processes
+from lab.routed import DAEMONS, VIP, VIP6, frozen, processes
 
 
 def test_a_preferred_node_with_a_wrong_filter_gives_way_until_it_is_reconfigured(routed: Any) -> None:
@@ -112,3 +112,22 @@ def test_the_last_survivor_keeps_its_route_while_its_daemon_hangs(routed: Any) -
         wait_until(lambda: "does not respond" in holder.afloat("status").stdout, 30, "the hung daemon's report", every=0.3)
         time.sleep(2)
         assert holder.holder() == holder.name and "afloat0" in holder.host.run("ip", "route").stdout
+
+
+@pytest.mark.parametrize("daemon", DAEMONS)  # type: ignore[untyped-decorator]
+def test_the_vip_stays_while_a_restarting_router_forwards_to_it(routed: Any, daemon: str) -> None:
+    cluster = routed(daemon, start=False)
+    network, router = cluster.lan, cluster.lan.bird
+    for one in (router, *cluster.daemons.values()):
+        one.kill()
+        one.file.write_text(one.file.read_text().replace("restart off", "restart on" if one is router else "restart aware"))
+        one.start()
+    network.wait_for_sessions()
+    holder, standby, _ = cluster.start().roles()
+    time.sleep(4)
+    router.kill()
+    time.sleep(8)
+    assert standby.holder() == holder.name and is_served(network, VIP) and is_served(network, VIP6)
+    assert standby.afloat("status").stdout.startswith("DEGRADED")
+    network.router.run("ip", "route", "del", VIP)
+    condition(standby, "bgp_outage")

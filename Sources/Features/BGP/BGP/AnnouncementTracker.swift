@@ -49,6 +49,11 @@ package struct AnnouncementTracker: Sendable {
     case .success(let state): Set(state.sessions.filter(\.isEstablished).flatMap(\.families))
     }
   }
+  /// The families whose only sessions wait for a router's graceful restart.
+  package var restartingFamilies: Set<IPAddress.Family> {
+    let sessions = (try? state?.get())?.sessions ?? []
+    return Set(sessions.filter(\.isRouterRestarting).flatMap(\.families)).subtracting(establishedFamilies ?? [])
+  }
   package var pollInterval: TimeSpan {
     failedPolls == 0 && tracked.values.contains { $0.export == .pending } ? .milliseconds(100) : .seconds(1)
   }
@@ -76,9 +81,16 @@ package struct AnnouncementTracker: Sendable {
     }
   }
 
-  /// A hung daemon cannot withdraw its route, so a move would leave the routers with a route to a standby.
-  package func keepsDespiteHang(_ name: String) -> Bool {
-    guard case .failure(let error) = state, !error.isAbsent, let one = tracked[name] else { return false }
+  /// The VIP lacks sessions only because of a router's graceful restart.
+  package func awaitsRouter(_ name: String) -> Bool {
+    let lacking = Set(tracked[name]?.vip.addresses.map(\.family) ?? []).subtracting(establishedFamilies ?? [])
+    return !lacking.isEmpty && lacking.isSubset(of: restartingFamilies)
+  }
+
+  /// A hung daemon cannot withdraw its route, and a restarting router cannot change it. After a move it would lead to a standby.
+  package func keepsStaleRoute(_ name: String) -> Bool {
+    let isHung = hasPolled && establishedFamilies == nil
+    guard isHung || awaitsRouter(name), let one = tracked[name] else { return false }
     return one.vip.isReached && one.vip.obstacle == nil && [.announced, .partial].contains(one.export)
   }
 
@@ -99,7 +111,7 @@ package struct AnnouncementTracker: Sendable {
     for (name, var one) in tracked {
       // The operator may have fixed the export.
       if before?.revision != after?.revision, !one.vip.isHeld { one.retryAt = nil }
-      if startedAt >= one.changedAt, !keepsDespiteHang(name) { judge(&one, after, at: startedAt) }
+      if startedAt >= one.changedAt, !keepsStaleRoute(name) { judge(&one, after, at: startedAt) }
       tracked[name] = one
     }
   }

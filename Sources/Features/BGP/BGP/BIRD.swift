@@ -82,6 +82,7 @@ package struct BIRD: Dialect {
       case ("Neighbor", "range:"): return nil
       case ("BGP", "state:"): session.state = value.shown
       case ("Neighbor", "address:"): (session.neighbour, session.hasBFD) = (value, watched.contains(value))
+      case ("Neighbor", "graceful"): session.isRouterRestarting = value == "restart active"
       case (let side, "capabilities"): isLocal = side == "Local"
       case ("AF", "supported:") where isLocal && !value.isEmpty: asksToKeep = true
       case ("Graceful", "restart") where !isLocal: routerKeeps = true

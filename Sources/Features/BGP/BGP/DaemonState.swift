@@ -16,6 +16,8 @@ package struct Session: Codable, Hashable, Sendable {
   package var lastError: String?
   /// An address, an interface, or both around a `%`. Other members are not told.
   package var neighbour: String?
+  /// The router is in a graceful restart, so it may still forward by the routes that it had. Other members are not told.
+  package var isRouterRestarting = false
 
   private enum CodingKeys: String, CodingKey {
     case name, state, families, hasBFD, holdSeconds, restartsGracefully, delaysUpdates, lastError

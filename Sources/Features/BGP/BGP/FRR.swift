@@ -50,7 +50,10 @@ private struct Neighbour: Decodable {
   struct Agreement: Decodable { var advertisedAndReceived: Bool? }
   struct Capabilities: Decodable { var multiprotocolExtensions: [String: Agreement]? }
   struct BFD: Decodable { var status: String? }
-  struct Restart: Decodable { var localGrMode, remoteGrMode: String? }
+  struct Restart: Decodable {
+    var localGrMode, remoteGrMode: String?
+    var gracefulRestartTimerMsecs: Int?
+  }
 
   var bgpState: String
   var bgpTimerHoldTimeMsecs: Int?
@@ -75,6 +78,7 @@ private struct Neighbour: Decodable {
     session.delaysUpdates = (minBtwnAdvertisementRunsTimerMsecs ?? 0) > 0
     session.lastError = session.isEstablished ? nil : lastResetDueTo?.shown
     session.holdSeconds = session.isEstablished ? bgpTimerHoldTimeMsecs.map { $0 / 1_000 } : nil
+    session.isRouterRestarting = gracefulRestartInfo?.gracefulRestartTimerMsecs != nil
     session.restartsGracefully =
       gracefulRestartInfo?.localGrMode?.hasPrefix("Restart") == true
       && ["Helper", "Restart"].contains(gracefulRestartInfo?.remoteGrMode)

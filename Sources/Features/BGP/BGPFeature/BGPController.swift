@@ -137,7 +137,7 @@ actor BGPController: AgentPart, ClusterReading {
     probe(own, view, report, now: now)
     probes.add(to: &report)
     report.tunnelSources = tunnelSources[plan.node]
-    let judged = own.vips.map(\.name).filter { !tracker.keepsDespiteHang($0) }
+    let judged = own.vips.map(\.name).filter { !tracker.keepsStaleRoute($0) }
     tell(problems: judged.reduce(into: [:]) { $0[$1] = report.problem(of: $1) })
     guard tracker.hasPolled, report != told || now >= reportAt else { return }
     recordChanges(to: report)
@@ -162,6 +162,7 @@ actor BGPController: AgentPart, ClusterReading {
       $0 == own.members.first?.family && !families.contains($0)
     }
     isAlone = !voters.isEmpty && !voters.contains(where: alive.contains)
+    if !isAlone || isSurvivor { families.formUnion(tracker.restartingFamilies) }
     let leased = own.vips.filter { $0.lease != nil }.map(\.name)
     let holdsLease = (view.elector?.vips ?? []).contains { $0.role == .holder && leased.contains($0.name) }
     if isAlone, !isSurvivor, !holdsLease, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
@@ -204,7 +205,7 @@ actor BGPController: AgentPart, ClusterReading {
     let holders: [IPAddress: NodeName] = own.probed.reduce(into: [:]) { holders, target in
       guard let holder = view.elector?.vips.first(where: { $0.name == target.vip })?.holder,
         [.announced, .partial].contains(heard[holder]?.report.exports[target.vip]),
-        report.problem(of: target.vip) == nil
+        report.problem(of: target.vip) == nil || tracker?.awaitsRouter(target.vip) == true
       else { return }
       holders[target.endpoint.address] = holder
     }

@@ -56,7 +56,7 @@ struct AnnouncementTrackerTests {
     for isReached in [true, false] {
       node.vip.isReached = isReached
       try node.poll(5, error: DaemonError("no response"))
-      #expect(node.tracker.keepsDespiteHang("web") == isReached)
+      #expect(node.tracker.keepsStaleRoute("web") == isReached)
       #expect(node.codes == [isReached ? .bgpFailing : .bgpOutage])
     }
   }
@@ -102,6 +102,19 @@ struct AnnouncementTrackerTests {
     #expect(node.problem != nil)
     node.tracker.retry()
     #expect(node.problem == nil)
+  }
+
+  @Test(arguments: [false, true], [false, true])
+  func `a holder outlasts a router's graceful restart while probes reach it`(isGraceful: Bool, isReached: Bool) throws {
+    var node = Node()
+    node.vip.isReached = isReached
+    try node.poll(exports: true)
+    var session = Session(name: "leaf", state: "Active")
+    (session.families, session.isRouterRestarting) = ([.v4], isGraceful)
+    node.tracker.take(.success(try DaemonState([session], wanted: [])), startedAt: node.now)
+    let keeps = isGraceful && isReached
+    #expect(node.tracker.keepsStaleRoute("web") == keeps)
+    #expect(node.codes == [keeps ? .bgpFailing : .bgpOutage])
   }
 
   @Test func `a standby may export only for a moment`() throws {
