@@ -131,3 +131,19 @@ def test_the_vip_stays_while_a_restarting_router_forwards_to_it(routed: Any, dae
     assert standby.afloat("status").stdout.startswith("DEGRADED")
     network.router.run("ip", "route", "del", VIP)
     condition(standby, "bgp_outage")
+
+
+def test_a_preferred_node_takes_the_vip_only_after_its_update_delay(routed: Any) -> None:
+    cluster = routed("frr", vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
+    first, second, _ = cluster.agents
+    cluster.roles()
+    frr = cluster.daemons[first.name]
+    frr.kill()
+    cluster.lan.wait_for_routes(second.host)
+    # Without graceful restart, FRR waits for the router's next keepalive.
+    frr.file.write_text(frr.file.read_text().replace(" bgp router-id", " update-delay 10\n bgp router-id"))
+    frr.start()
+    condition(second, "bgp_failing", "update-delay")
+    assert second.holder() == second.name
+    cluster.lan.wait_for_routes(first.host)
+    wait_for_ok(second)

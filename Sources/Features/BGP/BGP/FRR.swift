@@ -30,6 +30,15 @@ package struct FRR: Dialect {
       let route = try Self.show(Route.self, "ipv\(address.family.rawValue) unicast \(pair)", ask)
       if !route.receivers.isEmpty { state.leak = pair }
     }
+    // During its update-delay FRR neither installs nor sends routes, so its sessions are of no use yet.
+    if state.exports.values.allSatisfy(\.isEmpty), state.sessions.contains(where: \.isEstablished),
+      let families = try? Self.show([String: Summary].self, "summary", ask),
+      families.values.contains(where: { $0.updateDelayInProgress == true })
+    {
+      for index in state.sessions.indices where state.sessions[index].isEstablished {
+        state.sessions[index].state = "in update-delay"
+      }
+    }
     return state
   }
 
@@ -44,6 +53,8 @@ package struct FRR: Dialect {
     return value
   }
 }
+
+private struct Summary: Decodable { var updateDelayInProgress: Bool? }
 
 private struct Neighbour: Decodable {
   struct Family: Decodable { var routeMapForOutgoingAdvertisements: String? }

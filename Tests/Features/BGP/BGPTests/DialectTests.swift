@@ -67,6 +67,14 @@ struct DialectTests {
     #expect(conditions(state).map(\.code) == (milliseconds > 0 ? [.bgpSlow] : []))
   }
 
+  @Test(arguments: [false, true]) func `no session counts during an update delay`(isDelayed: Bool) throws {
+    let responses = [
+      #"{"leaf":{"bgpState":"Established"}}"#, #"{"ipv4Unicast":{"updateDelayInProgress":\#(isDelayed)}}"#,
+    ]
+    let state = try poll(FRR()) { _ in responses.map { $0 + "\0\0\0\0\u{c}" }.joined() }
+    #expect(state.sessions.map(\.isEstablished) == [!isDelayed])
+  }
+
   @Test func `graceful restart needs both ends`() throws {
     #expect(try poll(BIRD()).sessions.allSatisfy { !$0.restartsGracefully })
     let state = try poll(BIRD()) {
