@@ -9,7 +9,7 @@ from features.steering.scenes import Make, assert_kept, wait_for_spread
 from lab import wait_until
 from lab.agent import Agent, executables
 from lab.lan import Lan
-from lab.steered import DIRECT, Steered, servers_of
+from lab.steered import DIRECT, Steered, lost, servers_of
 
 BOTH = {"b1", "b2"}
 
@@ -59,12 +59,30 @@ def test_a_server_that_loses_the_vip_leaves_the_table(steered: Make) -> None:
     assert_kept(flows, "pings filtered")
 
 
-def test_a_dead_host_leaves_despite_a_check_without_expect(steered: Make) -> None:
+def start_without_expect(steered: Make) -> Steered:
     lab = start(steered)
     for agent in lab.agents:
         agent.write(lab.configuration().replace(', "expect": " 4"}, "every": "1s", "timeout": "900ms"', "}"))
         lab.afloat("reload", on=agent)
     lab.settle()
+    return lab
+
+
+def test_udp_flows_leave_a_draining_host_that_is_switched_off(steered: Make) -> None:
+    lab = start_without_expect(steered)
+    flows = lab.flows(40, DIRECT, udp=True)
+    assert servers_of(flows) == BOTH
+    for pool in lab.direct_pools:
+        lab.afloat("server", f"{pool}/b2", "drain")
+    lab.lan.pull_cable(lab.lan["b2"])
+    for flow in flows:
+        flow.server = "b1"
+    wait_until(lambda: not lost(flows, timeout=1), 15, "all flows at b1")
+    wait_for(lab)
+
+
+def test_a_dead_host_leaves_despite_a_check_without_expect(steered: Make) -> None:
+    lab = start_without_expect(steered)
     dead = f"{lab.holder().name} cannot pass packets to"
     lab.lan.pull_cable(lab.lan["b2"])
     wait_for(lab, f"{dead} udp4/b2", f"{dead} udp6/b2")

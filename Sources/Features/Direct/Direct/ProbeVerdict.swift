@@ -26,18 +26,21 @@ package struct ProbeVerdict: Sendable {
     let blind = Set(pools.filter { if case .udp(_, nil) = $0.check.kind { true } else { false } }.map(\.name))
     let usable = states.servers.mapValues { Set($0.filter { $0.state.takesNewClients(weight: $0.weight) }.map(\.name)) }
     for (key, vips) in layout.vips(of: listeners) {
-      let servers = (layout.tables[key]?.servers ?? [:]).values.filter { usable[$0.pool]?.contains($0.name) == true }
-      excluded[key] = judge(servers, vips: vips, blind: blind, probes)
+      let all = (layout.tables[key]?.servers ?? [:]).values
+      let servers = all.filter { usable[$0.pool]?.contains($0.name) == true }
+      // It is no fault to switch a draining server off, but its UDP flows must leave too.
+      let dead = all.filter { blind.contains($0.pool) && probes.hosts[$0.address]?.evidence[.neighbour]?.fails == true }
+      excluded[key] = judge(servers, vips: vips, dead: dead.map(\.address), probes)
     }
   }
 
   private mutating func judge(
-    _ servers: [DirectTable.Server], vips: Set<IPAddress>, blind: Set<String>, _ probes: ServerProbes
+    _ servers: [DirectTable.Server], vips: Set<IPAddress>, dead: [IPAddress], _ probes: ServerProbes
   ) -> Set<ServerID>? {
     let proven = vips.filter { vip in
       servers.contains { probes.hosts[$0.address]?.evidence[.echo(vip)]?.hasResponded == true }
     }
-    var (dead, lacking, hasOther): ([IPAddress], [IPAddress], Bool) = ([], [], false)
+    var (lacking, hasOther): ([IPAddress], Bool) = ([], false)
     for server in servers {
       let evidence = probes.hosts[server.address]?.evidence ?? [:]
       var found: [Fault] = []
@@ -51,9 +54,8 @@ package struct ProbeVerdict: Sendable {
         if lost == vips { lacking.append(server.address) }
         if !server.isDown, !missing.contains(where: proven.contains) { hasOther = true }
         if evidence[.echo(server.address, size: ServerProbes.usualMTU)]?.fails == true { found.append(.largerMTU) }
-      } else if blind.contains(server.pool) {
+      } else if dead.contains(server.address) {
         found = [.dead]
-        dead.append(server.address)
       }
       for fault in found { faults[server.pool, default: [:]][fault, default: []].insert(server.name) }
     }

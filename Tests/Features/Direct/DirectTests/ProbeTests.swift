@@ -11,6 +11,7 @@ private let listeners = [
 
 private struct Link {
   var scene = Scene((1...4).map { server($0) })
+  var servers = (1...4).map { server($0) }
   var probes = ServerProbes()
   var verdict = ProbeVerdict()
   var (seconds, mtu, logsMartians) = (0.0, 1_500, false)
@@ -32,7 +33,7 @@ private struct Link {
       }
       verdict = ProbeVerdict(probes, listeners, pools: [pool], layout: scene.layout, states: scene.states)
       scene.paths.excluded = verdict.excluded
-      scene.see((1...4).map { server($0) })
+      scene.see(servers)
     }
   }
 }
@@ -78,6 +79,17 @@ struct ProbeTests {
     link.check.kind = .none
     link.run { host, _ in host == 1 }
     #expect(link.used.count == 4)
+  }
+
+  @Test(arguments: [server(1, .drain), server(1, weight: 0)])
+  func `a draining host that dies loses its flows without a fault`(draining: ServerStatus) {
+    var link = Link()
+    link.servers[0] = draining
+    link.run()
+    #expect(link.scene.table?.servers[id(1)]?.isDown == false)
+    link.run { host, _ in host == 1 }
+    #expect(link.scene.table?.servers[id(1)]?.isDown == true)
+    #expect(link.faults.isEmpty)
   }
 
   @Test func `where martians are logged, the VIP is asked for again after a reboot`() {
