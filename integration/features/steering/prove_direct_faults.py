@@ -91,6 +91,23 @@ def test_a_dead_host_leaves_despite_a_check_without_expect(steered: Make) -> Non
     wait_for(lab, f"{dead} udp4/b1")
 
 
+def test_udp_flows_wait_briefly_for_a_silent_voter(steered: Make) -> None:
+    lab = steered(members=3, serve="holder", direct=["n3", "b1"])
+    lab.move(lab.agents[0])
+    wait_for_spread(lab, set(lab.direct), DIRECT)
+    flows = lab.flows(40, DIRECT, udp=True)
+    assert servers_of(flows) == set(lab.direct)
+    lab.lan.pull_cable(lab.lan["n3"])
+    for _ in range(5):
+        lost(flows, timeout=0.2)
+    lab.lan.plug_cable(lab.lan["n3"])
+    wait_until(lambda: not lost(flows, timeout=0.5), 10, "all flows at their own servers")
+    lab.cut_power(lab.agents[2])
+    for flow in flows:
+        flow.server = "b1"
+    wait_until(lambda: not lost(flows, timeout=0.5), 15, "all flows at b1")
+
+
 def test_all_members_show_the_faults_of_the_holder(steered: Make) -> None:
     lab = start(steered)
     holder = lab.holder()

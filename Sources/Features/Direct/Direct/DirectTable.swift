@@ -13,8 +13,8 @@ package struct ServerPaths: Sendable {
   package var unreachable: Set<NodeName> = []
   /// Voters that drain or stop. They get new flows only if no other server is usable.
   package var leaving: Set<NodeName> = []
-  /// Voters that have just stopped. Their UDP flows wait for them.
-  package var restarting: Set<NodeName> = []
+  /// Voters that were reachable a moment ago. Their UDP flows wait for them.
+  package var expected: Set<NodeName> = []
   /// Pools of UDP listeners, if the tunnel runs over IPv6 and so cannot fragment.
   package var poolsWithoutVoters: Set<String> = []
   /// Servers that fail their probes. They count as down, but `on_down` does not apply.
@@ -108,7 +108,7 @@ package struct DirectTable: Equatable, Sendable {
         if fails, pool.onDown == .reset { continue }
         let isUnreachable = voter.map(paths.unreachable.contains) ?? false
         let isExcluded = paths.excluded[key]?.contains(id) == true
-        let isGone = isUnreachable && voter.map(paths.restarting.contains) != true
+        let isGone = isUnreachable && voter.map(paths.expected.contains) != true
         if servers[id]?.isDown != false {
           servers[id] = Server(
             pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone || isExcluded,

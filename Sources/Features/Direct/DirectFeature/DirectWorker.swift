@@ -35,7 +35,7 @@ struct DirectWorker: ClusterReading {
   private var voterAddresses = VoterAddresses()
   private var draining: Set<NodeName> = []
   private var warmUp = WarmUp()
-  private var stops = PlannedStops()
+  private var absences = VoterAbsences()
   private var awaited = AwaitedServers()
   private var toldNames: [ServerNames.Report] = []
   private var toldDraining: [String: Set<String>] = [:]
@@ -145,7 +145,7 @@ struct DirectWorker: ClusterReading {
       paths.unreachable = dead.union(blocked)
       paths.leaving = Set(elector.members.filter(\.draining).map(\.name)).union(draining)
     }
-    paths.restarting = stops.advance(paths, now: now)
+    paths.expected = absences.advance(paths, now: now)
   }
 
   private mutating func awaitServers(_ heard: [String: Set<String>], now: Instant) {

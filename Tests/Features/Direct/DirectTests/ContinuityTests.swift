@@ -46,14 +46,14 @@ struct ContinuityTests {
     #expect(awaited.areAll(in: without))
   }
 
-  @Test(arguments: [(true, 4.0, false), (true, 5, true), (false, 1, true)])
-  func datagramsWaitOnlyForAPlannedRestart(isPlanned: Bool, seconds: Double, isDown: Bool) throws {
+  @Test(arguments: [(true, 4.0, false), (true, 5, true), (false, 2, false), (false, 3, true)])
+  func datagramsWaitLongerForAPlannedRestart(isPlanned: Bool, seconds: Double, isDown: Bool) throws {
     let voter = try #require(NodeName("n1"))
-    var (scene, stops) = (Scene(nil), PlannedStops())
+    var (scene, absences) = (Scene(nil), VoterAbsences())
     (scene.paths.voters, scene.paths.leaving) = ([address(1): voter], isPlanned ? [voter] : [])
-    _ = stops.advance(scene.paths, now: at(0))
+    _ = absences.advance(scene.paths, now: at(0))
     scene.paths.unreachable = [voter]
-    scene.paths.restarting = stops.advance(scene.paths, now: at(seconds))
+    scene.paths.expected = absences.advance(scene.paths, now: at(seconds))
     scene.see([server(1)])
     #expect(scene.table?.servers[id(1)]?.isDown == isDown && scene.table?.weights == [:])
   }
