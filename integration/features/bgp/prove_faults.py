@@ -147,3 +147,13 @@ def test_a_preferred_node_takes_the_vip_only_after_its_update_delay(routed: Any)
     assert second.holder() == second.name
     cluster.lan.wait_for_routes(first.host)
     wait_for_ok(second)
+
+
+@pytest.mark.parametrize("ending", [signal.SIGKILL, signal.SIGTERM])  # type: ignore[untyped-decorator]
+def test_a_standby_without_zebra_is_reported_and_ineligible(routed: Any, ending: int) -> None:
+    cluster = routed("frr")
+    holder, standby, _ = cluster.roles()
+    wait_for_ok(holder)
+    os.kill(cluster.daemons[standby.name].processes[0].pid, ending)
+    condition(holder, "bgp_failing", "zebra")
+    wait_until(lambda: standby.name not in holder.query("vips")[0]["eligible"], 10, "an ineligible standby")

@@ -59,6 +59,7 @@ struct BGPPlan: Sendable {
   private func query() throws(DaemonError) -> DaemonState {
     let (dialect, deadline) = (dialect, Clock.monotonic + Self.pollTimeout)
     let stream = try connect()
+    if lacksZebra { throw DaemonError("its zebra daemon is not running") }
     let addresses = vips.flatMap(\.addresses).map(\.address)
     return try dialect.poll(sessions: section.sessions, addresses: addresses) { request throws(DaemonError) in
       do throws(SystemError) { try stream.write(request) } catch { throw DaemonError(error) }
@@ -72,6 +73,16 @@ struct BGPPlan: Sendable {
       }
       return response
     }
+  }
+
+  /// FRR then keeps its sessions, but learns of no route. A missing socket proves nothing, since a container may share only bgpd's.
+  private var lacksZebra: Bool {
+    let (path, name) = (section.socket ?? dialect.usualSocket, "bgpd.vty")
+    guard path.hasSuffix(name) else { return false }
+    do { _ = try LocalStream(path: "\(path.dropLast(name.count))zebra.vty", timeout: Self.readTimeout) } catch {
+      return error.isRefused
+    }
+    return false
   }
 
   private func connect() throws(DaemonError) -> LocalStream {
