@@ -34,6 +34,7 @@ package enum ApplyFeature: JoiningFeature {
       try await notices.refuseStartIfRemoved()
       return [
         joint, driver, admission, notices, HostWatch(place, driver), ApplyRoutes(orders: orders, admission: admission),
+        CatchUpHold(place: place, driver: driver, children: context.controls),
       ]
     }
   }

@@ -15,6 +15,8 @@ actor SteeringController: AgentPart, ClusterReading {
   private static let reportInterval = TimeSpan.milliseconds(500)
   /// After this time a stop goes on, even if clients still arrive.
   private static let longestStop = TimeSpan.seconds(6)
+  /// A member that is catching up after its start becomes eligible within this time, once it is needed.
+  private static let successorDelay = TimeSpan.seconds(1)
   /// A member needs a moment to become ready after a start, a reload or a drain.
   private static let readyTimeout = TimeSpan.seconds(5)
   /// By then a new member's closed port shows in the reports.
@@ -64,15 +66,18 @@ actor SteeringController: AgentPart, ClusterReading {
     isStopping = true
     advance()
     let deadline = Clock.monotonic + Self.longestStop
+    var successorDueAt = Clock.monotonic + Self.successorDelay
     while !departures.isEmpty, Clock.monotonic < deadline {
       // A change of any operator's drain resets this.
       controls.setDraining(true)
       advance()
       let (elector, others) = (controls.view.elector, plan.voterNames.filter { $0 != plan.node })
       // In a rolling restart, the previous member is not eligible yet.
-      let expectsSuccessor = (elector?.members ?? []).contains {
-        $0.state == .starting && !$0.draining && others.contains($0.name)
+      let candidates = (elector?.members ?? []).filter { $0.state != .dead && !$0.draining && others.contains($0.name) }
+      if candidates.contains(where: { $0.state == .starting }) {
+        successorDueAt = Clock.monotonic + Self.successorDelay
       }
+      let expectsSuccessor = !candidates.isEmpty && Clock.monotonic < successorDueAt
       let waits = (elector?.vips ?? []).contains { vip in
         let hasSuccessor = vip.eligible.contains { $0 != plan.node } || ![nil, plan.node].contains(vip.holder)
         return (hasSuccessor || expectsSuccessor) && departures[vip.name]?.blocker != nil
