@@ -201,3 +201,11 @@ def test_a_witness_drains(steered: Make) -> None:
         lab.afloat("drain", witness.name, "--deadline", "15s", on=agent)
         lab.afloat("undrain", witness.name, on=agent)
     assert_kept(flows, "drains of the witness")
+
+
+def test_a_reload_that_ends_the_sharing_warns(steered: Make) -> None:
+    lab = steered(members=2)
+    agent = lab.standbys()[0]
+    agent.write(lab.configuration().replace("serve: all", "serve: holder"))
+    done = agent.afloat("reload")
+    assert done.returncode == 0 and "lose their connections" in done.stdout + done.stderr

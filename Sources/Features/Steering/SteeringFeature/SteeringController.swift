@@ -93,6 +93,14 @@ actor SteeringController: AgentPart, ClusterReading {
 
   func stop() { detours.end() }
 
+  func prepare(_ reload: inout Reload) -> PreparedReload? {
+    let shared = plan.cluster.vips.filter(\.servesAll).map(\.name)
+    for vip in reload.plan.elector?.vips ?? [] where !reload.isCheck && !vip.servesAll && shared.contains(vip.name) {
+      reload.warnings.append("VIP \(vip.name) no longer has `serve: all`, so its standbys lose their connections")
+    }
+    return nil
+  }
+
   // MARK: Steps
 
   func step(_ step: inout ClusterStep) {

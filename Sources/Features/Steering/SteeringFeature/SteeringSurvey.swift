@@ -164,7 +164,8 @@ package struct SteeringSurvey {
       guard let others = blocked[node]?.map(\.text).joined(separator: ", ") else { return nil }
       return Condition(
         severity, .steeringFailing, .node(node.text), "\(node) responds to no tunnel probe from \(others)\(effect)",
-        remedy: "open UDP port \(SteeringTunnel.port) in both directions, check the MTU between them, "
+        remedy:
+          "open UDP port \(SteeringTunnel.port) in both directions, check the MTU and the routes' source addresses, "
           + "or give all members the same version and configuration")
     }
     return failing
