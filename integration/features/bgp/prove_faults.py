@@ -150,10 +150,18 @@ def test_a_preferred_node_takes_the_vip_only_after_its_update_delay(routed: Any)
 
 
 @pytest.mark.parametrize("ending", [signal.SIGKILL, signal.SIGTERM])  # type: ignore[untyped-decorator]
-def test_a_standby_without_zebra_is_reported_and_ineligible(routed: Any, ending: int) -> None:
+def test_without_zebra_a_standby_is_ineligible_and_a_holder_stays(routed: Any, ending: int) -> None:
     cluster = routed("frr")
     holder, standby, _ = cluster.roles()
     wait_for_ok(holder)
     os.kill(cluster.daemons[standby.name].processes[0].pid, ending)
     condition(holder, "bgp_failing", "zebra")
     wait_until(lambda: standby.name not in holder.query("vips")[0]["eligible"], 10, "an ineligible standby")
+    os.kill(cluster.daemons[holder.name].processes[0].pid, signal.SIGKILL)
+    for agent in cluster.agents:
+        time.sleep(3)
+        assert holder.holder() == holder.name
+        if agent is not holder:
+            agent.stop()
+    time.sleep(2)
+    assert holder.holder() == holder.name and "zebra" in holder.afloat("status").stdout

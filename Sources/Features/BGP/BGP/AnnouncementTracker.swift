@@ -89,6 +89,9 @@ package struct AnnouncementTracker: Sendable {
 
   /// A hung daemon cannot withdraw its route, and a restarting router cannot change it. After a move it would lead to a standby.
   package func keepsStaleRoute(_ name: String) -> Bool {
+    if let state = try? state?.get(), state.lacksZebra, let one = tracked[name] {
+      return [one.export, export(of: one.vip, state)].allSatisfy { $0 == .announced || $0 == .partial }
+    }
     let isHung = hasPolled && establishedFamilies == nil
     guard isHung || awaitsRouter(name), let one = tracked[name] else { return false }
     return one.vip.isReached && one.vip.obstacle == nil && [.announced, .partial].contains(one.export)
@@ -148,6 +151,7 @@ package struct AnnouncementTracker: Sendable {
     switch state {
     case nil: return "waiting for \(daemon)"
     case .failure(let error): return "cannot query \(daemon): \(error.message)"
+    case .success(let state) where state.lacksZebra: return "the zebra daemon of \(daemon) is not running"
     case .success(let state):
       let lacking = vip.addresses.first { address in !state.sessions.contains { $0.carries(address.family) } }
       return lacking.map { "\(daemon) has no established IPv\($0.family.rawValue) session" } ?? vip.obstacle

@@ -40,6 +40,8 @@ package struct DaemonState: Equatable, Sendable {
   package var leak: AddressPrefix?
   /// Changes with the daemon's configuration, as far as the daemon shows that.
   package var revision = ""
+  /// FRR then keeps its sessions and routes, but learns of no change.
+  package var lacksZebra = false
 
   /// An empty `wanted` selects all sessions.
   package init(_ all: [Session], wanted: [String]) throws(DaemonError) {

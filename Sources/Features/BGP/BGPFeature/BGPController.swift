@@ -261,7 +261,9 @@ actor BGPController: AgentPart, ClusterReading {
     advance()
     if section == own?.section { tracker?.take(poll.result, startedAt: poll.startedAt) }
     let families = ((try? poll.result.get())?.sessions ?? []).filter(\.isEstablished).flatMap(\.families)
-    if !isAlone || polled.members.contains(where: { families.contains($0.family) }) { isSurvivor = isAlone }
+    if !isAlone || polled.vips.flatMap(\.addresses).allSatisfy({ families.contains($0.address.family) }) {
+      isSurvivor = isAlone
+    }
     polledAt = poll.startedAt
     advance()
   }

@@ -59,9 +59,8 @@ struct BGPPlan: Sendable {
   private func query() throws(DaemonError) -> DaemonState {
     let (dialect, deadline) = (dialect, Clock.monotonic + Self.pollTimeout)
     let stream = try connect()
-    if lacksZebra { throw DaemonError("its zebra daemon is not running") }
     let addresses = vips.flatMap(\.addresses).map(\.address)
-    return try dialect.poll(sessions: section.sessions, addresses: addresses) { request throws(DaemonError) in
+    var state = try dialect.poll(sessions: section.sessions, addresses: addresses) { request throws(DaemonError) in
       do throws(SystemError) { try stream.write(request) } catch { throw DaemonError(error) }
       var response: [UInt8] = []
       while !dialect.isComplete(response) {
@@ -73,9 +72,11 @@ struct BGPPlan: Sendable {
       }
       return response
     }
+    state.lacksZebra = lacksZebra
+    return state
   }
 
-  /// FRR then keeps its sessions, but learns of no route. A missing socket proves nothing, since a container may share only bgpd's.
+  /// A missing socket proves nothing, since a container may share only bgpd's.
   private var lacksZebra: Bool {
     let (path, name) = (section.socket ?? dialect.usualSocket, "bgpd.vty")
     guard path.hasSuffix(name) else { return false }
