@@ -47,7 +47,4 @@ def test_daemons_that_do_not_export_are_an_outage_until_they_do(routed, daemon):
     cluster.start_daemons()
     wait_for_service(cluster.lan)
     wait_until(lambda: observer.query("vips")[0]["reach"]["confirmed"], 30, "the confirmation", every=0.2)
-    # FRR does not show this change of its configuration, so a member that has already failed needs the documented reload.
-    for agent in cluster.agents if daemon == "frr" else ():
-        assert agent.afloat("reload").returncode == 0
     wait_for_ok(observer)

@@ -1,6 +1,7 @@
 """The acceptance bars of offers and `serve: all`, bridged and with ECMP. $OLDER_BIN may name the programs of the older commit."""
 # mypy: disable-error-code="untyped-decorator"
 
+import contextlib
 import os
 import random
 import time
@@ -159,6 +160,20 @@ def test_a_member_without_a_default_route_is_avoided(steered: Make, role: str) -
         assert members_of(lab.flows(100)) == lab.names - {agent.name}
         agent.host.run("ip", "route", "add", "default", "via", gateway)
         lab.settle()
+
+
+def test_a_member_that_may_not_send_from_the_vip_is_reported(steered: Make) -> None:
+    lab = steered(members=3)
+    agent = lab.standbys()[0]
+    agent.host.run("nft", f"table ip spoofing {{ chain out {{ type filter hook output priority 0; ip saddr {lab.vips[0]} drop; }}; }}")
+
+    def is_reported() -> bool:
+        for source in SOURCES4[:60]:
+            with contextlib.suppress(ConnectionError):
+                close([lab.flow(source, timeout=0.05)])
+        return f"{agent.name} serves no share of VIP web: many connection attempts fail" in str(lab.holder().query("status")["reasons"])
+
+    wait_until(is_reported, 40, "the condition")
 
 
 def test_a_holder_that_reaches_no_server_is_avoided(steered: Make) -> None:
