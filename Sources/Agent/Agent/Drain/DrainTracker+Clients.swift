@@ -8,8 +8,6 @@ internal import Primitives
 extension DrainTracker {
   /// A report names only so many ports of other programs; its total has all of them.
   private static let maximumNamedPortCount = 8
-  /// The kernel remembers a translated connection for days, even if another member has reset it.
-  private static let longestIdleTime = TimeSpan.seconds(600)
 
   var keptVIPs: Set<String> {
     let view = controls.view
@@ -51,10 +49,10 @@ extension DrainTracker {
   }
 
   /// An address that this node only keeps has no age here, because the elector ends that in time.
-  /// An address that every voter has never leaves, so its age is limited.
+  /// An address that every voter has came with this agent. The kernel remembers older connections that others have reset.
   private func scopes(of vips: Set<String>) -> [IPAddress: ForwardedConnections.Scope] {
     let held = (controls.view.elector?.vips ?? []).filter { $0.role == .holder && $0.sinceUnixNanoseconds > 0 }
-    let standbyAge = min(Clock.monotonic - startedAt, Self.longestIdleTime)
+    let standbyAge = Clock.monotonic - startedAt
     return plan.cluster.vips.filter { vips.contains($0.name) }.reduce(into: [:]) { scopes, vip in
       let age = held.first { $0.name == vip.name }.map {
         TimeSpan(nanoseconds: Clock.unixNanoseconds - $0.sinceUnixNanoseconds)
