@@ -81,6 +81,10 @@ package struct ServerProbes: Sendable {
 
   package init() {}
 
+  package var awaitsResponses: Bool {
+    !waiting.isEmpty || pending.values.contains { hosts[$0.server]?.responses.contains($0.question) != true }
+  }
+
   package mutating func receive(_ response: ProbeFrames.Response, on link: UInt32) {
     switch response {
     case .neighbour(let server, let mac):

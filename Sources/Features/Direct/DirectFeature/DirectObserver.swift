@@ -11,21 +11,20 @@ struct DirectObserver {
   private final class Socket: Sendable {
     let packets: PacketSocket
 
-    init(etherType: UInt16, fields: [Int: UInt16]) throws(SystemError) {
-      let packets = try PacketSocket()
-      try packets.watch(etherType: etherType, fields: fields)
-      self.packets = packets
-    }
+    init() throws(SystemError) { packets = try PacketSocket() }
   }
 
   /// Of each socket; further frames wait for the next step.
   private static let maximumReadCount = 512
   /// Further conditions are left out, so that all fit a frame of the agents' channel.
   private static let maximumConditionCount = 32
+  /// It is reserved for experiments.
+  private static let unusedEtherType: UInt16 = 0x88b6
 
   private let frames = ProbeFrames(token: .random(in: 1 ... .max))
   /// Empty until a server needs probes.
   private var sockets: [Socket] = []
+  private var isListening = false
   private var failure: String?
   private var links: [ProbeLink] = []
   private var mtus: [String: Int] = [:]
@@ -68,7 +67,7 @@ struct DirectObserver {
       }
     }
     let due = probes.advance(listeners, layout: layout, states: states, links: links, now: now)
-    if listeners.isEmpty { sockets = [] } else if sockets.isEmpty, !due.isEmpty { open() }
+    if listeners.isEmpty { (sockets, isListening) = ([], false) } else { listen(probes.awaitsResponses) }
     if let socket = sockets.first {
       for probe in due {
         // A link that cannot send loses the control questions too.
@@ -81,11 +80,16 @@ struct DirectObserver {
     return verdict.excluded
   }
 
-  private mutating func open() {
+  /// A listening socket slows down every incoming packet of its EtherType, whatever its filter says.
+  private mutating func listen(_ listens: Bool) {
+    guard listens != isListening else { return }
     do {
-      sockets = try frames.filters.map { try Socket(etherType: $0.etherType, fields: $0.fields) }
-      failure = nil
-    } catch { failure = "\(error)" }
+      if sockets.isEmpty { sockets = try frames.filters.map { _ in try Socket() } }
+      for (socket, filter) in zip(sockets, frames.filters) {
+        try socket.packets.watch(etherType: listens ? filter.etherType : Self.unusedEtherType, fields: filter.fields)
+      }
+      (isListening, failure) = (listens, nil)
+    } catch { (sockets, isListening, failure) = ([], false, "\(error)") }
   }
 
   mutating func hear(_ views: [NodeName: VoterView], now: Instant) {

@@ -61,6 +61,12 @@ struct ProbeTests {
     #expect(link.used.count == 4)
   }
 
+  @Test(arguments: [false, true]) func `the voter listens only while a response is missing`(isLost: Bool) {
+    var link = Link()
+    link.run { isLost && $0 == 1 && $1 == vip }
+    #expect(link.probes.awaitsResponses == isLost)
+  }
+
   @Test func `filtered pings and isolation prove nothing`() {
     var link = Link()
     link.run()
