@@ -12,9 +12,14 @@ enum BGPLook {
       cluster.members.contains(where: { $0.name == cluster.node && $0.role == .voter })
     else { return [] }
     if let agent, let sessions = agent.bgpSessions {
+      let unprobed = cluster.vips.filter { $0.bgp != nil && $0.isOnEveryVoter }.map {
+        Finding(
+          .agent, .note, "no member can check that the routers accept VIP \($0.name), because each has its addresses",
+          "test the VIP from a client")
+      }
       return sessions.filter { $0.node == agent.node && $0.established }.map {
         Finding(.agent, .ok, "BGP session \($0.name) is established, \($0.bfd ? "with" : "without") BFD")
-      }
+      } + unprobed
     }
     var findings: [Finding] = []
     if !Files.exists("/dev/net/tun") {

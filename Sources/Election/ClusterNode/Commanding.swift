@@ -13,7 +13,8 @@ extension NodeCore {
       guard draining != wanted else { break }
       draining = wanted
       changedStanding()
-    case .requirements(let vip, let verdict):
+    case .requirements(let vip, let verdict, let isUnrouted):
+      vips[vip.value].isUnrouted = isUnrouted
       guard vips[vip.value].isConfigured, vips[vip.value].requirements != verdict else { break }
       vips[vip.value].requirements = verdict
       if verdict == .unmet(strict: true), faults.contains(.strictIgnored) {

@@ -121,8 +121,8 @@ package struct EffectBuffer: Sendable {
 /// What the shell tells a node, besides datagrams and time.
 package enum Command: Hashable, Sendable {
   case draining(Bool)
-  /// Whether this node meets what the VIP requires.
-  case requirements(VIPIndex, RequirementVerdict)
+  /// Whether this node meets what the VIP requires. `isUnrouted`: it has lost its route, but offers can find its connections.
+  case requirements(VIPIndex, RequirementVerdict, isUnrouted: Bool = false)
   /// The balancer hangs, and may recover. This comes before the requirements that it fails.
   case balancerStalled(Bool)
   case move(VIPIndex, to: MemberIndex)

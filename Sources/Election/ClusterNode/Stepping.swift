@@ -159,6 +159,11 @@ extension NodeCore {
     startRemoval(vip, Handover(to: successor, cause: .addressFailed), now: now, effects: &effects)
   }
 
+  /// The connections stay even without a known successor, because the lost routes may carry the heartbeats and the tunnel too.
+  private func outlastsRoute(_ vip: VIPIndex) -> Bool {
+    vips[vip.value].isUnrouted && vips[vip.value].isGated && vips[vip.value].lease == nil && !leaving
+  }
+
   /// Lets go at once. A rival that it yields to is told: it may never have heard of this claim, and must announce anew.
   mutating func drop(_ vip: VIPIndex, cause: TransitionCause, now: Instant, effects: inout EffectBuffer) {
     let slot = vip.value
@@ -167,6 +172,7 @@ extension NodeCore {
     vips[slot].announcements.stop()
     if !faults.contains(.keepsAddress) {
       vips[slot].releasesPending += 1
+      if outlastsRoute(vip) { effects.append(.keepConnections(vip, gently: false)) }
       effects.append(.release(vip, cause: cause))
     }
     endLease(slot, now: now)
@@ -214,7 +220,7 @@ extension NodeCore {
     vips[slot].announcements.stop()
     vips[slot].swapStartedAt = now
     vips[slot].releasesPending += 1
-    if handover.keepsConnections {
+    if handover.keepsConnections || outlastsRoute(vip) {
       if case .drained = handover.cause {
         effects.append(.keepConnections(vip, gently: true))
       } else {

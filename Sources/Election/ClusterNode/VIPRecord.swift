@@ -36,6 +36,8 @@ struct VIPRecord: Sendable {
   var announce = TimeSpan.seconds(60)
   var isGated = false
   var keepsConnections = false
+  /// See `Command.requirements`.
+  var isUnrouted = false
   var priority: UInt16 = 0
   /// `AddressesDigest` of this node's configuration.
   var addresses: UInt32 = 0

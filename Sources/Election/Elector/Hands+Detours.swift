@@ -26,7 +26,8 @@ extension Hands {
       guard let kept = connections[slot].kept, kept.detours == nil else { return false }
       // A detour's IPv6 route would replace the announced one, and the daemon would never learn of the withdrawal.
       guard routes.present.isDisjoint(with: kept.addresses.map(\.prefix.address)) else { return false }
-      return names.vips[slot]?.bgp != nil || kept.holder != nil && kept.looksWithout == 0
+      // A node that hears no successor may lack the routes from which a detour is made.
+      return names.vips[slot]?.bgp != nil ? kept.successor != nil : kept.holder != nil && kept.looksWithout == 0
     }
     guard !due.isEmpty, let all = try? netlink.addresses() else { return }
     let own = Set(all.map(\.prefix.address))

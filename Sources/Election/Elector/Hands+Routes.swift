@@ -36,6 +36,12 @@ extension Hands {
     routes.device == nil && plan.configuration.vips.contains { $0.name == vip && $0.bgp != nil }
   }
 
+  /// A restart of the routing daemon or a session's flap moves the VIP, but leaves this node able to serve.
+  func keepsConnections(despite standing: VIPStanding) -> Bool {
+    standing.isUnrouted == true && !standing.strict && tunnel.hasWorked
+      && plan.offeredVIPs.contains { $0.name == standing.vip && !$0.isOnEveryVoter }
+  }
+
   func updateRoutes() {
     let device = interfaces[RouteFuse.device].flatMap { $0.isUp ? $0.index : nil }
     if exchange(&routes.device, with: device) != device {

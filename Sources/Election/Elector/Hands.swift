@@ -326,9 +326,11 @@ final class Hands: @unchecked Sendable {
   func tellStandings(of vips: [String]) { tellStandings(vips.compactMap { standings[$0] }) }
 
   private func tellStandings(_ told: [VIPStanding]) {
-    for standing in told.map(watched) {
+    for original in told {
+      let standing = watched(original)
       guard let slot = names.vipIndex(standing.vip) else { continue }
-      tellNode(.command(.requirements(slot, standing.eligible ? .met : .unmet(strict: standing.strict))))
+      let verdict: RequirementVerdict = standing.eligible ? .met : .unmet(strict: standing.strict)
+      tellNode(.command(.requirements(slot, verdict, isUnrouted: keepsConnections(despite: original))))
     }
   }
 

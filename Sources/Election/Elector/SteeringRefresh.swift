@@ -60,7 +60,7 @@ struct SteeringRefresh {
 
   func usesOffers(_ vip: VIPIndex) -> Bool { entries.contains { $0.vip == vip } }
 
-  /// Comes before the gate shuts for a planned move. False for a VIP without offers.
+  /// Comes before the gate shuts for a planned move or a lost route. False for a VIP without offers.
   mutating func keepConnections(_ vip: VIPIndex, now: Instant) -> Bool {
     guard let deadlines, let index = entries.firstIndex(where: { $0.vip == vip }) else { return false }
     let slot = entries[index].slot

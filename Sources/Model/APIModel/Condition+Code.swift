@@ -24,6 +24,7 @@ extension Condition {
     case bgpOutage = "bgp_outage"
     case bgpFailing = "bgp_failing"
     case bgpSlow = "bgp_slow"
+    case bgpUnverified = "bgp_unverified"
     case steeringFailing = "steering_failing"
     case steeringNoShare = "steering_no_share"
     case steeringThrottled = "steering_throttled"

@@ -74,6 +74,8 @@ package struct VIPStanding: Codable, Equatable, Sendable {
   package var strict: Bool
   /// What is missing, in words; empty if nothing is.
   package var cause: String
+  /// True if the node cannot announce the VIP by BGP.
+  package var isUnrouted: Bool?
 
   package init(vip: String, eligible: Bool, strict: Bool, cause: String) {
     self.vip = vip

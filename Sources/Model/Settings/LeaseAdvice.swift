@@ -3,6 +3,7 @@
 package import APIModel
 import Control
 package import Primitives
+import Quorum
 
 package enum LeaseAdvice {
   /// A holder must be able to miss a stall and still renew. Nil where all leases are long enough, or nothing needs one.
@@ -17,12 +18,16 @@ package enum LeaseAdvice {
     let needed = heartbeat * Reader.heartbeatsPerLease + stall
     guard lease < needed else { return nil }
     // Whole tens of milliseconds.
-    let better = TimeSpan.milliseconds((needed.milliseconds / 10 + 1) * 10)
+    let better = min(TimeSpan.milliseconds((needed.milliseconds / 10 + 1) * 10), LeaseLimits.longest)
+    let remedy =
+      needed <= better
+      ? "set `lease: \(Quantities.text(better))`, or choose a slower cluster.profile"
+      : "even the longest lease, \(Quantities.text(better)), is too short: "
+        + (stall < better ? "use it with a shorter cluster.heartbeat, or " : "") + "remove the cause of the stalls"
     return Condition(
       .warning, .leaseTooShort, subject,
       "the lease of \(name) is \(Quantities.text(lease)), and this machine stalled for \(stall.milliseconds) ms: "
         + "the stall plus \(Reader.heartbeatsPerLease) heartbeats of \(Quantities.text(heartbeat)) is longer than the lease, "
-        + "so such a stall can cause a failover "
-        + "(set `lease: \(Quantities.text(better))`, or choose a slower cluster.profile)")
+        + "so such a stall can cause a failover (\(remedy))")
   }
 }

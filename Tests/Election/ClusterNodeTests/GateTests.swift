@@ -60,6 +60,20 @@ struct GateStories {
     #expect(!bench.made.contains { if case .passUnknown = $0.effect { true } else { false } })
   }
 
+  @Test(
+    "a holder that loses its route keeps its connections, also without a successor", arguments: [false, true],
+    [false, true])
+  func lostRoute(isUnrouted: Bool, isAlone: Bool) {
+    var bench = Bench(count: 2, gated: true)
+    bench.run(.milliseconds(200))
+    if isAlone { bench.nodes[1] = nil }
+    bench.run(.milliseconds(200))
+    bench.clear()
+    bench.command(0, .requirements(web, .unmet(strict: isAlone), isUnrouted: isUnrouted))
+    #expect(bench.nodes[0]!.node.answers(for: web) == false)
+    #expect(bench.made.contains { $0.effect == .keepConnections(web, gently: false) } == isUnrouted)
+  }
+
   @Test("a successor that cannot pass on what it does not know is waited for")
   func plainSuccessor() {
     var bench = Bench(count: 2, gated: true, keepsConnections: true)

@@ -68,6 +68,8 @@ private func file(
         == "the lease of VIP db is 120ms, and this machine stalled for 95 ms: the stall plus 3 heartbeats of 20ms "
         + "is longer than the lease, so such a stall can cause a failover (set `lease: 160ms`, or choose a slower cluster.profile)"
     )
+    #expect(LeaseAdvice.condition(configuration, stall: .milliseconds(940))?.message.contains("`lease: 1s`") == true)
+    #expect(LeaseAdvice.condition(configuration, stall: .milliseconds(941))?.message.contains("`lease:") == false)
     #expect(LeaseAdvice.condition(try parse(file("quorum: none")), stall: .seconds(1)) == nil)
   }
 }

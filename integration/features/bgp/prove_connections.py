@@ -1,6 +1,7 @@
 """Open connections and the members' own programs, through moves, reloads and the loss of an uplink."""
 
 import contextlib
+import time
 from typing import Any
 
 import pytest
@@ -34,6 +35,39 @@ def test_with_frr_a_reload_keeps_the_previous_holders_connections(routed: Any) -
     previous.write(cluster.configuration(vip_options=cluster.parts["vip_options"] | {"prefer": "[n3]"}))
     succeeded(previous.afloat("reload"))
     assert all(map(responds, connections))
+
+
+@pytest.mark.parametrize("daemon, cut", [("bird", None), ("frr", None), ("bird", 0), ("bird", 0.6)])  # type: ignore[untyped-decorator]
+def test_connections_survive_a_restart_of_the_holders_daemon(routed: Any, daemon: str, cut: float | None) -> None:
+    """With `cut`, the holder loses its routes to the others so many seconds before its daemon ends."""
+    cluster = routed(daemon, listener='{bind: ["*:80"], mode: tcp, pool: app}')
+    first, *others = cluster.roles()
+    wait_for_service(cluster.lan)
+    wait_for_ok(first)
+    connections = [cluster.lan.client.connect(address, 80, timeout=10) for address in (VIP, VIP6)]
+    assert all(map(responds, connections))
+
+    def blackholes(verb: str) -> None:
+        if cut is not None:
+            cluster.lan.router.run("ip", "route", verb, "blackhole", first.host.address)
+            for other in others:
+                first.host.run("ip", "route", verb, "blackhole", other.host.address)
+
+    blackholes("add")
+    time.sleep(cut or 0)
+    cluster.daemons[first.name].kill()
+    cluster.announcer(other_than=first)
+    time.sleep(3)
+    assert cut is not None or all(map(responds, connections))
+    cluster.start_daemon(first)
+    blackholes("del")
+    assert cluster.roles()[0] is not first
+    wait_for_service(cluster.lan)
+    assert all(map(responds, connections))
+    for connection in connections:
+        connection.close()
+    wait_until(lambda: VIP not in first.host.run("ip", "address").stdout, 30, "the end of the kept address", every=0.2)
+    wait_for_ok(first)
 
 
 def test_offers_reach_a_member_that_has_lost_its_first_uplink(routed: Any) -> None:

@@ -110,7 +110,7 @@ def test_standbys_report_a_rejected_route_but_not_a_hidden_address(routed: Any) 
     network, bird = cluster.lan, cluster.lan.bird
     _ip([f"rule add iif {node.name} to {VIP} blackhole" for node in network.nodes], network.router.namespace)
     first, second, _ = cluster.start().roles()
-    time.sleep(7)
+    assert condition(first, "bgp_unverified", f"reached {VIP} ")["severity"] == "warning"
     before, name, after = bird.file.read_text().partition(f"{second.name}_v6")
     bird.file.write_text(before + name + after.replace("import all", "import none", 1))
     bird.ask("configure")

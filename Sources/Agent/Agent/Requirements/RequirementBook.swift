@@ -104,9 +104,11 @@ package struct RequirementBook: Sendable {
     let missing = vip.requires.filter { !(answers[$0.kind]?.met ?? trusted.contains(vip.name)) }
     let causes =
       missing.map { "\($0.words): \(cause(of: $0))" } + implied(of: vip).map { "\($0.requirement): \($0.cause)" }
-    return VIPStanding(
+    var standing = VIPStanding(
       vip: vip.name, eligible: causes.isEmpty, strict: missing.contains { $0.strict && !covered.contains($0.kind) },
       cause: causes.joined(separator: "; "))
+    if reachProblems["bgp"]?[vip.name] != nil { standing.isUnrouted = true }
+    return standing
   }
 
   /// A VIP that depends on the balancer depends on its certificates and ports too. These appear only while they are unmet.

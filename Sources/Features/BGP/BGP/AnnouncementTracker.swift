@@ -30,6 +30,8 @@ package struct AnnouncementTracker: Sendable {
     var seen: (export: MemberReport.Export?, since: Instant)?
     /// Set after the daemon has failed to export the route.
     var retryAt: Instant?
+    /// The daemon has changed, and has not failed for a whole `exportTimeout` since.
+    var revisedAt: Instant?
     var retries = BackOff(from: .seconds(10), to: .seconds(300))
   }
 
@@ -112,8 +114,9 @@ package struct AnnouncementTracker: Sendable {
     let (before, after) = (try? state?.get(), try? result.get())
     state = result
     for (name, var one) in tracked {
-      // The operator may have fixed the export.
-      if before?.revision != after?.revision, !one.vip.isHeld { one.retryAt = nil }
+      // The operator may have fixed the export. A holder may lose the VIP before the fix shows, so the change is remembered.
+      if before?.revision != after?.revision { one.revisedAt = startedAt }
+      if one.revisedAt != nil, !one.vip.isHeld { one.retryAt = nil }
       if startedAt >= one.changedAt, !keepsStaleRoute(name) { judge(&one, after, at: startedAt) }
       tracked[name] = one
     }
@@ -135,6 +138,7 @@ package struct AnnouncementTracker: Sendable {
     case .missing:
       if one.export != .missing { one.export = now - since >= Self.settleTime ? .missing : .pending }
       if isLasting, one.retryAt == nil { one.retryAt = now + one.retries.next() }
+      if isLasting, let revisedAt = one.revisedAt, now - revisedAt >= Self.exportTimeout { one.revisedAt = nil }
     default: one.export = isLasting ? export : nil
     }
   }

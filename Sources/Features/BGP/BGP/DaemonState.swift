@@ -38,7 +38,7 @@ package struct DaemonState: Equatable, Sendable {
   package var exports: [IPAddress: Set<String>] = [:]
   /// An exported prefix that covers a VIP's address and a foreign one.
   package var leak: AddressPrefix?
-  /// Changes with the daemon's configuration, as far as the daemon shows that.
+  /// Changes with each start of the daemon, and with its configuration as far as the daemon shows that.
   package var revision = ""
   /// FRR then keeps its sessions and routes, but learns of no change.
   package var lacksZebra = false

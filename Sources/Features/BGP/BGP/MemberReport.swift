@@ -30,6 +30,7 @@ package struct MemberReport: Codable, Equatable, Sendable {
   /// See `ProbeTracker`.
   package var reached: [IPAddress]?
   package var unreached: [IPAddress]?
+  package var neverReached: [IPAddress]?
 
   package init() {}
 

@@ -36,5 +36,6 @@ package struct ProbeTracker: Sendable {
     report.unreached = losses.filter {
       $0.value >= Self.lossLimit && proven.contains($0.key) && !hidden.contains($0.key)
     }.keys.sorted()
+    report.neverReached = losses.filter { $0.value >= Self.lossLimit && !proven.contains($0.key) }.keys.sorted()
   }
 }

@@ -44,6 +44,7 @@ struct BGPPlan: Sendable {
   }
 
   var dialect: any Dialect { section.daemon == .bird ? BIRD() : FRR() }
+  private var socketPath: String { section.socket ?? dialect.usualSocket }
 
   func poll() async -> Poll {
     let start = Clock.monotonic
@@ -73,12 +74,14 @@ struct BGPPlan: Sendable {
       return response
     }
     state.lacksZebra = lacksZebra
+    // Each start creates the socket anew, so this shows a restart between two polls.
+    state.revision += " \((try? FileStamp(path: socketPath))?.changedUnixNanoseconds ?? 0)"
     return state
   }
 
   /// A missing socket proves nothing, since a container may share only bgpd's.
   private var lacksZebra: Bool {
-    let (path, name) = (section.socket ?? dialect.usualSocket, "bgpd.vty")
+    let (path, name) = (socketPath, "bgpd.vty")
     guard path.hasSuffix(name) else { return false }
     do { _ = try LocalStream(path: "\(path.dropLast(name.count))zebra.vty", timeout: Self.readTimeout) } catch {
       return error.isRefused
@@ -87,7 +90,7 @@ struct BGPPlan: Sendable {
   }
 
   private func connect() throws(DaemonError) -> LocalStream {
-    do { return try LocalStream(path: section.socket ?? dialect.usualSocket, timeout: Self.readTimeout) } catch {
+    do { return try LocalStream(path: socketPath, timeout: Self.readTimeout) } catch {
       throw DaemonError(error)
     }
   }

@@ -79,10 +79,16 @@ package struct BGPStatus {
 
   package func probeConditions(of vip: String, addresses: [IPAddress], holder: NodeName) -> [Condition] {
     let standbys = reports.filter { $0.key != holder }.map(\.value)
-    let lost = Set(standbys.flatMap { $0.unreached ?? [] }).subtracting(standbys.flatMap { $0.reached ?? [] })
-    return addresses.filter(lost.contains).map {
-      Condition(
-        .degraded, .bgpFailing, .vip(vip), "\(holder) announces VIP \(vip), but the standbys no longer reach \($0)",
+    let (reached, lost) = (standbys.flatMap { $0.reached ?? [] }, standbys.flatMap { $0.unreached ?? [] })
+    let silent = Set(lost + standbys.flatMap { $0.neverReached ?? [] }).subtracting(reached)
+    return addresses.filter(silent.contains).map { address in
+      // A firewall may hide an address from the members only, so one that has never responded is just a warning.
+      let isLost = lost.contains(address)
+      let finding =
+        isLost ? "the standbys no longer reach \(address)" : "no standby has reached \(address) through the routers"
+      return Condition(
+        isLost ? .degraded : .warning, isLost ? .bgpFailing : .bgpUnverified, .vip(vip),
+        "\(holder) announces VIP \(vip), but \(finding)",
         remedy: "check the routers' import filters and prefix limits, and the firewall of \(holder)",
         nodes: [holder.text])
     }

@@ -94,6 +94,16 @@ struct AnnouncementTrackerTests {
     #expect(node.problem == nil)
   }
 
+  @Test(arguments: [1, 4]) func `a holder's changed daemon gets a whole timeout to export`(polls: Int) throws {
+    var node = Node()
+    try node.poll(4)
+    node.revision = "new"
+    try node.poll(polls)
+    (node.vip.isHeld, node.vip.isAnnouncedElsewhere) = (false, true)
+    try node.poll()
+    #expect((node.problem == nil) == (polls == 1))
+  }
+
   @Test func `a reload lets a standby try its export again`() throws {
     var node = Node()
     try node.poll(4)

@@ -26,6 +26,17 @@ struct ProbeTrackerTests {
     #expect(report(after: [true, false, false, false], movesTo: "n2").unreached == [])
   }
 
+  @Test func `an address that no standby has ever reached is a warning`() {
+    func codes(_ second: [Bool], _ third: [Bool]) -> [Condition.Code] {
+      BGPStatus(reports: [NodeName("n2")!: report(after: second), NodeName("n3")!: report(after: third)])
+        .probeConditions(of: "web", addresses: [v4], holder: holder).map(\.code)
+    }
+    #expect(codes([false, false], []) == [])
+    #expect(codes([false, false, false], []) == [.bgpUnverified])
+    #expect(codes([false, false, false], [true]) == [])
+    #expect(codes([false, false, false], [true, false, false, false]) == [.bgpFailing])
+  }
+
   @Test func `a standby that alone gets no response never counts`() {
     var (tracker, report) = (ProbeTracker(), MemberReport())
     for others in [[v4], [v4], [v4], [v4], []] {
