@@ -3,6 +3,7 @@
 internal import AgentKit
 internal import Apply
 internal import Control
+internal import Intents
 internal import Kernel
 internal import Primitives
 internal import Settings
@@ -22,8 +23,27 @@ struct MovedMembers {
     }.map(\.name)
   }
 
-  var warnings: [String] {
-    names.map { "the address of \($0) changes, so commands do not reach it until you restart its agent" }
+  /// Returns warnings. Joins cannot be forced, and a member that is behind only repeats a committed version.
+  func check(_ draft: ApplyOrders.Draft, isBehind: Bool) throws -> [String] {
+    let busy = names.filter(hasSteeredClients)
+    let losses = busy.map { "\($0) is not drained, so the change of its address resets its connections at shared VIPs" }
+    if let name = busy.first, !draft.terms.isForced, !draft.isRollback, draft.base == nil, !isBehind {
+      throw Refusal(
+        .conflict, losses[0], advice: "run afloat drain \(name) first, or override with --force", override: "--force")
+    }
+    return losses
+      + names.map { "the address of \($0) changes, so commands do not reach it until you restart its agent" }
+  }
+
+  /// An unreachable member cannot be drained, and its new address may be the repair.
+  private func hasSteeredClients(_ name: NodeName) -> Bool {
+    let (cluster, reports) = (place.plan.cluster, place.freshReports)
+    let voters = cluster.members.filter { $0.role == .voter }.map(\.name)
+    guard cluster.vips.contains(where: \.isOnEveryVoter), voters.contains(name), let report = reports[name],
+      voters.contains(where: { $0 != name && reports[$0] != nil })
+    else { return false }
+    return place.intents.drain(of: name) == nil || !report.draining.contains(name) || report.clientConnections > 0
+      || report.vipsHeld?.isEmpty == false || report.vipsRouted?.isEmpty == false
   }
 
   func waitUntilSaved(_ version: Version) async throws {

@@ -121,7 +121,7 @@ struct ApplyOrders: ClusterReading, Sendable {
     if !node.record.isBehind, let losses = await TLSLosses(from: installed, to: bundle, in: place.directory, agent) {
       warnings += try losses.check(draft, after)
     }
-    warnings += MovedMembers(in: bundle, place).warnings
+    warnings += try MovedMembers(in: bundle, place).check(draft, isBehind: node.record.isBehind)
     var version = Version(after: node.heads)
     version.watch = try Self.watch(of: scope, asked: draft.watch)
     let scripts = ChangedScripts(from: before, to: after) { path in
