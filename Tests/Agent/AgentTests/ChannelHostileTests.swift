@@ -120,8 +120,8 @@ private final class Victim: Sendable {
     own = IPAddress(v4: network | 2)
     member = IPAddress(v4: network | 1)
     var settings = ClusterLink.Settings(
-      node: NodeName("n2")!, address: own, port: port, keys: keys,
-      peers: [.init(name: NodeName("n1")!, address: member)])
+      node: NodeName("n2")!, addresses: [own], port: port, keys: keys,
+      peers: [.init(name: NodeName("n1")!, addresses: [member])])
     // Limits that a test is not about must not be met by a machine that is busy with something else.
     settings.timing.handshake = .seconds(60)
     settings.timing.silence = .seconds(60)

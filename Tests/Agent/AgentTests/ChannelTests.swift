@@ -34,8 +34,8 @@ private struct Network {
     _ node: NodeName, keys: [[UInt8]] = [key(1)], peers: [NodeName], cluster: String = "zone-a"
   ) -> ClusterLink.Settings {
     var settings = ClusterLink.Settings(
-      node: node, address: address(node), port: port, keys: ChannelKeys(cluster: cluster, clusterKeys: keys),
-      peers: peers.map { .init(name: $0, address: address($0)) })
+      node: node, addresses: [address(node)], port: port, keys: ChannelKeys(cluster: cluster, clusterKeys: keys),
+      peers: peers.map { .init(name: $0, addresses: [address($0)]) })
     settings.timing.firstBackOff = .milliseconds(20)
     settings.timing.longestBackOff = .milliseconds(100)
     return settings
@@ -108,6 +108,23 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
     #expect(!a.link.send(.keepAlive, to: NodeName("n9")!))
   }
 
+  @Test(arguments: [false, true])
+  func `tries the heard path and the first one with each key`(peerIsOlder: Bool) async throws {
+    let (network, second, unused) = (Network(), Network(), Network())
+    var dialer = network.settings(n1, keys: [key(2), key(1)], peers: [n2])
+    dialer.addresses.append(second.address(n1))
+    dialer.peers[0].addresses.append(second.address(n2))
+    var listener = network.settings(n2, peers: [n1])
+    if !peerIsOlder {
+      listener.addresses = [unused.address(n2), second.address(n2)]
+      listener.peers[0].addresses = dialer.addresses
+    }
+    let a = try End(dialer)
+    a.link.heardPaths = [n2: [1]]
+    let b = try End(listener)
+    await eventually("connected") { a.link.connected == [n2] && b.link.connected == [n1] }
+  }
+
   @Test func `carries a large document in parts, in order`() async throws {
     let network = Network()
     let a = try End(network.settings(n1, peers: [n2]))
@@ -137,7 +154,7 @@ private func eventually(_ what: Comment, _ condition: () -> Bool) async {
     case "cluster": settings = network.settings(n2, peers: [n1], cluster: "zone-b")
     default:
       settings = network.settings(n3, peers: [n1])
-      settings.address = network.address(n2)
+      settings.addresses = [network.address(n2)]
     }
     let b = try End(settings)
     await eventually("refusal is noticed") {

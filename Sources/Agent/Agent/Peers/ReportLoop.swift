@@ -39,6 +39,9 @@ actor ReportLoop: AgentPart, ClusterReading {
     var step = ClusterStep(node: node, intents: intents)
     if case let kept = controls.view.keptVIPs, !kept.isEmpty { step.report.vipsKept = kept.sorted() }
     step.report.vipsHeld = controls.view.elector.map { $0.vips.filter { $0.role == .holder }.map(\.name).sorted() }
+    peers.link.heardPaths = (controls.view.elector?.members ?? []).reduce(into: [:]) { all, member in
+      all[member.name] = member.paths.indices.filter { member.paths[$0].isHeard == true }
+    }
     for part in parts { await part.step(&step) }
     step.report.keyIDs = keyIDs
     let (report, now) = (step.report, step.now)

@@ -13,13 +13,20 @@ final class ChannelLoop {
   private static let listenerToken: UInt64 = 1
   private static let listenRetry = TimeSpan.seconds(1)
 
+  private final class Listener {
+    let socket: FileDescriptor
+    init(_ socket: consuming FileDescriptor) { self.socket = socket }
+  }
+
   private struct PeerState {
-    var address: IPAddress
+    var addresses: [IPAddress]
     /// The proved connection that counts.
     var current: UInt64?
     /// The one being dialed or proved by us.
     var dialing: UInt64?
     var attempts = 0
+    /// The attempts since the last connection, while only further paths were heard.
+    var detourAttempts = 0
     var backOff: BackOff
     var dialAt: Instant
   }
@@ -28,7 +35,7 @@ final class ChannelLoop {
   private var settings: ClusterLink.Settings
   private let tls: ChannelTLS
   private let poller: Poller
-  private var listener: FileDescriptor?
+  private var listeners: [IPAddress: Listener] = [:]
   private var listenAt: Instant
   private var connections: [UInt64: ChannelConnection] = [:]
   private var peers: [NodeName: PeerState] = [:]
@@ -72,7 +79,7 @@ final class ChannelLoop {
   private func handle(_ token: UInt64, _ now: Instant) {
     switch token {
     case Self.wakeToken: link.wake.clear()
-    case Self.listenerToken: accept(now)
+    case Self.listenerToken: for address in settings.addresses { accept(at: address, now) }
     // An event of a connection that was closed earlier in the same batch finds nothing.
     default: if let connection = connections[token] { advance(connection, now) }
     }
@@ -82,17 +89,18 @@ final class ChannelLoop {
 
   private func setPeers(now: Instant) {
     let wanted = Dictionary(
-      settings.peers.prefix(ClusterLink.maximumPeerCount).map { ($0.name, $0.address) }, uniquingKeysWith: { $1 })
-    for (name, state) in peers where wanted[name] != state.address {
+      settings.peers.prefix(ClusterLink.maximumPeerCount).map { ($0.name, $0.addresses) }, uniquingKeysWith: { $1 })
+    for (name, state) in peers where wanted[name]?.first != state.addresses.first {
       for connection in connections.values where connection.peer == name {
         close(connection.token, "the peer is no longer a member")
       }
       peers[name] = nil
       link.forget(name)
     }
-    for (name, address) in wanted where peers[name] == nil {
+    for (name, addresses) in wanted { peers[name]?.addresses = addresses }
+    for (name, addresses) in wanted where peers[name] == nil {
       peers[name] = PeerState(
-        address: address, backOff: BackOff(from: settings.timing.firstBackOff, to: settings.timing.longestBackOff),
+        addresses: addresses, backOff: BackOff(from: settings.timing.firstBackOff, to: settings.timing.longestBackOff),
         dialAt: now)
     }
   }
@@ -100,8 +108,8 @@ final class ChannelLoop {
   private func update(_ new: ClusterLink.Settings) {
     let old = settings
     settings = new
-    if new.address != old.address || new.port != old.port {
-      listener = nil
+    if new.addresses != old.addresses || new.port != old.port {
+      listeners = [:]
       listenAt = Clock.monotonic
     }
     if new.keys != old.keys || new.address != old.address || new.port != old.port || new.node != old.node {
@@ -115,9 +123,10 @@ final class ChannelLoop {
   /// Does what is due and returns when it wants to be called next.
   private func keepTime(_ now: Instant) -> Instant {
     var next = now + .seconds(60)
-    if listener == nil {
-      if now >= listenAt { listen(now) }
-      if listener == nil { next = min(next, listenAt) }
+    let isListenDue = now >= listenAt
+    for address in settings.addresses where listeners[address] == nil {
+      if isListenDue { listen(at: address, now) }
+      if listeners[address] == nil { next = min(next, listenAt) }
     }
     for connection in connections.values.sorted(by: { $0.token < $1.token }) {
       let limit =
@@ -146,25 +155,28 @@ final class ChannelLoop {
     return next
   }
 
-  private func listen(_ now: Instant) {
-    let endpoint = Endpoint(address: settings.address, port: settings.port)
+  private func listen(at address: IPAddress, _ now: Instant) {
+    let endpoint = Endpoint(address: address, port: settings.port)
     do {
       try ListeningSocket.checkIsFree(endpoint)
       var list = try ListeningSocket.open(endpoint, .init(count: 1, backlog: 64))
       guard let socket = list.takeFirst() else { return }
       try poller.add(socket.raw, .read, token: Self.listenerToken)
-      listener = consume socket
-      link.setListenFault(nil)
-    } catch {
-      link.setListenFault("cannot accept connections from other agents: \(error)")
-      listenAt = now + Self.listenRetry
-    }
+      listeners[address] = Listener(socket)
+      if address == settings.address { link.setListenFault(nil) }
+    } catch { listenLater(at: address, after: error, now) }
+  }
+
+  /// The dialer reports a closed further address, once it needs that one.
+  private func listenLater(at address: IPAddress, after error: any Error, _ now: Instant) {
+    (listeners[address], listenAt) = (nil, now + Self.listenRetry)
+    if address == settings.address { link.setListenFault("cannot accept connections from other agents: \(error)") }
   }
 
   // MARK: connections
 
-  private func accept(_ now: Instant) {
-    guard let raw = listener?.raw else { return }
+  private func accept(at own: IPAddress, _ now: Instant) {
+    guard let raw = listeners[own]?.socket.raw else { return }
     for _ in 0..<64 {
       do {
         guard let accepted = try PeerSocket.accept(raw) else { return }
@@ -172,8 +184,8 @@ final class ChannelLoop {
         let unproved = connections.values.filter { !$0.isDialer && !$0.isProved }
         // Strangers are told nothing; a member's few connections are proved one by one.
         // Guests get half of the places, so that they cannot keep members out.
-        let isMember = peers.values.contains { $0.address == address }
-        guard isMember || link.guests.contains(where: { $0.expects(address) }),
+        let isMember = peers.values.contains { $0.addresses.contains(address) }
+        guard isMember || own == settings.address && link.guests.contains(where: { $0.expects(address) }),
           unproved.count < Self.maximumUnprovedCount / (isMember ? 1 : 2),
           unproved.count(where: { $0.address == address }) < Self.maximumUnprovedPerAddress
         else { continue }
@@ -188,10 +200,7 @@ final class ChannelLoop {
         advance(connection, now)
       } catch {
         // Out of descriptors: the listener is opened again in a second, the waiting peers try again.
-        listener = nil
-        listenAt = now + Self.listenRetry
-        link.setListenFault("cannot accept connections from other agents: \(error)")
-        return
+        return listenLater(at: own, after: error, now)
       }
     }
   }
@@ -203,7 +212,7 @@ final class ChannelLoop {
     connection.guestIdentity = guestKey == nil ? nil : Array(bytes)
     if let guestKey { return guestKey }
     guard let identity = ChannelKeys.Identity(bytes), identity.listener == settings.node,
-      identity.dialer < settings.node, peers[identity.dialer]?.address == connection.address
+      identity.dialer < settings.node, peers[identity.dialer]?.addresses.contains(connection.address) == true
     else { return nil }
     connection.peer = identity.dialer
     return settings.keys.preSharedKey(for: identity)
@@ -212,6 +221,11 @@ final class ChannelLoop {
   private func dial(_ name: NodeName, _ now: Instant) {
     guard var state = peers[name] else { return }
     let identity = settings.keys.identity(attempt: state.attempts, dialer: settings.node, listener: name)
+    // Each path is tried with every key. The first path keeps a turn, because an older agent listens only there.
+    let heard = (link.heardPaths[name] ?? []).filter { $0 < min(state.addresses.count, settings.addresses.count) }
+    let paths = heard.contains(0) ? [0] : heard + [0]
+    let path = paths[state.detourAttempts / settings.keys.count % paths.count]
+    state.detourAttempts = paths == [0] ? 0 : state.detourAttempts + 1
     state.attempts += 1
     peers[name] = state
     do {
@@ -219,9 +233,9 @@ final class ChannelLoop {
         preconditionFailure("the identity was made of one of our keys")
       }
       let socket = try PeerSocket.connect(
-        from: settings.address, to: Endpoint(address: state.address, port: settings.port))
+        from: settings.addresses[path], to: Endpoint(address: state.addresses[path], port: settings.port))
       let connection = ChannelConnection(
-        token: nextToken, descriptor: socket, address: state.address, peer: name, isDialer: true, now: now)
+        token: nextToken, descriptor: socket, address: state.addresses[path], peer: name, isDialer: true, now: now)
       nextToken += 1
       connection.session = try ChannelSession(tls, descriptor: connection.raw, identity: identity.text, key: key)
       try register(connection)
@@ -306,6 +320,7 @@ final class ChannelLoop {
       let older = peers[peer]?.current
       peers[peer]?.current = connection.token
       if peers[peer]?.dialing == connection.token { peers[peer]?.dialing = nil }
+      peers[peer]?.detourAttempts = 0
       // Stay with the key that worked.
       if let attempts = peers[peer]?.attempts, attempts > 0 { peers[peer]?.attempts = attempts - 1 }
       if let older { close(older, "replaced by a new connection") }

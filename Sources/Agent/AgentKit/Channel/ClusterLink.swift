@@ -1,5 +1,6 @@
 // The channel between agents: one authenticated, encrypted TCP connection per pair of members, on the member's address and
 // the group's port. The lower name dials. A thread of its own moves the bytes; this is how the rest of the agent talks to it.
+// With several addresses for each member, it also dials the further ones while heartbeats arrive only there.
 //
 // Limits, and what happens there: 64 peers (more are not connected, and a warning says so); 4,096 calls waiting for the thread
 // (`send` returns false); 6 MiB waiting for one peer (disconnected); 16 unproved connections at once, 2 per address (closed
@@ -13,11 +14,13 @@ internal import Synchronization
 package final class ClusterLink: Sendable {
   package struct Peer: Equatable, Sendable {
     package var name: NodeName
-    package var address: IPAddress
+    /// One for each path of the heartbeats.
+    package var addresses: [IPAddress]
+    package var address: IPAddress { addresses[0] }
 
-    package init(name: NodeName, address: IPAddress) {
+    package init(name: NodeName, addresses: [IPAddress]) {
       self.name = name
-      self.address = address
+      self.addresses = addresses
     }
   }
 
@@ -32,16 +35,17 @@ package final class ClusterLink: Sendable {
 
   package struct Settings: Equatable, Sendable {
     package var node: NodeName
-    package var address: IPAddress
+    package var addresses: [IPAddress]
+    package var address: IPAddress { addresses[0] }
     package var port: UInt16
     package var keys: ChannelKeys
     /// The other members.
     package var peers: [Peer]
     package var timing = Timing()
 
-    package init(node: NodeName, address: IPAddress, port: UInt16, keys: ChannelKeys, peers: [Peer]) {
+    package init(node: NodeName, addresses: [IPAddress], port: UInt16, keys: ChannelKeys, peers: [Peer]) {
       self.node = node
-      self.address = address
+      self.addresses = addresses
       self.port = port
       self.keys = keys
       self.peers = peers
@@ -72,6 +76,7 @@ package final class ClusterLink: Sendable {
     var faults: [NodeName: String] = [:]
     var listenFault: String?
     var peers: [NodeName] = []
+    var heardPaths: [NodeName: [Int]] = [:]
     var guests: [any ChannelGuests] = []
   }
 
@@ -112,6 +117,12 @@ package final class ClusterLink: Sendable {
       $0.calls.append(.update(settings))
     }
     wake.signal()
+  }
+
+  /// By peer: the indices of the addresses from which its heartbeats arrive. Open connections stay where they are.
+  package var heardPaths: [NodeName: [Int]] {
+    get { shared.withLock { $0.heardPaths } }
+    set { shared.withLock { $0.heardPaths = newValue } }
   }
 
   /// Closes everything and ends the thread; no event comes after it has.

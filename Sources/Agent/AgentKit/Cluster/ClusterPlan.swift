@@ -55,8 +55,8 @@ package struct ClusterPlan: Equatable, Sendable {
   package var link: ClusterLink.Settings? {
     guard let own = cluster.members.first(where: { $0.name == node }) else { return nil }
     return ClusterLink.Settings(
-      node: node, address: own.address, port: cluster.group.port,
+      node: node, addresses: own.addresses, port: cluster.group.port,
       keys: ChannelKeys(cluster: cluster.clusterName, clusterKeys: cluster.keys),
-      peers: cluster.members.filter { $0.name != node }.map { .init(name: $0.name, address: $0.address) })
+      peers: cluster.members.filter { $0.name != node }.map { .init(name: $0.name, addresses: $0.addresses) })
   }
 }
