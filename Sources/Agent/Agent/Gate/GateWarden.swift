@@ -79,6 +79,7 @@ package final class GateWarden: Sendable {
     var known: [String: Int]?
   }
   private let mail = Mutex(Mail())
+  private let reportedSources = Mutex(Set<IPAddress>())
   /// Nil where eBPF cannot be had.
   package let deadlines: GateDeadlines?
   private let wakeUp: WakeUp
@@ -134,6 +135,12 @@ package final class GateWarden: Sendable {
       _ = look(&state)
       wakeUp.signal()
     }
+  }
+
+  /// Does not block.
+  func acceptTunnel(from sources: Set<IPAddress>) {
+    reportedSources.withLock { $0 = sources }
+    wakeUp.signal()
   }
 
   /// This configuration is in force, or stays so after a reload that was refused: what it does not have is guarded no more.
@@ -246,7 +253,8 @@ package final class GateWarden: Sendable {
   /// Attaches it where it is missing, and guards what can be. Returns what another program took away, in words.
   private func look(_ state: inout State) -> [String] {
     guard let gate = state.gate.take() else { return [] }
-    let isReplaced = state.parts.update(&state.steering, of: gate, sources: state.routing?.sources ?? [])
+    let sources = reportedSources.withLock { $0 }.union(state.routing?.sources ?? [])
+    let isReplaced = state.parts.update(&state.steering, of: gate, sources: sources)
     state.gate = consume gate
     var news: [String] = []
     do {

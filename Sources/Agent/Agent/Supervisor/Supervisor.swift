@@ -193,6 +193,7 @@ package final class Supervisor: ChildControls {
   package func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>) {
     gate?.setRouting(uplinks: uplinks, tunnelSources: tunnelSources)
   }
+  package func acceptTunnel(from sources: Set<IPAddress>) { gate?.acceptTunnel(from: sources) }
   package func showAdoption(_ adoption: APIAdoption?) { board.update { $0.adoption = adoption } }
   package func watchRequirements(_ answer: @escaping @Sendable (Requirement.Kind, RequirementAnswer) -> Void) throws
     -> any RequirementWatching

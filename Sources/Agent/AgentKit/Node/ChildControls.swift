@@ -30,6 +30,8 @@ package protocol ChildControls: NodeControls {
   func directMap(named name: String) -> FileDescriptor?
   /// Further interfaces for the gate, and further senders for the tunnel. Blocks until both are in force.
   func setRouting(uplinks: Set<String>, tunnelSources: Set<IPAddress>)
+  /// Further senders for the tunnel, also without BGP.
+  func acceptTunnel(from sources: Set<IPAddress>)
 
   func showAdoption(_ adoption: APIAdoption?)
 

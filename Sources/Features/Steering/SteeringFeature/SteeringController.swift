@@ -31,6 +31,10 @@ actor SteeringController: AgentPart, ClusterReading {
   private var heard: [NodeName: (report: SteeringReport, at: Instant)] = [:]
   private var survey = SteeringSurvey(reports: [:], holders: [:])
   private var heardSince: [NodeName: Instant] = [:]
+  /// A silent member keeps its entry, because its kernel still uses the tunnel.
+  private var tunnelSources: [NodeName: [IPAddress]] = [:] {
+    didSet { if tunnelSources != oldValue { children.acceptTunnel(from: Set(tunnelSources.values.joined())) } }
+  }
   private var losses = LossWatch()
   /// By VIP.
   private var faultTimers: [String: ShareFaultTimer] = [:]
@@ -111,11 +115,13 @@ actor SteeringController: AgentPart, ClusterReading {
   }
 
   func receive(_ event: PeerEvent) {
+    if case .connected = event.kind { reportAt = Clock.monotonic }
     if case .disconnected = event.kind { heard[event.peer] = nil }
     guard case .steeringReport(let report)? = event.message(Message.self),
       max(report.voters.count, report.unreachable.count) <= VIPSteering.maximumMemberCount
     else { return }
     heard[event.peer] = (report, Clock.monotonic)
+    tunnelSources[event.peer] = report.sources.map { Array($0.prefix(TunnelSources.maximumCount)) }
   }
 
   private func advance() {
@@ -152,6 +158,7 @@ actor SteeringController: AgentPart, ClusterReading {
   private func followTunnel(now: Instant) {
     let (plan, before) = (plan, heardSince)
     let voters = plan.voterNames
+    tunnelSources = tunnelSources.filter { voters.contains($0.key) }
     heardSince = heard.keys.reduce(into: [:]) { $0[$1] = before[$1] ?? now }
     let settled = Set(voters.filter { now - (heardSince[$0] ?? now) >= Self.probeTimeout })
     var broken: [String: [NodeName: NodeName]] = [:]

@@ -29,6 +29,8 @@ package struct SteeringReport: Codable, Equatable, Sendable {
   /// The reason why this member cannot use the tunnel at all.
   package var problem: String?
   package var isThrottled = false
+  /// The unlisted addresses from which this member sends the tunnel's packets.
+  package var sources: [IPAddress]?
 
   package init() {}
 

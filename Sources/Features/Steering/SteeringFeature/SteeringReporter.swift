@@ -17,6 +17,7 @@ struct SteeringReporter {
   /// By VIP: the last time at which this member's SYNs included those for ports without a listener.
   private var heldAt: [String: Instant] = [:]
   private var unrouted: [String: [IPAddress.Family]] = [:]
+  private var sources: [IPAddress] = []
   private var routesDueAt = Instant(nanoseconds: 0)
   private var throttled = RecentCount()
   private var problemSince: Instant?
@@ -39,7 +40,13 @@ struct SteeringReporter {
     accepted = accepted.filter { status.vips[$0.key] != nil }
     completed = completed.filter { status.vips[$0.key] != nil }
     heldAt = heldAt.filter { now - $0.value <= RecentCount.window }
-    if now >= routesDueAt { (unrouted, routesDueAt) = (Self.unroutedFamilies(plan), now + Self.routeInterval) }
+    if now >= routesDueAt {
+      (unrouted, routesDueAt) = (Self.unroutedFamilies(plan), now + Self.routeInterval)
+      sources = TunnelSources.find(
+        towards: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.map(\.address),
+        except: plan.cluster.members.flatMap(\.addresses) + plan.cluster.vips.flatMap(\.addresses).map(\.address))
+    }
+    report.sources = sources.isEmpty ? nil : sources
     for vip in plan.cluster.vips where vip.isOnEveryVoter {
       let (election, seen) = (elector.vips.first { $0.name == vip.name }, status.vips[vip.name] ?? .init())
       var one = SteeringReport.VIP()

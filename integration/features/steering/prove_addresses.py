@@ -1,0 +1,66 @@
+"""Members with a changed address, or with several."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from features.steering.scenes import Make, assert_kept, wait_for_spread
+from lab import wait_until
+from lab.agent import keygen
+from lab.steered import close
+
+
+@pytest.mark.parametrize("is_forced", [False, True])  # type: ignore[untyped-decorator]
+def test_a_member_changes_to_the_second_address_of_its_interface(steered: Make, is_forced: bool) -> None:
+    lab = steered(members=3)
+    lab.write_key("apply.key", keygen())
+    lab.cluster.parts["cluster"] = {"apply": "yes"}
+    lab.reload()
+    first, moved, _ = lab.agents
+    lab.move(first)
+    moved.host.run("ip", "address", "add", "192.0.2.222/24", "dev", "eth0")
+    flows = lab.flows(60)
+    Path(first.configuration).write_text(lab.configuration().replace(moved.host.address, "192.0.2.222"))
+
+    def assert_refused(*options: str) -> None:
+        done = first.afloat("apply", *options)
+        assert done.returncode != 0 and f"afloat drain {moved.name}" in done.stderr, done
+
+    assert_refused()
+    if not is_forced:
+        lab.afloat("drain", moved.name, "--detach")
+        lab.settle(without=[moved])
+        assert_refused("--watch", "0")
+        assert_kept(flows, "refused changes")
+        close([flow for flow in flows if flow.member == moved.name])
+        lab.afloat("drain", moved.name)
+    lab.afloat("apply", *["--force"] * is_forced)
+    moved.stop()
+    moved.start()
+    if not is_forced:
+        wait_until(lambda: first.afloat("undrain", moved.name).returncode == 0, 20, "the end of the drain")
+    lab.settle()
+    wait_for_spread(lab, lab.names)
+    flows = [flow for flow in flows if flow.member != moved.name] + lab.flows(60)
+    lab.move(moved)
+    assert_kept(flows, "a move to the changed member")
+    close([flow for flow in flows if flow.member == first.name])
+    with lab.load():
+        first.stop()
+        first.start()
+        lab.settle()
+    assert_kept([flow for flow in flows if flow.member != first.name], "another member's restart")
+
+
+@pytest.mark.parametrize("fault", ["pull_cable", "silence"])  # type: ignore[untyped-decorator]
+def test_commands_work_without_the_first_network(stage: Any, fault: str) -> None:
+    cluster = stage.cluster(second=True, heartbeat="100ms", interface="[eth1, eth0]", vip_options={"interface": "eth0"},
+                            member=lambda node: f"{{address: [{node.second_address}, {node.address}]}}")
+    first, cut, last = cluster.agents
+    wait_until(lambda: all(agent.query("status")["verdict"] == "OK" for agent in cluster.agents), 20, "a healthy cluster")
+    getattr(cluster.lan, fault)(cut.host, second=True)
+    wait_until(lambda: cut.host.run("ss", "-Htn", "src", cut.host.address).stdout.count(":7076") == 2, 30, "two new connections")
+    wait_until(lambda: first.afloat("move", "web", cut.name).returncode == 0, 10, "a move")
+    done = last.afloat("drain", cut.name)
+    assert done.returncode == 0 and cut.holder() != cut.name, done
