@@ -3,6 +3,9 @@
 
 The kernel handles a packet in its sender's time. So a path costs the CPU of client, proxy and server, which share one core.
 "Added" is the cost beyond the same traffic to a plain server's own address.
+
+A path that slows only the client's sends makes the server preempt the client, and those context switches count as its cost.
+--batch turns that preemption off for all paths, which leaves the cost of the packets alone. The bars apply without it.
 """
 
 import argparse
@@ -45,6 +48,10 @@ class Route:
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) for kind in KINDS}
         for kind in KINDS:
             self.cost(kind)
+
+    def stop_preempting(self) -> None:
+        for process in (*self.loads.values(), *self.serving):
+            os.sched_setscheduler(process.pid, os.SCHED_BATCH, os.sched_param(0))
 
     def cost(self, kind: str) -> float:
         load = self.loads[kind]
@@ -105,6 +112,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=21)
     parser.add_argument("--ipv6", action="store_true", help="of the clients; the tunnel runs over IPv4")
+    parser.add_argument("--batch", action="store_true", help="run clients, servers and HAProxy with SCHED_BATCH")
     options = parser.parse_args()
     sweep()
     lab = Steered(members=2, servers=3, direct=["b1"], heartbeat="200ms")
@@ -112,6 +120,8 @@ def main() -> int:
     try:
         lab.up()
         paths = routes(lab, options.ipv6)
+        for path in paths.values() if options.batch else []:
+            path.stop_preempting()
         results = [compare(paths, kind, options.rounds) for kind in KINDS]
         assert lab.holder().name == "n1", "the VIP moved during the measurement"
     finally:
