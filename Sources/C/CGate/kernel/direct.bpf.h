@@ -76,19 +76,12 @@ INLINE void direct_count(__u32 index) {
   if (counter) increment(counter);
 }
 
-// On the agent's boot clock.
-INLINE __u64 direct_now(void) {
-  __u32 only = 0;
-  __u64 *ahead = bpf_map_lookup_elem(&afloat_ahead, &only);
-  return bpf_ktime_get_boot_ns() + (ahead ? *ahead : 0);
-}
-
 // Signed, because another core may have stored a later time.
 INLINE int is_recent(__u64 time, __s64 span, __u64 now) { return (__s64)(now - time) < span; }
 
 // After a planned move the slot is shut, and its PASS word ends within a second. Neighbours may still send here until then.
 INLINE int directs(__u32 slot, __u64 now) {
-  return steers(slot) || (!word(slot, AFLOAT_GATE_OPEN) && word(slot, AFLOAT_GATE_PASS) - now <= second);
+  return steers_at(slot, now) || (!word(slot, AFLOAT_GATE_OPEN) && word(slot, AFLOAT_GATE_PASS) - now <= second);
 }
 
 // A seat beyond the last if the member does not respond in the tunnel. Global, so the verifier walks the loop only once.
@@ -182,7 +175,7 @@ static __noinline int direct(struct __sk_buff *frame, const struct packet *packe
   struct direct_bind *bind = packet->flow.port ? direct_bind_at(packet, packet->flow.port) : 0;
   int is_fragment = packet->is_first_fragment || packet->is_later_fragment;
   if (!bind && !(is_fragment && direct_bind_at(packet, 0))) return UNDECIDED;
-  __u64 now = direct_now();
+  __u64 now = agent_time();
   // The gate may let segments in for kept connections, and this kernel would reset them.
   if (!directs(packet->slot, now)) return bind ? DROP : UNDECIDED;
   struct direct_key server = {};

@@ -60,13 +60,21 @@ INLINE __u64 mix(__u64 value) {
 // Like bpf_skb_load_bytes, which costs a call. Headers are nearly always in the frame's linear part.
 INLINE int load(struct __sk_buff *frame, __u64 at, void *target, const __u32 count) {
   enum { near = 128 };
+  // The headers behind the Ethernet header begin at a word's boundary.
+  const int is_in_words = count >= 16 && count % 4 == 0;
   void *start, *end;
   // The verifier allows only whole loads of these fields, and must see the bound on the register that is added.
   asm volatile("%0 = *(u32 *)(%1 + %2)" : "=r"(start) : "r"(frame), "i"(__builtin_offsetof(struct __sk_buff, data)));
   asm volatile("%0 = *(u32 *)(%1 + %2)" : "=r"(end) : "r"(frame), "i"(__builtin_offsetof(struct __sk_buff, data_end)));
   asm volatile("" : "+r"(at));
   if (at > near || start + at + count > end) return bpf_skb_load_bytes(frame, at, target, count);
-  __builtin_memcpy(target, __builtin_assume_aligned(start + at, 2), count);
+  if (!is_in_words) {
+    __builtin_memcpy(target, __builtin_assume_aligned(start + at, 2), count);
+    return 0;
+  }
+  typedef __u32 __attribute__((may_alias)) any_word;
+#pragma clang loop unroll(full)
+  for (__u32 index = 0; index < count / 4; index++) ((any_word *)target)[index] = ((volatile any_word *)(start + at))[index];
   return 0;
 }
 

@@ -6,7 +6,8 @@ enum { loopback = 1 };
 
 static __noinline int judge_input(struct __sk_buff *frame) { return judge(frame, ETH_HLEN, INPUT); }
 
-INLINE int keeps(__u32 slot) { return is_before(word(slot, AFLOAT_GATE_KEEP)) || steers(slot); }
+INLINE int keeps_at(__u32 slot, __u64 now) { return now < word(slot, AFLOAT_GATE_KEEP) || steers_at(slot, now); }
+INLINE int keeps(__u32 slot) { return keeps_at(slot, agent_time()); }
 
 // Of a packet without a guarded address. The gate would only read it again, unless it may be neighbour discovery.
 INLINE int is_unrelated(const struct packet *packet) { return packet->payload_at && packet->flow.protocol != IPPROTO_ICMPV6; }
@@ -59,7 +60,8 @@ INLINE int receive(struct __sk_buff *frame) {
   struct packet packet = {};
   struct header header;
   union ip sender;
-  if (!is_before(node_word(AFLOAT_NODE_ALIVE))) return DROP;
+  __u64 now = agent_time();
+  if (now >= node_word(AFLOAT_NODE_ALIVE)) return DROP;
   if (!read_header(frame, &header) || header.kind > REFUSAL || !read_sender(frame, &sender)) {
     count(AFLOAT_NODE_REJECTED, AFLOAT_GATE_NODE);
     return DROP;
@@ -73,8 +75,9 @@ INLINE int receive(struct __sk_buff *frame) {
   if (has_offers) read_ports(frame, &packet);
   if (header.kind == OFFER) {
     header.kind = REFUSAL;
-    if (!is_segment(&packet) || !keeps(packet.slot) || !has_connection(frame, &packet)) return send_to(frame, &header, &sender);
-  } else if (!has_offers || packet.is_neighbour_discovery || !steers(packet.slot)) {
+    int is_here = is_segment(&packet) && keeps_at(packet.slot, now) && has_connection(frame, &packet);
+    if (!is_here) return send_to(frame, &header, &sender);
+  } else if (!has_offers || packet.is_neighbour_discovery || !steers_at(packet.slot, now)) {
     return DROP;
   } else if (header.kind == REFUSAL) {
     verdict = is_segment(&packet) && may_handle_refusal() ? search(frame, &packet, header.tried) : DROP;

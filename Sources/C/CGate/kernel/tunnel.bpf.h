@@ -32,11 +32,16 @@ INLINE void count(__u32 slot, __u32 kind) {
   if (counter) increment(counter);
 }
 
-// This node holds the VIP, or serves it as a standby.
-INLINE int steers(__u32 slot) {
-  __u64 open = word(slot, AFLOAT_GATE_OPEN), steer = word(slot, AFLOAT_GATE_STEER);
-  return is_before(open > steer ? open : steer);
+// On the agent's boot clock.
+INLINE __u64 agent_time(void) {
+  __u32 only = 0;
+  __u64 *ahead = bpf_map_lookup_elem(&afloat_ahead, &only);
+  return bpf_ktime_get_boot_ns() + (ahead ? *ahead : 0);
 }
+
+// This node holds the VIP, or serves it as a standby.
+INLINE int steers_at(__u32 slot, __u64 now) { return now < word(slot, AFLOAT_GATE_OPEN) || now < word(slot, AFLOAT_GATE_STEER); }
+INLINE int steers(__u32 slot) { return steers_at(slot, agent_time()); }
 
 // True if the frame has a header with the cluster's token.
 INLINE int read_header(struct __sk_buff *frame, struct header *header) {
