@@ -35,7 +35,7 @@ def test_a_member_changes_to_the_second_address_of_its_interface(steered: Make, 
         assert_kept(flows, "refused changes")
         close([flow for flow in flows if flow.member == moved.name])
         lab.afloat("drain", moved.name)
-    lab.afloat("apply", *["--force"] * is_forced)
+    lab.afloat("apply", "--watch", "0", *["--force"] * is_forced)
     moved.stop()
     moved.start()
     if not is_forced:
