@@ -1,15 +1,24 @@
 // Fuzzes what reads ARP frames and neighbour discovery of strangers. The first byte chooses: an ARP frame follows it, or a hop
-// limit, a source address and an ICMPv6 message.
+// limit, a source address and an ICMPv6 message. The same bytes are also read as the response to a direct server's probe.
 
-import Primitives
-import Wire
+internal import Primitives
+internal import Wire
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzNeighbours(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   guard size >= 1 else { return 0 }
   let bytes = UnsafeRawBufferPointer(start: data + 1, count: size - 1)
   if data[0] & 1 == 0 { arp(bytes) } else { discovery(bytes) }
+  probeResponse(Array(UnsafeBufferPointer(start: data, count: size)).dropFirst())
   return 0
+}
+
+func probeResponse(_ frame: ArraySlice<UInt8>) {
+  let response = ProbeResponse(frame: frame)
+  let read = Array(frame.prefix(ProbeResponse.readByteCount))
+  require(response == ProbeResponse(frame: read[...]), "the response depends on bytes that the agent does not read")
+  require(response == nil || frame.count >= 42, "a response without all its bytes")
+  if case .neighbour(_, let mac) = response { require(mac >> 48 == 0, "a hardware address has 6 bytes") }
 }
 
 func arp(_ bytes: UnsafeRawBufferPointer) {

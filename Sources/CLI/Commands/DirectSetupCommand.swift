@@ -27,6 +27,9 @@ struct DirectSetupCommand: ParsableCommand {
   @Option(help: ArgumentHelp("Print the script for this pool's servers (default: for all pools).", valueName: "name"))
   var pool: String?
 
+  private static let bootOrder =
+    "# A voter has the VIP only while its agent runs: add After=afloat.service to the unit of a server on a voter."
+
   func run() throws {
     let input = SetupInput(path: config)
     let file = try input.load()
@@ -40,7 +43,9 @@ struct DirectSetupCommand: ParsableCommand {
       pool.labelled != nil || pool.discovery != nil
         || pool.servers.contains { !members.contains($0.endpoint.address) }
     }.map(\.name)
-    if pools.isEmpty { return Terminal.write("# All servers are members of the cluster, so they need no setup.\n") }
+    if pools.isEmpty {
+      return Terminal.write("# All servers are members of the cluster, so they need no script.\n\(Self.bootOrder)\n")
+    }
     var seen: Set<IPAddress> = []
     let addresses = file.directListeners(using: pools).flatMap(\.bind).map(\.endpoint.address)
     Terminal.write(script(pools, addresses.filter { seen.insert($0).inserted }, members: members))
@@ -73,9 +78,10 @@ struct DirectSetupCommand: ParsableCommand {
       # Afterwards, a program on the server reaches only that server at these VIPs.\(hint)
       (
       set -e
-      # Members of the cluster need no setup, even if they are servers, and must not run these lines.
+      # Members of the cluster must not run these lines, even if they are servers.
+      \(Self.bootOrder)
       for member in \(members.map(\.description).joined(separator: " ")); do
-        if [ -n "$(ip -o address show to $member)" ]; then echo "This host is a member: it needs no setup." >&2; exit 1; fi
+        if [ -n "$(ip -o address show to $member)" ]; then echo "This host is a member: it needs no script." >&2; exit 1; fi
       done
       \(commands(addresses).joined(separator: "\n"))
       )

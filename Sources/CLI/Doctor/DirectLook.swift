@@ -21,6 +21,17 @@ package enum DirectLook {
       + rules.findings + judge(Firewall(rules.chains), served) { network.links(to: $0).first?.link.name }
   }
 
+  /// For a voter that is a server itself.
+  static func bootOrder(_ served: [DirectListener]) -> [Finding] {
+    if served.isEmpty { return [] }
+    let names = served.map(\.name).shortList
+    return [
+      Finding(
+        .listeners, .note, "this host's server for direct listener \(names) can bind the VIP only while the agent runs",
+        "make sure that the server's unit has After=afloat.service")
+    ]
+  }
+
   /// The IPv4 addresses of scope host; nil if they cannot be read.
   static func hostScoped() -> [IPAddress]? {
     guard let ip = FirewallLook.tool("ip"),

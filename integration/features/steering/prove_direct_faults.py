@@ -3,12 +3,16 @@
 
 import json
 import time
+from collections import Counter
 from pathlib import Path
+
+import pytest
 
 from features.steering.scenes import Make, assert_kept, wait_for_spread
 from lab import wait_until
 from lab.agent import Agent, executables
 from lab.lan import Lan
+from lab.routed import processes
 from lab.steered import DIRECT, Steered, lost, servers_of
 
 BOTH = {"b1", "b2"}
@@ -89,6 +93,53 @@ def test_a_dead_host_leaves_despite_a_check_without_expect(steered: Make) -> Non
     assert servers_of(lab.flows(40, DIRECT, udp=True)) == {"b1"}
     lab.lan.pull_cable(lab.lan["b1"])
     wait_for(lab, f"{dead} udp4/b1")
+
+
+def test_a_starting_agent_finds_a_dead_host_and_an_unconfirmed_vip(steered: Make) -> None:
+    lab = start_without_expect(steered)
+    agent = lab.standbys()[0]
+    agent.stop()
+    for address in (lab.lan["b2"].address, lab.lan["b2"].address6):  # The checks keep passing until these entries expire.
+        agent.host.run("ip", "neigh", "replace", address, "lladdr", "02:00:00:00:00:01", "dev", "eth0")
+    lab.lan.pull_cable(lab.lan["b2"])
+    lab.lan["b1"].run("sysctl", "net.ipv4.icmp_echo_ignore_all=1")
+    agent.start()
+    dead = f"{agent.name} cannot pass packets to"
+    wait_for(lab, f"{dead} udp4/b2", f"{dead} udp6/b2", f"{agent.name} cannot confirm the VIP {lab.vips[0]} on udp4/b1")
+
+
+def test_probes_rarely_listen_to_ip_packets(steered: Make) -> None:
+    lab = start(steered)
+    sockets = Path(f"/proc/{processes(lab.holder())[0]}/net/packet")
+    for ignores in (0, 1):
+        lab.lan["b2"].run("sysctl", f"net.ipv4.icmp_echo_ignore_all={ignores}", f"net.ipv6.icmp.echo_ignore_all={ignores}")
+        time.sleep(8 * ignores)
+        seen: Counter[str] = Counter()
+        for _ in range(10_000):
+            seen.update({line.split()[3] for line in sockets.read_text().splitlines()})
+            time.sleep(0.003)
+        print(f"listening, in 10,000 samples: IPv4 {seen['0800']}, IPv6 {seen['86dd']}")
+        assert max(seen["0800"], seen["86dd"]) < 2_000
+
+
+def test_on_down_resets_the_flows_of_a_stopped_voter(steered: Make) -> None:
+    lab = steered(members=3, serve="holder", direct=["n3", "b1"])
+    for agent in lab.agents:
+        agent.write(lab.configuration().replace('"check": "tcp"', '"check": "tcp", "on_down": "reset"')
+                    .replace("threads: 1", "threads: 1, stop_timeout: 1s"))
+        lab.afloat("reload", on=agent)
+    lab.move(lab.agents[0])
+    wait_for_spread(lab, set(lab.direct), DIRECT)
+    flows = lab.flows(40, DIRECT)
+    assert servers_of(flows) == set(lab.direct)
+    assert "After=afloat.service" in lab.agents[2].afloat("doctor", "--config", lab.agents[2].configuration).stdout
+    lab.agents[2].stop()
+    for flow in (one for one in flows if one.server == "n3"):
+        flow.channel.settimeout(30)
+        flow.channel.sendall(b"\n")
+        with pytest.raises(ConnectionResetError):
+            flow.channel.recv(200)
+    assert_kept([one for one in flows if one.server == "b1"], "on the other server")
 
 
 def test_udp_flows_wait_briefly_for_a_silent_voter(steered: Make) -> None:

@@ -109,7 +109,9 @@ package struct DirectTable: Equatable, Sendable {
         let isUnreachable = voter.map(paths.unreachable.contains) ?? false
         let isExcluded = paths.excluded[key]?.contains(id) == true
         let isGone = isUnreachable && voter.map(paths.expected.contains) != true
-        if servers[id]?.isDown != false {
+        // A stopped voter still passes its checks. Silence without an announcement may be this node's own fault.
+        let isReset = pool.onDown == .reset && isGone && voter.map(paths.leaving.contains) == true
+        if !isReset, servers[id]?.isDown != false {
           servers[id] = Server(
             pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone || isExcluded,
             isDraining: server.state == .drain)

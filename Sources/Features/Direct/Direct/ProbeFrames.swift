@@ -1,18 +1,10 @@
-// The Ethernet frames of the servers' probes, and their responses: ARP, neighbour discovery and ICMP echoes.
+// The Ethernet frames of the servers' probes, and the filters for their responses: ARP, neighbour discovery and ICMP echoes.
 
-package import Primitives
+internal import Primitives
 
 package struct ProbeFrames: Sendable {
-  package enum Response: Equatable, Sendable {
-    case neighbour(IPAddress, mac: UInt64)
-    case echo(serial: UInt32)
-  }
+  package enum Kind: CaseIterable, Sendable { case echo4, echo6, discovery, arp }
 
-  /// No response needs more.
-  package static let readByteCount = 86
-  private static let arp: UInt16 = 0x0806
-  private static let ipv4: UInt16 = 0x0800
-  private static let ipv6: UInt16 = 0x86dd
   /// The first fragment's payload. Both parts of 1,500 bytes fit the smallest MTU of a member.
   private static let fragmentByteCount = 744
 
@@ -21,28 +13,14 @@ package struct ProbeFrames: Sendable {
 
   package init(token: UInt32) { self.token = token }
 
-  /// One for each kind of response: 16-bit values by their offsets.
-  package var filters: [(etherType: UInt16, fields: [Int: UInt16])] {
+  /// A response has these 16-bit values at these offsets.
+  package func filter(for kind: Kind) -> (etherType: UInt16, fields: [Int: UInt16]) {
     let (high, low) = (UInt16(token >> 16), UInt16(token & 0xffff))
-    return [
-      (Self.arp, [18: 0x0604, 20: 2]), (Self.ipv6, [20: 0x3aff, 54: 0x8800]),
-      (Self.ipv4, [34: 0, 38: high, 42: low]), (Self.ipv6, [54: 0x8100, 58: high, 62: low]),
-    ]
-  }
-
-  /// The frame has passed one of the filters.
-  package static func response(in frame: ArraySlice<UInt8>) -> Response? {
-    func number(_ at: Int, _ count: Int) -> UInt64 {
-      frame.dropFirst(at).prefix(count).reduce(0) { $0 << 8 | UInt64($1) }
-    }
-    switch UInt16(number(12, 2)) {
-    case arp where frame.count >= 42: return .neighbour(IPAddress(v4: UInt32(number(28, 4))), mac: number(22, 6))
-    case ipv4 where frame.count >= 48: return .echo(serial: UInt32(number(44, 4)))
-    case ipv6 where frame.count >= 68 && number(54, 1) == 0x81: return .echo(serial: UInt32(number(64, 4)))
-    case ipv6 where frame.count >= 78:
-      let hasOption = frame.count >= 86 && number(78, 2) == 0x0201
-      return .neighbour(IPAddress(v6High: number(62, 8), low: number(70, 8)), mac: number(hasOption ? 80 : 6, 6))
-    default: return nil
+    switch kind {
+    case .echo4: return (ProbeResponse.ipv4, [34: 0, 38: high, 42: low])
+    case .echo6: return (ProbeResponse.ipv6, [54: 0x8100, 58: high, 62: low])
+    case .discovery: return (ProbeResponse.ipv6, [20: 0x3aff, 54: 0x8800])
+    case .arp: return (ProbeResponse.arp, [18: 0x0604, 20: 2])
     }
   }
 
@@ -61,7 +39,7 @@ package struct ProbeFrames: Sendable {
       head += [bytes(20 + payload.count, 2), bytes(probe.serial, 2), bytes(fragment, 2)].joined()
       head += [[1, 1, 0, 0], probe.source.bytes, target.bytes].joined()
       head[10..<12] = checksum(head)[...]
-      return frame(Self.ipv4, probe, mac: probe.mac ?? 0, [head, Array(payload)])
+      return frame(ProbeResponse.ipv4, probe, mac: probe.mac ?? 0, [head, Array(payload)])
     }
   }
 
@@ -70,7 +48,7 @@ package struct ProbeFrames: Sendable {
     if target.family == .v4 {
       let request: [UInt8] = [0, 1, 8, 0, 6, 4, 0, 1]
       return frame(
-        Self.arp, probe, mac: probe.mac ?? .max, [request, own, probe.source.bytes, bytes(0, 6), target.bytes])
+        ProbeResponse.arp, probe, mac: probe.mac ?? .max, [request, own, probe.source.bytes, bytes(0, 6), target.bytes])
     }
     let suffix: UInt64 = target.low & 0xff_ffff
     let group = IPAddress(v6High: 0xff02 << 48, low: 0x1_ff00_0000 | suffix)
@@ -87,7 +65,7 @@ package struct ProbeFrames: Sendable {
     let (addresses, length) = (probe.source.bytes + target.bytes, bytes(body.count, 2))
     var message = body
     message[2..<4] = checksum(Array([addresses, length, [0, 58], body].joined()))[...]
-    return frame(Self.ipv6, probe, mac: mac, [[0x60, 0, 0, 0], length, [58, hopLimit], addresses, message])
+    return frame(ProbeResponse.ipv6, probe, mac: mac, [[0x60, 0, 0, 0], length, [58, hopLimit], addresses, message])
   }
 
   private func frame(_ type: UInt16, _ probe: ServerProbes.Probe, mac: UInt64, _ parts: [[UInt8]]) -> [UInt8] {

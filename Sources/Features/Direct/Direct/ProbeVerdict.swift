@@ -9,6 +9,8 @@ package struct ProbeVerdict: Sendable {
     case lacks(IPAddress)
     /// No server has shown that echoes to this VIP can work.
     case mayLack(IPAddress)
+    /// The server filters pings, and UDP has no handshakes that could show a missing VIP.
+    case unconfirmed(IPAddress)
   }
 
   /// By pool: the names of the servers.
@@ -21,16 +23,26 @@ package struct ProbeVerdict: Sendable {
     _ probes: ServerProbes, _ listeners: [DirectListener], pools: [PoolConfiguration], layout: DirectLayout,
     states: SettledPools
   ) {
-    guard probes.hosts.values.contains(where: { $0.evidence.values.contains(where: \.fails) }) else { return }
+    let hasDoubts = probes.hosts.values.contains { $0.evidence.values.contains { $0.fails || $0.isUnconfirmed } }
+    guard hasDoubts else { return }
+    let udpVIPs = layout.vips(of: listeners.flatMap(\.bind).filter(\.isUDP))
     // Other checks notice a dead host themselves, at the pace that the operator chose.
     let blind = Set(pools.filter { if case .udp(_, nil) = $0.check.kind { true } else { false } }.map(\.name))
     let usable = states.servers.mapValues { Set($0.filter { $0.state.takesNewClients(weight: $0.weight) }.map(\.name)) }
-    for (key, vips) in layout.vips(of: listeners) {
+    for (key, vips) in layout.vips(of: listeners.flatMap(\.bind)) {
       let all = (layout.tables[key]?.servers ?? [:]).values
       let servers = all.filter { usable[$0.pool]?.contains($0.name) == true }
       // It is no fault to switch a draining server off, but its UDP flows must leave too.
       let dead = all.filter { blind.contains($0.pool) && probes.hosts[$0.address]?.evidence[.neighbour]?.fails == true }
       excluded[key] = judge(servers, vips: vips, dead: dead.map(\.address), probes)
+      for server in servers {
+        guard let evidence = probes.hosts[server.address]?.evidence, evidence[.neighbour]?.responds == true else {
+          continue
+        }
+        for vip in udpVIPs[key] ?? [] where evidence[.echo(vip)]?.isUnconfirmed == true {
+          faults[server.pool, default: [:]][.unconfirmed(vip), default: []].insert(server.name)
+        }
+      }
     }
   }
 

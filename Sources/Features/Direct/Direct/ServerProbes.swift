@@ -35,6 +35,11 @@ package struct ServerProbes: Sendable {
     let source: IPAddress
     /// Nil asks the whole link.
     let mac: UInt64?
+
+    package var kind: ProbeFrames.Kind {
+      guard case .echo(let target, _) = question else { return server.family == .v4 ? .arp : .discovery }
+      return target.family == .v4 ? .echo4 : .echo6
+    }
   }
 
   struct Evidence: Sendable {
@@ -47,11 +52,16 @@ package struct ServerProbes: Sendable {
     private var blindCount = 0
 
     var fails: Bool { missCount >= Self.roundCount }
+    /// The control question gets no responses.
+    var isBlind: Bool { blindCount >= Self.roundCount }
+    var isUnconfirmed: Bool { isBlind && !hasResponded }
+    /// One more loss would change no verdict.
+    var expectsSilence: Bool { !responds && (fails || isBlind) }
 
     mutating func note(response: Bool, control: Bool) {
       (responds, hasResponded) = (response, hasResponded || response)
       blindCount = control ? 0 : blindCount + 1
-      if response || blindCount >= Self.roundCount { missCount = 0 } else if control { missCount += 1 }
+      if response || isBlind { missCount = 0 } else if control { missCount += 1 }
     }
   }
 
@@ -62,6 +72,11 @@ package struct ServerProbes: Sendable {
     /// This round's echoes, each with its control question.
     var controls: [Question: Question] = [:]
     var responses: Set<Question> = []
+
+    func expectsResponse(to question: Question) -> Bool {
+      if question == .neighbour || controls[question] != nil { return evidence[question]?.expectsSilence != true }
+      return controls.contains { $0.value == question && evidence[$0.key]?.isBlind != true }
+    }
   }
 
   static let usualMTU = 1_500
@@ -70,29 +85,37 @@ package struct ServerProbes: Sendable {
   private static let probesPerStep = 48
   /// Where responses are logged, a confirmed VIP is asked for only once in so many rounds.
   private static let quietRoundCount = 60
+  /// One in so many rounds waits for unexpected responses too, so a slow server can recover.
+  private static let fullRoundCount = 30
 
   private(set) var hosts: [IPAddress: Host] = [:]
   private var waiting: [(server: IPAddress, link: ProbeLink, vips: Set<IPAddress>)] = []
   private var asked: Set<IPAddress> = []
-  private var pending: [UInt32: (server: IPAddress, question: Question)] = [:]
+  private var pending: [UInt32: Probe] = [:]
   private var endsAt = Instant(nanoseconds: 0)
   private var serial: UInt32 = 0
   private var round = 0
 
   package init() {}
 
-  package var awaitsResponses: Bool {
-    !waiting.isEmpty || pending.values.contains { hosts[$0.server]?.responses.contains($0.question) != true }
+  private var missing: [Probe] { pending.values.filter { hosts[$0.server]?.responses.contains($0.question) == false } }
+
+  package var lacksResponses: Bool { !missing.isEmpty }
+
+  /// The responses that are worth more than a brief wait.
+  package var awaited: Set<ProbeFrames.Kind> {
+    let isFull = round.isMultiple(of: Self.fullRoundCount)
+    return Set(missing.filter { isFull || hosts[$0.server]?.expectsResponse(to: $0.question) == true }.map(\.kind))
   }
 
-  package mutating func receive(_ response: ProbeFrames.Response, on link: UInt32) {
+  package mutating func receive(_ response: ProbeResponse, on link: UInt32) {
     switch response {
     case .neighbour(let server, let mac):
       guard hosts[server]?.link == link else { return }
       hosts[server]?.mac = mac
       hosts[server]?.responses.insert(.neighbour)
     case .echo(let serial):
-      if let (server, question) = pending[serial] { hosts[server]?.responses.insert(question) }
+      if let probe = pending.removeValue(forKey: serial) { hosts[probe.server]?.responses.insert(probe.question) }
     }
   }
 
@@ -103,7 +126,7 @@ package struct ServerProbes: Sendable {
     if waiting.isEmpty, now >= endsAt {
       endRound(listed: Set(states.servers.values.joined().map(\.endpoint.address)).union(links.flatMap(\.witnesses)))
       var targets: [IPAddress: (link: ProbeLink, vips: Set<IPAddress>)] = [:]
-      for (key, vips) in layout.vips(of: listeners) {
+      for (key, vips) in layout.vips(of: listeners.flatMap(\.bind)) {
         for (_, server) in layout.tables[key]?.servers ?? [:] {
           guard let link = links.first(where: { server.path == .link($0.index) }) else { continue }
           targets[server.address, default: (link, [])].vips.formUnion(vips)
@@ -146,10 +169,11 @@ package struct ServerProbes: Sendable {
     let questions: [Question] = [.neighbour] + Array(host.controls.keys) + Array(Set(host.controls.values))
     return questions.map { question in
       serial &+= 1
-      pending[serial] = (server, question)
       var source = own
       if case .echo(let target, _) = question, target.family == .v4 { source = ownIPv4 ?? own }
-      return Probe(server: server, question: question, serial: serial, link: link, source: source, mac: host.mac)
+      let probe = Probe(server: server, question: question, serial: serial, link: link, source: source, mac: host.mac)
+      pending[serial] = probe
+      return probe
     }
   }
 
@@ -167,9 +191,9 @@ package struct ServerProbes: Sendable {
         }
       } else {
         host.mac = nil
-        for question in Array(host.evidence.keys) {
+        for question in Set(host.evidence.keys).union([.neighbour]) {
           let control = question == .neighbour && wasAsked && working.contains(host.link)
-          host.evidence[question]?.note(response: false, control: control)
+          host.evidence[question, default: Evidence()].note(response: false, control: control)
         }
       }
       hosts[server] = host
@@ -180,8 +204,8 @@ package struct ServerProbes: Sendable {
 
 extension DirectLayout {
   /// The addresses whose packets each table directs.
-  func vips(of listeners: [DirectListener]) -> [DirectTable.Key: Set<IPAddress>] {
-    listeners.flatMap(\.bind).reduce(into: [:]) { vips, bind in
+  func vips(of configured: [DirectListener.Bind]) -> [DirectTable.Key: Set<IPAddress>] {
+    configured.reduce(into: [:]) { vips, bind in
       if let key = binds[DirectPort(bind)]?.table { vips[key, default: []].insert(bind.endpoint.address) }
     }
   }

@@ -18,13 +18,12 @@ struct DirectObserver {
   private static let maximumReadCount = 512
   /// Further conditions are left out, so that all fit a frame of the agents' channel.
   private static let maximumConditionCount = 32
-  /// It is reserved for experiments.
-  private static let unusedEtherType: UInt16 = 0x88b6
+  /// A step waits through these pauses for responses. Most come sooner, so their sockets close within the step.
+  private static let pauses = [250, 750, 1_500, 2_500].map { TimeSpan.nanoseconds($0 * 1_000) }
 
   private let frames = ProbeFrames(token: .random(in: 1 ... .max))
-  /// Empty until a server needs probes.
-  private var sockets: [Socket] = []
-  private var isListening = false
+  /// An open socket slows down every incoming packet of its EtherType, whatever its filter says.
+  private var sockets: [ProbeFrames.Kind: Socket] = [:]
   private var failure: String?
   private var links: [ProbeLink] = []
   private var mtus: [String: Int] = [:]
@@ -59,37 +58,48 @@ struct DirectObserver {
   mutating func probe(
     _ listeners: [DirectListener], pools: [PoolConfiguration], layout: DirectLayout, states: SettledPools, now: Instant
   ) -> [DirectTable.Key: Set<ServerID>] {
-    var buffer = [UInt8](repeating: 0, count: ProbeFrames.readByteCount)
-    for socket in sockets {
-      for _ in 0..<Self.maximumReadCount {
-        guard let (count, link) = buffer.withUnsafeMutableBytes({ socket.packets.receive($0) }) else { break }
-        if let response = ProbeFrames.response(in: buffer.prefix(count)) { probes.receive(response, on: link) }
-      }
-    }
+    receive()
     let due = probes.advance(listeners, layout: layout, states: states, links: links, now: now)
-    if listeners.isEmpty { (sockets, isListening) = ([], false) } else { listen(probes.awaitsResponses) }
-    if let socket = sockets.first {
-      for probe in due {
-        // A link that cannot send loses the control questions too.
-        for frame in frames.frames(of: probe) {
-          frame.withUnsafeBytes { _ = try? socket.packets.send($0, interface: probe.link.index) }
-        }
-      }
-    }
+    if !due.isEmpty { send(due) }
+    // ARP is rare, so its socket stays. Each close blocks for about 10 ms, so the busiest EtherType goes first.
+    let kept = listeners.isEmpty ? [] : probes.awaited.union([.arp])
+    for kind in ProbeFrames.Kind.allCases where !kept.contains(kind) { sockets[kind] = nil }
     verdict = ProbeVerdict(probes, listeners, pools: pools, layout: layout, states: states)
     return verdict.excluded
   }
 
-  /// A listening socket slows down every incoming packet of its EtherType, whatever its filter says.
-  private mutating func listen(_ listens: Bool) {
-    guard listens != isListening else { return }
-    do {
-      if sockets.isEmpty { sockets = try frames.filters.map { _ in try Socket() } }
-      for (socket, filter) in zip(sockets, frames.filters) {
-        try socket.packets.watch(etherType: listens ? filter.etherType : Self.unusedEtherType, fields: filter.fields)
+  private mutating func send(_ due: [ServerProbes.Probe]) {
+    let built = due.map { ($0, frames.frames(of: $0)) }
+    do throws(SystemError) {
+      for kind in due.map(\.kind) where sockets[kind] == nil {
+        let (socket, filter) = (try Socket(), frames.filter(for: kind))
+        try socket.packets.watch(etherType: filter.etherType, fields: filter.fields)
+        sockets[kind] = socket
       }
-      (isListening, failure) = (listens, nil)
-    } catch { (sockets, isListening, failure) = ([], false, "\(error)") }
+      failure = nil
+    } catch {
+      (sockets, failure) = ([:], "\(error)")
+      return
+    }
+    for (probe, parts) in built {
+      guard let socket = sockets[probe.kind] else { continue }
+      // A link that cannot send loses the control questions too.
+      for frame in parts { frame.withUnsafeBytes { _ = try? socket.packets.send($0, interface: probe.link.index) } }
+    }
+    for pause in Self.pauses where probes.lacksResponses {
+      Threads.sleep(pause)
+      receive()
+    }
+  }
+
+  private mutating func receive() {
+    var buffer = [UInt8](repeating: 0, count: ProbeResponse.readByteCount)
+    for socket in sockets.values {
+      for _ in 0..<Self.maximumReadCount {
+        guard let (count, link) = buffer.withUnsafeMutableBytes({ socket.packets.receive($0) }) else { break }
+        if let response = ProbeResponse(frame: buffer.prefix(count)) { probes.receive(response, on: link) }
+      }
+    }
   }
 
   mutating func hear(_ views: [NodeName: VoterView], now: Instant) {
@@ -135,6 +145,10 @@ struct DirectObserver {
             "cannot pass packets to \(names): the host does not respond on the link", "check its power and its network")
         case .largerMTU:
           add(.directMTUDiffers, .pool(pool), "has a smaller MTU than \(names), and loses large packets", sameMTU)
+        case .unconfirmed(let vip):
+          add(
+            .directServerSilent, .pool(pool), "cannot confirm the VIP \(vip) on \(names): pings get no response",
+            "allow pings from the voters to the VIP and to the server's own address", severity: .warning)
         case .lacks(let vip), .mayLack(let vip):
           add(
             .directServerSilent, .pool(pool), "can ping \(names), but not at \(vip): the VIP may be missing there",

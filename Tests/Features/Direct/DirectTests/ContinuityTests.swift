@@ -46,6 +46,17 @@ struct ContinuityTests {
     #expect(awaited.areAll(in: without))
   }
 
+  @Test(arguments: [false, true], [false, true])
+  func onlyALastingStopResetsAVotersFlows(isPlanned: Bool, isRecent: Bool) throws {
+    let voter = try #require(NodeName("n1"))
+    var scene = Scene(nil)
+    (scene.resets, scene.paths.voters, scene.paths.unreachable) = (true, [address(1): voter], [voter])
+    (scene.paths.leaving, scene.paths.expected) = (isPlanned ? [voter] : [], isRecent ? [voter] : [])
+    scene.see([server(1)])
+    #expect(scene.table?.servers.isEmpty == (isPlanned && !isRecent))
+    #expect(scene.table?.obstacles == ["p/s1": .unreachableMember])
+  }
+
   @Test(arguments: [(true, 4.0, false), (true, 5, true), (false, 2, false), (false, 3, true)])
   func datagramsWaitLongerForAPlannedRestart(isPlanned: Bool, seconds: Double, isDown: Bool) throws {
     let voter = try #require(NodeName("n1"))

@@ -16,6 +16,10 @@ private struct Link {
   var verdict = ProbeVerdict()
   var (seconds, mtu, logsMartians) = (0.0, 1_500, false)
   var check = HealthCheckConfiguration(kind: .udp(send: [], expect: nil))
+  /// The responses of this host arrive only if the voter waits for them.
+  var slow: Int?
+  var isUDP = false
+  var waitCount = 0
 
   var faults: [ProbeVerdict.Fault: Set<String>] { verdict.faults["p"] ?? [:] }
   var used: [Int] { (1...4).filter { scene.table?.weights[id($0)] != nil } }
@@ -24,12 +28,20 @@ private struct Link {
     let own = [AddressPrefix("192.0.2.99/25")].compactMap { $0 }
     let links = [ProbeLink(index: 2, mac: 1, mtu: mtu, addresses: own, logsMartians: logsMartians)]
     let pool = PoolConfiguration(name: "p", balance: .roundRobin, affinity: .none, servers: [], check: check)
+    let bind = DirectListener.Bind(Endpoint(address: address(101), port: 53), isUDP: isUDP)
+    let listeners = [DirectListener(name: "l", bind: [bind], pool: "p")]
     for _ in 0..<8 {
       seconds += 1
       let due = probes.advance(listeners, layout: scene.layout, states: scene.states, links: links, now: at(seconds))
-      for probe in due where !isLost(Int(probe.server.low & 255), probe.question) {
-        probes.receive(
-          probe.question == .neighbour ? .neighbour(probe.server, mac: 2) : .echo(serial: probe.serial), on: 2)
+      for isLate in [false, true] {
+        let awaited = probes.awaited
+        if isLate, !awaited.isEmpty { waitCount += 1 }
+        for probe in due {
+          let host = Int(probe.server.low & 255)
+          guard !isLost(host, probe.question), isLate ? awaited.contains(probe.kind) : host != slow else { continue }
+          probes.receive(
+            probe.question == .neighbour ? .neighbour(probe.server, mac: 2) : .echo(serial: probe.serial), on: 2)
+        }
       }
       verdict = ProbeVerdict(probes, listeners, pools: [pool], layout: scene.layout, states: scene.states)
       scene.paths.excluded = verdict.excluded
@@ -61,10 +73,46 @@ struct ProbeTests {
     #expect(link.used.count == 4)
   }
 
-  @Test(arguments: [false, true]) func `the voter listens only while a response is missing`(isLost: Bool) {
+  @Test(arguments: 0...3) func `the voter rarely waits for responses that never come`(lostCount: Int) {
+    let lost = [vip, .echo(address(1)), .neighbour].prefix(lostCount)
     var link = Link()
-    link.run { isLost && $0 == 1 && $1 == vip }
-    #expect(link.probes.awaitsResponses == isLost)
+    link.run { $0 == 1 && lost.contains($1) }
+    link.waitCount = 0
+    for _ in 0..<4 { link.run { $0 == 1 && lost.contains($1) } }
+    #expect(link.waitCount == min(1, lostCount))
+  }
+
+  @Test func `a slow server has only its real faults, and recovers from them`() {
+    var link = Link()
+    link.slow = 1
+    link.run()
+    link.run { _, _ in true }
+    for _ in 0..<2 {
+      link.run()
+      #expect(link.faults.isEmpty)
+    }
+    for _ in 0..<3 {
+      link.run { $0 == 1 && $1 == vip }
+      #expect(link.used == [2, 3, 4])
+    }
+    for _ in 0..<4 { link.run() }
+    #expect(link.faults.isEmpty)
+  }
+
+  @Test func `a host that died before the agent's start leaves`() {
+    var link = Link()
+    link.run { host, _ in host == 1 }
+    #expect(link.used == [2, 3, 4])
+  }
+
+  @Test(arguments: [false, true]) func `without pings, the VIP of a UDP server is unconfirmed`(isUDP: Bool) {
+    var link = Link()
+    link.isUDP = isUDP
+    link.run { $0 == 1 && $1 != .neighbour }
+    #expect(link.faults == (isUDP ? [.unconfirmed(address(101)): ["s1"]] : [:]))
+    #expect(link.used.count == 4)
+    link.run()
+    #expect(link.faults.isEmpty)
   }
 
   @Test func `filtered pings and isolation prove nothing`() {

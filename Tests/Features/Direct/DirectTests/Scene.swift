@@ -33,6 +33,7 @@ struct Scene {
   var vip = address(101)
   var pool = "p"
   var hasTunnel = true
+  var resets = false
 
   init(_ servers: [ServerStatus]?) {
     if let prefix = AddressPrefix("192.0.2.0/25") { paths.networks = [(prefix, 2)] }
@@ -45,11 +46,12 @@ struct Scene {
     states.follow(servers.map { [PoolStatus(name: pool, servers: $0)] }, named: [pool], now: at(seconds))
     paths.names.follow(states, now: at(seconds))
     let binds = [false, true].map { DirectListener.Bind(Endpoint(address: vip, port: 53), isUDP: $0) }
+    var configured = PoolConfiguration(
+      name: pool, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
+    if resets { configured.onDown = .reset }
     layout.update(
       [DirectListener(name: "l", bind: binds, pool: pool)],
-      pools: [
-        PoolConfiguration(name: pool, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
-      ],
+      pools: [configured],
       tunnelled: hasTunnel ? [vip] : [], states: states, paths: paths)
   }
 }
