@@ -52,7 +52,10 @@ extension Hands {
     let now = Clock.monotonic
     let wanted = routes.announced.wanted(held: routedAddresses, now: now)
     let renews = now >= routes.renewAt
-    if renews { routes.renewAt = now + RouteState.renewalInterval }
+    if renews {
+      routes.renewAt = now + RouteState.renewalInterval
+      findRoutedInterfaces()
+    }
     for address in renews ? wanted.union(routes.present) : wanted.symmetricDifference(routes.present) {
       do throws(SystemError) {
         try netlink.setRoute(to: address, through: device, exists: wanted.contains(address))
@@ -65,6 +68,13 @@ extension Hands {
     let beat = shared.beat.load(ordering: .relaxed)
     guard exchange(&routes.beat, with: beat) != beat, routes.present.isSubset(of: wanted) else { return }
     RouteFuse.pulse(detectionTime: routes.detectionTime).withUnsafeBytes { try? packets.send($0, interface: device) }
+  }
+
+  private func findRoutedInterfaces() {
+    guard interfaces[plan.configuration.interfaces[0]]?.isAddressOnly == true, !plan.offeredVIPs.isEmpty else { return }
+    let others = plan.configuration.members.filter { $0.role == .voter && $0.name != plan.configuration.node }
+    let found = others.flatMap { netlink.interfaces(towards: $0.address) }
+    if !found.isEmpty { interfaces.routed = Set(found) }
   }
 
   /// The fuse ends with this process.

@@ -7,6 +7,8 @@ import Primitives
 /// What the hands know of the interfaces.
 struct Interfaces {
   private(set) var links: [NetworkLink]
+  /// The interfaces that last led to members with loopback addresses. A bridge among them is an uplink too.
+  var routed: Set<UInt32> = []
 
   init(_ links: [NetworkLink]) { self.links = links }
 
@@ -57,7 +59,8 @@ struct Interfaces {
   func uplinks(gated configuration: ElectorConfiguration) -> [NetworkLink] {
     let named = configuration.vips.map(\.interface) + configuration.interfaces
     return (named.compactMap { self[$0] } + links).filter {
-      ($0.isUplink || named.contains($0.name)) && $0.hasCarrier && $0.hardwareAddress != 0 && !$0.isAddressOnly
+      ($0.isUplink || named.contains($0.name) || routed.contains($0.index)) && $0.hasCarrier && $0.hardwareAddress != 0
+        && !$0.isAddressOnly
     }
   }
 

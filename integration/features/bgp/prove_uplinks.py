@@ -13,7 +13,7 @@ from features.bgp.scenes import condition, conditions, is_served, wait_for_ok, w
 from lab import wait_until
 from lab.lan import _ip
 from lab.routed import DAEMONS, FAMILIES, VIP, VIP6, frozen, processes
-from lab.steered import Steered, close, lost, members_of
+from lab.steered import FIREWALL, Steered, close, lost, members_of
 from lab.zone import succeeded
 
 
@@ -46,6 +46,18 @@ def test_loopback_members_share_a_vip_over_small_uplinks(daemon: str, family: in
         for node in lab.lan.nodes:
             _ip(["link set eth0 mtu 1400"], node.namespace)
             _ip([f"link set {node.name} mtu 1400"], lab.router.namespace)
+
+
+def test_loopback_members_share_a_vip_over_a_bridge(monkeypatch: Any) -> None:
+    monkeypatch.setattr("lab.steered.FIREWALL", FIREWALL.replace("eth0", "fabric"))
+    with sharing("bird", **on_loopbacks(4)) as lab:
+        for node in lab.lan.nodes:
+            steps = ["addr flush eth0", "link add fabric up type bridge", "link set eth0 master fabric"]
+            for one in node.sessions:
+                steps += [one.assignment(one.host, "fabric"), f"route add default via {one.router} dev fabric metric 1"]
+            steps += [f"route replace {other.loopbacks[4]} via {node.sessions[0].router} src {node.loopbacks[4]}"
+                      for other in lab.lan.nodes if other is not node]
+            _ip(steps, node.namespace)
 
 
 def test_the_tunnel_works_with_a_preferred_source() -> None:
