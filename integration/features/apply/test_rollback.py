@@ -15,6 +15,8 @@ def test_a_rollback_after_a_missed_version_a_local_rollback_and_during_a_trial(m
     cluster["n3"].start()
     wait_until(lambda: "does not have version 1" in cluster["n3"].afloat("config", "rollback", "--all", "--check").stderr,
                40, "the refusal after the catch-up", every=0.5)
+    # n3 may have caught up from n2 alone. Until n1 has reconnected too, its changes leave n3 out with a warning.
+    wait_until(lambda: "valid on n1, n2, n3" in cluster.apply(good, "--check").stdout, 30, "the connection from n1 to n3", every=0.2)
     succeeded(cluster["n1"].afloat("config", "rollback"))
     succeeded(cluster["n1"].afloat("config", "rollback", "--all", "--watch", "0"))
     assert cluster.have(good)
