@@ -27,6 +27,7 @@ from .internet import Internet, RoutedHost, address6_in, address_in, prefix_leng
 from .name_servers import RESOLVERS, ROOT_NAME, NameServer, Resolver, ask, status, values
 from .pki import replace
 from .site_web import Application, Page, fetch
+from .zone import ask as ask_api
 
 PARENT = "example.com"
 ZONE = f"ha.{PARENT}"
@@ -49,6 +50,16 @@ def merged(base: Settings, changes: Settings) -> dict[str, Any]:
         else:
             result[key] = merged(result.get(key, {}), value) if isinstance(value, Mapping) else copy.deepcopy(value)
     return result
+
+
+def _doubts(agent: Agent, exempt: set[str]) -> list[str]:
+    """The places that this agent does not hear, and the sites that it does not know to be fit."""
+    view = ask_api(agent, "dns")
+    if not view:
+        return ["its link to the other sites is not running"]
+    unheard = [f"{one['name']} is {one['state']}" for one in view["sites"] if one["state"] not in ("here", "heard")]
+    return unheard + [f"{name['name']} at {one['site']}: {one['cause']}" for name in view["names"] for one in name["candidates"]
+                      if one["health"] not in (("fit", "unfit") if one["site"] in exempt else ("fit",))]
 
 
 class Place:
@@ -229,14 +240,14 @@ class SiteLab(Internet):
     def __enter__(self) -> Self:
         return self.up()
 
-    def start(self, *, wait: bool = True) -> Self:
-        """Starts applications and agents, and waits until the best site serves every name and all sites are fit."""
+    def start(self, *, wait: bool = True, exempt: Sequence[Site] = ()) -> Self:
+        """Starts applications and agents, and waits until the best site serves every name and all sites but `exempt` are fit."""
         for place in self.places:
             place.start()
         if wait:
             for name, own in self.settings["dns"]["names"].items():
                 self.wait_for(own["prefer"][0], name, timeout=40)
-            self.wait_until_fit()
+            self.wait_until_fit(exempt=exempt)
         return self
 
     def wait_for(self, answer: str, name: str = "www", *, at: Sequence[Site] = (), timeout: float = 15, **options: Any) -> None:
@@ -249,12 +260,19 @@ class SiteLab(Internet):
             assert time.monotonic() < deadline, f"{name} is not {answer} after {timeout} s: the sites say {said}"
             time.sleep(0.05)
 
-    def wait_until_fit(self) -> None:
-        """Until each site's own application has passed its check. It then takes a sign of life for the others to know."""
+    def wait_until_fit(self, *, exempt: Sequence[Site] = ()) -> None:
+        """Until each application has passed its check, and each agent hears all places and knows that all sites are fit.
+
+        The health of the `exempt` sites must be known too, but they may be unfit.
+        """
         for site in self.sites:
             for agent in site.agents:
                 wait_until(lambda agent=agent: agent.server_states() == {"s1": "up"}, 15, f"the application of {agent.name}", 0.05)
-        time.sleep(0.3)
+        deadline = time.monotonic() + 30
+        for agent in (agent for place in self.places if "dns" in place.settings() for agent in place.agents):
+            while doubts := _doubts(agent, {site.name for site in exempt}):
+                assert time.monotonic() < deadline, f"{agent.name} does not see all sites as fit: {doubts}"
+                time.sleep(0.05)
 
     # The zones above, and resolvers
 

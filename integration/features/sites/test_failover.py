@@ -27,10 +27,15 @@ def standing():
 @pytest.fixture
 def lab(standing):
     """Every name is at berlin. Only a failure of helsinki brings `sticky` back."""
+    def health_of_helsinki():
+        return {name["candidates"][1]["health"] for name in (standing.berlin.agent.query("dns") or {}).get("names", [])}
+
     standing.plug_uplink("berlin")
     standing.heal()
     standing.berlin.start()
     standing.helsinki.application.stop()
+    # Otherwise the news of this failure could arrive after the wait for its end.
+    wait_until(lambda: health_of_helsinki() == {"unfit"}, 15, "helsinki's failure", 0.05)
     for name in standing.settings["dns"]["names"]:
         standing.wait_for("berlin", name)
     standing.helsinki.application.start()

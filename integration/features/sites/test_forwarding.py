@@ -126,7 +126,7 @@ def test_a_wrong_certificate_stops_forwarding_and_the_health_path_is_not_redirec
     lab = sites(names={"www": {"forward": {"tls": {"ca": "ca.pem"}}}}, changes={"listeners": {"web": secure()}})
     give_certificate(lab.berlin, "www.example.com")
     give_certificate(lab.helsinki, "other.example.com")
-    lab.start()
+    lab.start(exempt=[lab.helsinki])
     assert lab.berlin.fetch().headers["location"] == "https://www.example.com/" and lab.berlin.health() == 200
     lab.berlin.application.stop()
     lab.wait_for("helsinki")

@@ -36,7 +36,7 @@ def test_a_site_without_a_certificate_is_unhealthy_while_a_healthy_site_has_it(s
     authority = pki.authority()
     for site, name in ((lab.berlin, "other.example.com"), (lab.helsinki, "*.example.com")):
         authority.issue(name).write(Path(site.agent.directory, "www.pem"))
-    lab.start(wait=False).wait_until_fit()
+    lab.start(wait=False).wait_until_fit(exempt=[lab.berlin])
     for site, words in ((lab.berlin, "lacks a valid certificate for www.example.com"), (lab.helsinki, "lacks the name's certificate")):
         wait_until(lambda site=site, words=words: words in str(site.agent.query("status")), 15, "the cause", 0.1)
     lab.wait_for("helsinki")
@@ -68,7 +68,7 @@ def test_a_tcp_connection_is_forwarded_only_once(sites, nodes):
 def test_sites_with_different_names_for_one_pool_do_not_both_serve(sites):
     lab = sites(when_split="majority")
     lab.helsinki.changes = {"dns": {"names": {"www": None, "web": lab.settings["dns"]["names"]["www"]}}}
-    lab.start(wait=False).wait_until_fit()
+    lab.start(wait=False).wait_until_fit(exempt=lab.sites)
 
     def serving():
         return [site for site in lab.sites if site.fetch().site == site.name]
