@@ -13,6 +13,8 @@ package struct ServerPaths: Sendable {
   package var unreachable: Set<NodeName> = []
   /// Voters that drain or stop. They get new flows only if no other server is usable.
   package var leaving: Set<NodeName> = []
+  /// The leaving voters without heartbeats.
+  package var stopped: Set<NodeName> = []
   /// Voters that were reachable a moment ago. Their UDP flows wait for them.
   package var expected: Set<NodeName> = []
   /// Pools of UDP listeners, if the tunnel runs over IPv6 and so cannot fragment.
@@ -110,7 +112,7 @@ package struct DirectTable: Equatable, Sendable {
         let isExcluded = paths.excluded[key]?.contains(id) == true
         let isGone = isUnreachable && voter.map(paths.expected.contains) != true
         // A stopped voter still passes its checks. Silence without an announcement may be this node's own fault.
-        let isReset = pool.onDown == .reset && isGone && voter.map(paths.leaving.contains) == true
+        let isReset = pool.onDown == .reset && isGone && voter.map(paths.stopped.contains) == true
         if !isReset, servers[id]?.isDown != false {
           servers[id] = Server(
             pool: pool.name, name: server.name, address: address, path: path, isDown: fails || isGone || isExcluded,

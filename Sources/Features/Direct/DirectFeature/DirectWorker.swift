@@ -144,6 +144,7 @@ struct DirectWorker: ClusterReading {
       let blocked = elector.steering?.hasTunnel == false ? otherVoters : Set(elector.steering?.unreachable ?? [])
       paths.unreachable = dead.union(blocked)
       paths.leaving = Set(elector.members.filter(\.draining).map(\.name)).union(draining)
+      paths.stopped = dead.intersection(paths.leaving)
     }
     paths.expected = absences.advance(paths, now: now)
   }

@@ -47,13 +47,14 @@ struct ContinuityTests {
   }
 
   @Test(arguments: [false, true], [false, true])
-  func onlyALastingStopResetsAVotersFlows(isPlanned: Bool, isRecent: Bool) throws {
+  func onlyALastingStopResetsAVotersFlows(isStopped: Bool, isRecent: Bool) throws {
     let voter = try #require(NodeName("n1"))
     var scene = Scene(nil)
     (scene.resets, scene.paths.voters, scene.paths.unreachable) = (true, [address(1): voter], [voter])
-    (scene.paths.leaving, scene.paths.expected) = (isPlanned ? [voter] : [], isRecent ? [voter] : [])
+    scene.paths.leaving = [voter]
+    (scene.paths.stopped, scene.paths.expected) = (isStopped ? [voter] : [], isRecent ? [voter] : [])
     scene.see([server(1)])
-    #expect(scene.table?.servers.isEmpty == (isPlanned && !isRecent))
+    #expect(scene.table?.servers.isEmpty == (isStopped && !isRecent))
     #expect(scene.table?.obstacles == ["p/s1": .unreachableMember])
   }
 
