@@ -94,6 +94,7 @@ extension Hands {
       for link in links { linkChanged(link) }
       let present = try netlink.addresses()
       otherAddresses = present.filter { !$0.isOurs && !isVIP($0.prefix.address) }
+      noteOwnAddresses()
       for address in otherAddresses { giveWay(to: address) }
       // The own address, and with it the membership, may have gone and come.
       for path in shared.paths { if let link = interfaces[path.interface] { join(link) } }

@@ -121,6 +121,7 @@ final class Hands: @unchecked Sendable {
 
   /// Runs until the node has ended; the process is to exit then.
   func run() {
+    noteOwnAddresses()
     watchClaims()
     keepSecondaries()
     renewServedAddresses()
