@@ -91,7 +91,7 @@ package struct AnnouncementTracker: Sendable {
 
   /// A hung daemon cannot withdraw its route, and a restarting router cannot change it. After a move it would lead to a standby.
   package func keepsStaleRoute(_ name: String) -> Bool {
-    if let state = try? state?.get(), state.lacksZebra, let one = tracked[name] {
+    if let state = try? state?.get(), state.lacksZebra, let one = tracked[name], one.vip.obstacle == nil {
       return [one.export, export(of: one.vip, state)].allSatisfy { $0 == .announced || $0 == .partial }
     }
     let isHung = hasPolled && establishedFamilies == nil
