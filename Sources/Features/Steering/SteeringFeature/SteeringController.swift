@@ -35,6 +35,7 @@ actor SteeringController: AgentPart, ClusterReading {
   private var tunnelSources: [NodeName: [IPAddress]] = [:] {
     didSet { if tunnelSources != oldValue { children.acceptTunnel(from: Set(tunnelSources.values.joined())) } }
   }
+  private let startedAt = Clock.monotonic
   private var losses = LossWatch()
   /// By VIP.
   private var faultTimers: [String: ShareFaultTimer] = [:]
@@ -174,15 +175,16 @@ actor SteeringController: AgentPart, ClusterReading {
     guard abandonedVIPs == nil else { return }
     abandonedVIPs = Set(
       plan.cluster.vips.filter {
-        $0.servesAll && survey.isCheaperToMove($0.name, from: plan.node, ownCount: Self.connectionCount(at: $0))
+        $0.servesAll && survey.isCheaperToMove($0.name, from: plan.node, ownCount: connectionCount(at: $0))
       }.map(\.name))
   }
 
   /// The reports count only the balancer's connections, but a holder also has those of other programs and containers.
-  private static func connectionCount(at vip: VIPConfiguration) -> Int {
+  /// The kernel also remembers forwarded connections from before this agent, which are dead.
+  private func connectionCount(at vip: VIPConfiguration) -> Int {
     let addresses = Set(vip.addresses.map(\.address))
     let forwarded = ForwardedConnections.counts(
-      addresses: addresses.reduce(into: [:]) { $0[$1] = .init(age: nil, unreachable: []) })
+      addresses: addresses.reduce(into: [:]) { $0[$1] = .init(age: Clock.monotonic - startedAt, unreachable: []) })
     return ((try? ConnectionTable.open(addresses: addresses))?.count ?? 0) + (forwarded ?? [:]).values.reduce(0, +)
   }
 

@@ -38,6 +38,10 @@ struct CatchUpHold: AgentPart, ClusterReading {
 
   private var isNeeded: Bool {
     guard let elector = controls.view.elector else { return false }
+    // An older member stops at once if it sees its only successor ineligible.
+    let voters = plan.cluster.members.filter { $0.role == .voter }.map(\.name)
+    let others = elector.members.filter { $0.name != plan.node && voters.contains($0.name) }
+    if !others.isEmpty, others.allSatisfy(\.draining) { return true }
     let isListening = elector.members.filter { $0.state == .starting }.map(\.name) == [plan.node]
     return !isListening && elector.vips.contains { vips.contains($0.name) && $0.eligible.isEmpty }
   }
