@@ -104,6 +104,7 @@ def test_a_starting_agent_finds_a_dead_host_and_an_unconfirmed_vip(steered: Make
     lab.lan.pull_cable(lab.lan["b2"])
     lab.lan["b1"].run("sysctl", "net.ipv4.icmp_echo_ignore_all=1")
     agent.start()
+    wait_until(lambda: agent.query("status"), 30, "the API of the new agent")
     dead = f"{agent.name} cannot pass packets to"
     wait_for(lab, f"{dead} udp4/b2", f"{dead} udp6/b2", f"{agent.name} cannot confirm the VIP {lab.vips[0]} on udp4/b1")
 
