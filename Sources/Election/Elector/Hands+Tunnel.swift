@@ -104,13 +104,15 @@ extension Hands {
       let v6 = own.first { $0.family == .v6 && $0.isLinkLocal } ?? own.first { $0.family == .v6 } ?? .anyV6
       deadlines.setLink(of: slot, to: link.index, own: LinkAddresses(v4: own.first { $0.family == .v4 }, v6: v6))
     }
-    // On a LAN, a member that only a second path reaches may be unable to respond to clients.
-    let isRouted = plan.offeredVIPs.allSatisfy { $0.bgp != nil }
+    // On a LAN, a member that is unreachable on the VIPs' own interface may be unable to respond to clients.
+    let usable = plan.configuration.interfaces.enumerated().map { path, interface in
+      path == 0 || plan.offeredVIPs.allSatisfy { $0.bgp != nil || $0.interface == interface }
+    }
     for member in plan.configuration.members {
       guard let seat = names.memberIndex(member.name)?.value, seat < SteeringView.seatCount else { continue }
       // During a rotation, a member that signs with the other key may not have the first one.
       let token = plan.tokens[tunnel.seats[seat]?.hasOurKey == false ? plan.tokens.count - 1 : 0]
-      let addresses = isRouted ? member.addresses.filter { $0.family == member.address.family } : [member.address]
+      let addresses = zip(member.addresses, usable).filter { $1 && $0.family == member.address.family }.map(\.0)
       let probed = probes ? tunnel.seats[seat]?.path.nextProbe(among: addresses.count) : nil
       let address = addresses.dropFirst(tunnel.seats[seat]?.path.current ?? 0).first ?? member.address
       deadlines.setSeat(seat, name: member.name, address: address, token: token)

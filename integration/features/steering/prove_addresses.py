@@ -1,5 +1,6 @@
 """Members with a changed address, or with several."""
 
+import time
 from pathlib import Path
 from typing import Any
 
@@ -8,7 +9,7 @@ import pytest
 from features.steering.scenes import Make, assert_kept, wait_for_spread
 from lab import wait_until
 from lab.agent import keygen
-from lab.steered import close
+from lab.steered import close, ready_members
 
 
 @pytest.mark.parametrize("is_forced", [False, True])  # type: ignore[untyped-decorator]
@@ -64,3 +65,26 @@ def test_commands_work_without_the_first_network(stage: Any, fault: str) -> None
     wait_until(lambda: first.afloat("move", "web", cut.name).returncode == 0, 10, "a move")
     done = last.afloat("drain", cut.name)
     assert done.returncode == 0 and cut.holder() != cut.name, done
+
+
+@pytest.mark.parametrize("serve", ["holder", "all"])  # type: ignore[untyped-decorator]
+def test_a_vip_leaves_a_silent_link_but_not_a_silent_network(stage: Any, serve: str) -> None:
+    listeners = 'listeners: {web: {bind: ["*:80"], routes: [{match: {path: /}, respond: {body: hello}}]}}\n'
+    cluster = stage.cluster(second=True, heartbeat="100ms", interface="[eth1, eth0]", vip_options={"interface": "eth0", "serve": serve},
+                            member=lambda node: f"{{address: [{node.second_address}, {node.address}]}}", start=False)
+    for agent in cluster.agents:
+        agent.write(cluster.configuration() + listeners)
+    cluster.start()
+    wait_until(lambda: all(agent.query("status")["verdict"] == "OK" for agent in cluster.agents), 20, "a healthy cluster")
+    holder = next(agent for agent in cluster.agents if agent.holder() == agent.name)
+    for second in (True, False):
+        for node in cluster.lan.nodes:
+            cluster.lan.silence(node, second=second)
+        time.sleep(6)
+        assert holder.holder() == holder.name
+        assert serve != "all" or len(ready_members(holder)) == 3
+        for node in cluster.lan.nodes:
+            cluster.lan.restore(node, second=second)
+        time.sleep(2)
+    cluster.lan.silence(holder.host)
+    wait_until(lambda: holder.holder() not in (None, holder.name), 10, "another holder")

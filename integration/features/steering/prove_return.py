@@ -41,3 +41,19 @@ def test_a_waiting_member_takes_over_from_a_stopping_holder(steered: Make) -> No
     with lab.load():
         start_unconnected(last)
         first.stop()
+
+
+def test_a_member_that_was_cut_off_waits_for_its_checks(steered: Make) -> None:
+    lab = steered(members=3)
+    for agent in lab.agents:
+        agent.write(lab.configuration().replace('"check": "none"', '"check": "tcp"'))
+        lab.afloat("reload", on=agent)
+    lab.settle()
+    cut = lab.standbys()[0]
+    time.sleep(2)
+    lab.lan.silence(cut.host)
+    wait_until(lambda: cut.query("pools")[0]["servers"][0]["state"] == "down", 30, "a failed check")
+    with lab.load():
+        time.sleep(1)
+        lab.lan.restore(cut.host)
+        lab.settle()

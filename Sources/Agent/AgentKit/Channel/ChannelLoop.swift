@@ -129,14 +129,15 @@ final class ChannelLoop {
       if listeners[address] == nil { next = min(next, listenAt) }
     }
     for connection in connections.values.sorted(by: { $0.token < $1.token }) {
+      let silence = isOnLostPath(connection) ? settings.timing.silenceOnLostPath : settings.timing.silence
       let limit =
         connection.phase == .open
-        ? connection.lastReceived + settings.timing.silence : connection.startedAt + settings.timing.handshake
+        ? connection.lastReceived + silence : connection.startedAt + settings.timing.handshake
       if now >= limit {
         close(
           connection.token,
           connection.phase == .open
-            ? "nothing received for \(settings.timing.silence.milliseconds) ms" : "the handshake took too long")
+            ? "nothing received for \(silence.milliseconds) ms" : "the handshake took too long")
         continue
       }
       next = min(next, limit)
@@ -153,6 +154,13 @@ final class ChannelLoop {
       if let after = peers[name], after.dialing == nil { next = min(next, after.dialAt) }
     }
     return next
+  }
+
+  private func isOnLostPath(_ connection: ChannelConnection) -> Bool {
+    guard let peer = connection.peer, let path = peers[peer]?.addresses.firstIndex(of: connection.address),
+      let heard = link.heardPaths[peer]
+    else { return false }
+    return !heard.isEmpty && !heard.contains(path)
   }
 
   private func listen(at address: IPAddress, _ now: Instant) {

@@ -28,6 +28,7 @@ package final class ClusterLink: Sendable {
     package var handshake = TimeSpan.seconds(5)
     package var keepAlive = TimeSpan.seconds(2)
     package var silence = TimeSpan.seconds(10)
+    package var silenceOnLostPath = TimeSpan.milliseconds(2_500)
     package var firstBackOff = TimeSpan.milliseconds(100)
     package var longestBackOff = TimeSpan.seconds(2)
     package init() {}
@@ -119,7 +120,7 @@ package final class ClusterLink: Sendable {
     wake.signal()
   }
 
-  /// By peer: the indices of the addresses from which its heartbeats arrive. Open connections stay where they are.
+  /// By peer: the indices of the addresses from which its heartbeats arrive. Working connections stay where they are.
   package var heardPaths: [NodeName: [Int]] {
     get { shared.withLock { $0.heardPaths } }
     set { shared.withLock { $0.heardPaths = newValue } }

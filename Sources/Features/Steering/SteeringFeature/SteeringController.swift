@@ -40,6 +40,9 @@ actor SteeringController: AgentPart, ClusterReading {
   /// By VIP.
   private var faultTimers: [String: ShareFaultTimer] = [:]
   private var faults: [String: ShareFault] = [:]
+  private var returnGuards: [String: ReturnGuard] = [:]
+  /// The VIPs whose share waits for a pool.
+  private var awaitingVIPs: Set<String> = []
   private var judgedDigest: UInt64?
   private var isolatedSince: Instant?
   /// The VIPs that this member hands over because it is isolated. Nil until that is decided.
@@ -140,6 +143,7 @@ actor SteeringController: AgentPart, ClusterReading {
     survey = SteeringSurvey(reports: heard.mapValues(\.report), holders: holders)
     followTunnel(now: now)
     followFaults(view, holders: holders, now: now)
+    followReturns(view, own, now: now)
     let vips = plan.cluster.vips.filter { $0.isOnEveryVoter && plan.cluster.isVoter }
     followDepartures(from: vips, own, now: now)
     followIdleMembers(view, holders: holders, now: now)
@@ -210,6 +214,22 @@ actor SteeringController: AgentPart, ClusterReading {
     }
   }
 
+  private func followReturns(_ view: NodeView, _ own: SteeringReport?, now: Instant) {
+    let (plan, before) = (plan, exchange(&returnGuards, with: [:]))
+    var others = freshReports.compactMapValues(\.network?.serving)
+    let dead = Set(others.removeValue(forKey: plan.node)?.deadPools ?? [])
+    let live = others.isEmpty ? nil : Set(others.values.flatMap(\.livePools))
+    awaitingVIPs = []
+    for vip in plan.cluster.vips where vip.servesAll && vip.usesARP {
+      let pools = dead.isEmpty ? [] : (plan.balancer?.listeners ?? []).filter { $0.receives(at: vip) }.flatMap(\.pools)
+      let targets = own?.targets(of: vip.name) ?? []
+      let waits = returnGuards[vip.name, default: before[vip.name] ?? ReturnGuard()].follow(
+        dead: dead.intersection(pools), live: live, isAbsent: targets.count < 2 || !targets.contains(plan.node),
+        now: now)
+      if waits { awaitingVIPs.insert(vip.name) }
+    }
+  }
+
   private func followDepartures(from vips: [VIPConfiguration], _ own: SteeringReport?, now: Instant) {
     let (before, node) = (exchange(&departures, with: [:]), plan.node)
     for vip in vips {
@@ -249,10 +269,19 @@ actor SteeringController: AgentPart, ClusterReading {
     for vip in abandonedVIPs ?? [] { problems[vip] = cause }
     for vip in plan.cluster.vips where vip.servesAll && problems[vip.name] == nil {
       problems[vip.name] = survey.routeProblem(of: plan.node, for: vip.name)
-      guard problems[vip.name] == nil, let fault = survey.fault(of: plan.node, for: vip.name) else { continue }
+      guard problems[vip.name] == nil else { continue }
       // A member that cannot serve stays eligible while there is no better one.
       let unable = cluster.state.networkFaults.closedPorts
-      let eligible = (view.elector?.vips.first { $0.name == vip.name }?.eligible ?? []).filter { unable[$0] == nil }
+      let election = view.elector?.vips.first { $0.name == vip.name }
+      let eligible = (election?.eligible ?? []).filter { unable[$0] == nil }
+      if awaitingVIPs.contains(vip.name) {
+        // A lone holder keeps its VIP, and is ineligible from the first heartbeat after its return.
+        let holdsAlone = election?.role == .holder && !members.contains { $0.alive && $0.name != plan.node }
+        if holdsAlone || eligible.contains(where: { $0 != plan.node }) {
+          problems[vip.name] = ShareFault.deadPool.cause
+        }
+      }
+      guard let fault = survey.fault(of: plan.node, for: vip.name) else { continue }
       if survey.givesUpShare(plan.node, of: vip.name, eligible: eligible) { problems[vip.name] = fault.cause }
     }
     if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "steering") }

@@ -4,6 +4,8 @@ package import AgentKit
 
 package enum SteeringFeature: Feature {
   package static func prepare(_ start: inout PlannedStart) -> Builder {
-    { context in context.cluster.map { [SteeringController($0, context.controls)] } ?? [] }
+    { context in
+      context.cluster.map { [SteeringController($0, context.controls), LinkController($0, context.controls)] } ?? []
+    }
   }
 }

@@ -43,7 +43,7 @@ struct SteeringReporter {
     if now >= routesDueAt {
       (unrouted, routesDueAt) = (Self.unroutedFamilies(plan), now + Self.routeInterval)
       sources = TunnelSources.find(
-        towards: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.map(\.address),
+        towards: plan.cluster.members.filter { $0.role == .voter && $0.name != plan.node }.flatMap(\.addresses),
         except: plan.cluster.members.flatMap(\.addresses) + plan.cluster.vips.flatMap(\.addresses).map(\.address))
     }
     report.sources = sources.isEmpty ? nil : sources
