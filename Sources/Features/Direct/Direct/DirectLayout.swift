@@ -39,9 +39,14 @@ package struct DirectLayout: Equatable, Sendable {
         let (port, address) = (DirectPort(bind), bind.endpoint.address)
         let key = DirectTable.Key(pool: listener.pool, family: address.family, hasTunnel: tunnelled.contains(address))
         binds[port] = Bind(table: key, session: listener.session ?? .zero, isBySource: isBySource)
-        if states.servers[pool.name] != nil {
-          tables[key] = tables[key] ?? DirectTable(key, chain, states, paths, seed: seed, before: before.tables[key])
-        } else if let old = before.binds[port] {
+        if tables[key] == nil, states.servers[pool.name] != nil {
+          let table = DirectTable(key, chain, states, paths, seed: seed, before: before.tables[key])
+          // Failed checks end sooner than passed ones, so a pool may be down before its fallback pool is up.
+          if !table.weights.isEmpty || !chain.contains(where: { states.awaitsChecks(of: $0.name) }) {
+            tables[key] = table
+          }
+        }
+        if tables[key] == nil, let old = before.binds[port] {
           // A listener keeps its previous pool until the new one has been checked.
           binds[port] = old
           kept.append(old.table)

@@ -10,13 +10,17 @@ package struct SettledPools: Sendable {
   /// By pool.
   package private(set) var servers: [String: [ServerStatus]] = [:]
   private var waitingSince: [String: Instant] = [:]
+  private var outdated: Set<String> = []
 
   package init() {}
+
+  func awaitsChecks(of pool: String) -> Bool { servers[pool] == nil || outdated.contains(pool) }
 
   /// `pools` is nil while the balancer is down.
   package mutating func follow(_ pools: [PoolStatus]?, named names: Set<String>, now: Instant) {
     servers = servers.filter { names.contains($0.key) }
     let waited = exchange(&waitingSince, with: [:])
+    outdated = []
     for pool in pools ?? [] where names.contains(pool.name) {
       let serving = servers[pool.name].map { Set($0.filter { $0.state == .up }.map(\.endpoint.address)) }
       // Without a usable server, the previous table is better than an empty one.
@@ -27,7 +31,10 @@ package struct SettledPools: Sendable {
       if isPartial || pool.isBeingLookedUp {
         let since = waited[pool.name] ?? now
         waitingSince[pool.name] = since
-        if now - since < Self.timeout { continue }
+        if now - since < Self.timeout {
+          outdated.insert(pool.name)
+          continue
+        }
       }
       servers[pool.name] = pool.servers
     }

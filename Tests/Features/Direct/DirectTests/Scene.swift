@@ -34,6 +34,7 @@ struct Scene {
   var pool = "p"
   var hasTunnel = true
   var resets = false
+  var fallback: [ServerStatus]?
 
   init(_ servers: [ServerStatus]?) {
     if let prefix = AddressPrefix("192.0.2.0/25") { paths.networks = [(prefix, 2)] }
@@ -43,15 +44,19 @@ struct Scene {
   var table: DirectTable? { layout.tables.values.first }
 
   mutating func see(_ servers: [ServerStatus]?, seconds: Double = 0) {
-    states.follow(servers.map { [PoolStatus(name: pool, servers: $0)] }, named: [pool], now: at(seconds))
+    let spare = PoolStatus(name: "spare", servers: fallback ?? [])
+    let names: Set = fallback == nil ? [pool] : [pool, spare.name]
+    states.follow(servers.map { [PoolStatus(name: pool, servers: $0), spare] }, named: names, now: at(seconds))
     paths.names.follow(states, now: at(seconds))
     let binds = [false, true].map { DirectListener.Bind(Endpoint(address: vip, port: 53), isUDP: $0) }
-    var configured = PoolConfiguration(
-      name: pool, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
-    if resets { configured.onDown = .reset }
+    var pools = [pool, spare.name].map {
+      PoolConfiguration(name: $0, balance: .roundRobin, affinity: .none, servers: [], check: .init(kind: .none))
+    }
+    if resets { pools[0].onDown = .reset }
+    if fallback != nil { pools[0].whenAllDown = .pool(spare.name) }
     layout.update(
       [DirectListener(name: "l", bind: binds, pool: pool)],
-      pools: [configured],
+      pools: pools,
       tunnelled: hasTunnel ? [vip] : [], states: states, paths: paths)
   }
 }
