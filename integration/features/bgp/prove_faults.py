@@ -55,6 +55,31 @@ def test_a_hung_daemon_moves_the_vip_only_when_its_route_is_gone(routed: Any) ->
         cluster.announcer(other_than=holder)
 
 
+@pytest.mark.parametrize("options", [{}, {"serve": "all"}])  # type: ignore[untyped-decorator]
+def test_a_holder_without_sessions_gives_way_to_a_member_with_one_family(routed: Any, options: dict[str, str]) -> None:
+    cluster = routed("bird", vip_options=options)
+    network, first = cluster.lan, cluster.agents[0]
+    wait_for_ok(first)
+    second_family = [one for node in network.nodes for one in node.sessions if one.family == 6]
+    network.set_sessions(second_family, enabled=False)
+    time.sleep(4)
+    holder = network[first.holder()]
+    network.set_sessions(holder.sessions, enabled=False)
+    wait_until(lambda: any(not name.startswith(holder.name) for _, name in network.routes()), 30, "another member's route")
+    network.set_sessions(second_family + holder.sessions, enabled=True)
+    wait_for_ok(first)
+
+
+def test_a_holder_that_loses_a_default_route_gives_way(routed: Any) -> None:
+    cluster = routed("bird")
+    holder, standby, _ = cluster.roles()
+    holder.host.run("ip", "-6", "route", "del", "default")
+    condition(standby, "bgp_failing", "lost its IPv6 default route")
+    cluster.announcer(other_than=holder)
+    holder.host.run("ip", "-6", "route", "add", "default", "via", holder.host.sessions[1].router)
+    wait_for_ok(standby)
+
+
 def test_a_node_whose_sessions_return_before_its_routes_leaves_the_vip_alone(routed: Any) -> None:
     cluster = routed("bird", vip_options={"prefer": "[n1, n2, n3]"})
     network, first = cluster.lan, cluster.agents[0]
@@ -75,6 +100,18 @@ def test_a_node_whose_sessions_return_before_its_routes_leaves_the_vip_alone(rou
     time.sleep(1)
     assert not any(session.startswith(first.name) for _, session in network.routes())
     blackhole("del")
+    wait_for_ok(first)
+    assert cluster.roles()[0] is holder
+
+
+def test_a_node_behind_an_isolated_leaf_leaves_the_vip_alone(routed: Any) -> None:
+    cluster = routed("bird", vip_options={"prefer": "[n1, n2, n3]"})
+    first = cluster.agents[0]
+    cluster.roles()
+    first.host.run("ip", "route", "del", "default")
+    holder = cluster.announcer(other_than=first)
+    time.sleep(10)
+    first.host.run("ip", "route", "add", "default", "via", first.host.sessions[0].router)
     wait_for_ok(first)
     assert cluster.roles()[0] is holder
 

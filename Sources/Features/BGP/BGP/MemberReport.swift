@@ -27,6 +27,7 @@ package struct MemberReport: Codable, Equatable, Sendable {
   package var leak: AddressPrefix?
   /// The unlisted addresses from which this member may send the tunnel's packets.
   package var tunnelSources: [IPAddress]?
+  package var defaultRoutes: Set<IPAddress.Family>?
   /// See `ProbeTracker`.
   package var reached: [IPAddress]?
   package var unreached: [IPAddress]?

@@ -39,6 +39,8 @@ actor BGPController: AgentPart, ClusterReading {
   private var probedAt: Instant? = Instant(nanoseconds: 0)
   private var probes = ProbeTracker()
   private var rejoin = RejoinTracker()
+  private var yielding = YieldTracker()
+  private var defaultRoutes = DefaultRouteTracker()
   private var isAlone = false
   /// The other voters were already silent while this node's sessions worked, so their silence says nothing about its daemon.
   private var isSurvivor = false
@@ -85,7 +87,7 @@ actor BGPController: AgentPart, ClusterReading {
     guard next != nil || own != nil else { return }
     if next?.section != own?.section {
       tracker = next.map { AnnouncementTracker(daemon: $0.dialect.name) }
-      rejoin = RejoinTracker()
+      (rejoin, yielding) = (RejoinTracker(), YieldTracker())
     }
     tracker?.retry()
     if let first { tracker?.take(first.result, startedAt: first.startedAt) }
@@ -98,7 +100,8 @@ actor BGPController: AgentPart, ClusterReading {
   }
 
   private func configureFuse() {
-    fuse.configure(detectionTime: isStopping || rejoin.withholdsRoutes ? nil : own?.detectionTime)
+    let withholdsRoutes = isStopping || rejoin.withholdsRoutes || yielding.withholdsRoutes
+    fuse.configure(detectionTime: withholdsRoutes ? nil : own?.detectionTime)
   }
 
   // MARK: Steps
@@ -124,6 +127,7 @@ actor BGPController: AgentPart, ClusterReading {
     heard = heard.filter { now - $0.value.at <= DrainProgress.freshFor && !dead.contains($0.key) }
     guard let own else { return }
     followRejoin(own, view, now: now)
+    followYield(own, view, now: now)
     let vips = own.vips.reduce(into: [:]) { $0[$1.name] = observe($1, view) }
     tracker?.follow(vips, now: now)
     for vip in own.vips where !vip.servesAll { followHandover(of: vip.name, vips[vip.name], view, now: now) }
@@ -137,6 +141,7 @@ actor BGPController: AgentPart, ClusterReading {
     probe(own, view, report, now: now)
     probes.add(to: &report)
     report.tunnelSources = tunnelSources[plan.node]
+    report.defaultRoutes = defaultRoutes.present
     let judged = own.vips.map(\.name).filter { !tracker.keepsStaleRoute($0) }
     tell(problems: judged.reduce(into: [:]) { $0[$1] = report.problem(of: $1) })
     guard tracker.hasPolled, report != told || now >= reportAt else { return }
@@ -152,9 +157,9 @@ actor BGPController: AgentPart, ClusterReading {
       member.state != .dead && member.lastHeardAgo.map { $0 <= member.detectionTime ?? own.detectionTime } == true
     }.map(\.name)
     let (reports, didWithhold) = (freshReports, rejoin.withholdsRoutes)
-    let deadPools = ServingState(holdsVIP: false, binds: [], pools: view.balancer?.pools ?? []).deadPools
+    let serving = ServingState(holdsVIP: false, binds: [], pools: view.balancer?.pools ?? [])
     let lacksPool = voters.filter(alive.contains).contains {
-      !Set(deadPools).isSubset(of: reports[$0]?.network?.serving?.deadPools ?? [])
+      !Set(serving.deadPools).isSubset(of: reports[$0]?.network?.serving?.deadPools ?? [])
     }
     var families = tracker.establishedFamilies ?? [.v4, .v6]
     // The voters' silence suggests that a hung daemon has lost its sessions, or that the heartbeats need the missing family.
@@ -166,11 +171,27 @@ actor BGPController: AgentPart, ClusterReading {
     let leased = own.vips.filter { $0.lease != nil }.map(\.name)
     let holdsLease = (view.elector?.vips ?? []).contains { $0.role == .holder && leased.contains($0.name) }
     if isAlone, !isSurvivor, !holdsLease, tracker.establishedFamilies == nil || lacksOwnFamily { families = [] }
+    // A leaf without its spines keeps the sessions. When it returns, this node must not displace the real holder.
+    let lostDefault = own.members.first.map { defaultRoutes.lost.contains($0.family) } == true
+    if isAlone, !holdsLease, lostDefault, !serving.deadPools.isEmpty, serving.livePools.isEmpty { families = [] }
     // A lease shows that the silent voters are cut off, and this node is not.
     let seen = RejoinTracker.Observation(
       families: families, heard: voters.map { holdsLease || alive.contains($0) }, lacksPool: lacksPool)
     rejoin.follow(seen, detectionTime: own.detectionTime, now: now)
     if rejoin.withholdsRoutes != didWithhold { configureFuse() }
+  }
+
+  private func followYield(_ own: BGPPlan, _ view: NodeView, now: Instant) {
+    guard let tracker, let elector = view.elector else { return }
+    let vips = own.vips.filter { !own.serviceVIPs.contains($0.name) }
+    let families = Set(own.vips.flatMap(\.addresses).map(\.address.family))
+    let lacksSessions = tracker.establishedFamilies?.union(tracker.restartingFamilies).isDisjoint(with: families)
+    let others = elector.members.filter { !$0.draining }.flatMap { heard[$0.name]?.report.sessions ?? [] }
+    let isOutdone = lacksSessions == true && others.contains { families.contains(where: $0.carries) }
+    let held = Set(elector.vips.filter { $0.role == .holder }.map(\.name))
+    let didWithhold = yielding.withholdsRoutes
+    yielding.follow(isOutdone: isOutdone, holdsVIP: vips.contains { held.contains($0.name) }, now: now)
+    if yielding.withholdsRoutes != didWithhold { configureFuse() }
   }
 
   private func followHandover(of vip: String, _ seen: AnnouncementTracker.VIP?, _ view: NodeView, now: Instant) {
@@ -196,6 +217,10 @@ actor BGPController: AgentPart, ClusterReading {
     let isNeeded = !seen.isAnnouncedElsewhere && heard.values.contains { $0.report.exports[vip.name] == .missing }
     if seen.obstacle == nil, isWaiting && !isNeeded || rejoin.withholdsRoutes {
       seen.obstacle = "it has not reached all voters and pools since a session was down"
+    }
+    if seen.obstacle == nil, own?.serviceVIPs.contains(vip.name) != true {
+      let elsewhere = heard.values.flatMap { $0.report.defaultRoutes ?? [] }
+      seen.obstacle = defaultRoutes.obstacle(to: seen.addresses, elsewhere: elsewhere)
     }
     return seen
   }
@@ -257,6 +282,8 @@ actor BGPController: AgentPart, ClusterReading {
         isGuarding = false
       }
     }
+    let routed = await BGPPlan.onThread { BGPPlan.familiesWithDefaultRoute() }
+    defaultRoutes.take(routed, now: Clock.monotonic)
     // The holder may have changed during the poll.
     advance()
     if section == own?.section { tracker?.take(poll.result, startedAt: poll.startedAt) }

@@ -22,6 +22,11 @@ extension BGPPlan {
     return Set(links.filter { indices.contains($0.index) || ends.contains($0.name) }.map(\.name))
   }
 
+  /// Unlike netlink, a socket does not wait for the kernel's rtnl lock.
+  static func familiesWithDefaultRoute() -> Set<IPAddress.Family> {
+    Set(distant.compactMap(source).map(\.family))
+  }
+
   /// Linux 5.10 cannot set the tunnel's source, so the routes choose it. With several paths, that may be any uplink's address.
   func tunnelSources(among links: [NetworkLink]) -> [IPAddress] {
     guard vips.contains(where: \.usesOffers) else { return [] }
@@ -36,8 +41,8 @@ extension BGPPlan {
     return sources.prefix(MemberReport.maximumAddressCount).sorted()
   }
 
-  private static func source(towards member: IPAddress) -> IPAddress? {
-    let raw = DatagramSocket.connect(to: SocketAddress(Endpoint(address: member, port: SteeringTunnel.port)))
+  private static func source(towards target: IPAddress) -> IPAddress? {
+    let raw = DatagramSocket.connect(to: SocketAddress(Endpoint(address: target, port: SteeringTunnel.port)))
     guard raw >= 0 else { return nil }
     defer { StreamSocket.close(raw) }
     return StreamSocket.localAddress(raw)?.address
