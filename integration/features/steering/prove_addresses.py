@@ -59,7 +59,7 @@ def test_commands_work_without_the_first_network(stage: Any, fault: str) -> None
     cluster = stage.cluster(second=True, heartbeat="100ms", interface="[eth1, eth0]", vip_options={"interface": "eth0"},
                             member=lambda node: f"{{address: [{node.second_address}, {node.address}]}}")
     first, cut, last = cluster.agents
-    wait_until(lambda: all(agent.query("status")["verdict"] == "OK" for agent in cluster.agents), 20, "a healthy cluster")
+    wait_until(lambda: all(agent.afloat("status").returncode == 0 for agent in cluster.agents), 20, "a healthy cluster")
     getattr(cluster.lan, fault)(cut.host, second=True)
     wait_until(lambda: cut.host.run("ss", "-Htn", "src", cut.host.address).stdout.count(":7076") == 2, 30, "two new connections")
     wait_until(lambda: first.afloat("move", "web", cut.name).returncode == 0, 10, "a move")
@@ -75,7 +75,7 @@ def test_a_vip_leaves_a_silent_link_but_not_a_silent_network(stage: Any, serve: 
     for agent in cluster.agents:
         agent.write(cluster.configuration() + listeners)
     cluster.start()
-    wait_until(lambda: all(agent.query("status")["verdict"] == "OK" for agent in cluster.agents), 20, "a healthy cluster")
+    wait_until(lambda: all(agent.afloat("status").returncode == 0 for agent in cluster.agents), 20, "a healthy cluster")
     holder = next(agent for agent in cluster.agents if agent.holder() == agent.name)
     for second in (True, False):
         for node in cluster.lan.nodes:
@@ -88,3 +88,20 @@ def test_a_vip_leaves_a_silent_link_but_not_a_silent_network(stage: Any, serve: 
         time.sleep(2)
     cluster.lan.silence(holder.host)
     wait_until(lambda: holder.holder() not in (None, holder.name), 10, "another holder")
+
+
+def test_the_servers_show_which_of_two_members_is_cut_off(stage: Any) -> None:
+    cluster = stage.cluster(nodes=2, second=True, heartbeat="100ms", interface="[eth0, eth1]", start=False,
+                            member=lambda node: f"{{address: [{node.address}, {node.second_address}]}}")
+    host = cluster.lan.client
+    balancing = f'listeners: {{web: {{bind: ["*:80"], pool: app}}}}\npools: {{app: {{servers: {{b1: "{host.address}:80"}}}}}}\n'
+    with host.socket() as server:
+        server.bind((host.address, 80))
+        server.listen(500)
+        for agent in cluster.agents:
+            agent.write(cluster.configuration() + balancing)
+        cluster.start()
+        wait_until(lambda: all(agent.afloat("status").returncode == 0 for agent in cluster.agents), 20, "a healthy cluster")
+        holder = cluster.wait_for_holder()
+        cluster.lan.silence(holder.host)
+        wait_until(lambda: holder.holder() not in (None, holder.name), 20, "another holder")

@@ -20,12 +20,15 @@ package struct DeadLinks {
       .filter { !$0.value.isEmpty }
   }
 
+  /// Heartbeats arrive, but none on this path.
+  static func isSilent(_ path: Int, in paths: Paths) -> Bool {
+    let living = paths.values.filter { $0.contains(true) }
+    return !living.isEmpty && living.allSatisfy { $0.indices.contains(path) && $0[path] != true }
+  }
+
   /// A dead link stays so until a heartbeat arrives on it, even if its witnesses stop.
   package mutating func follow(_ paths: Paths, accused: Set<Int>, delay: TimeSpan, now: Instant) {
-    let living = paths.values.filter { $0.contains(true) }
-    func isSilent(_ path: Int) -> Bool {
-      !living.isEmpty && living.allSatisfy { $0.indices.contains(path) && $0[path] != true }
-    }
+    func isSilent(_ path: Int) -> Bool { Self.isSilent(path, in: paths) }
     let before = accusedSince
     accusedSince = accused.filter(isSilent).reduce(into: [:]) { $0[$1] = before[$1] ?? now }
     dead = dead.filter(isSilent).union(accusedSince.filter { now - $0.value >= delay }.keys)

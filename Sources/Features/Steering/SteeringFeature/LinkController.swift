@@ -25,11 +25,22 @@ actor LinkController: AgentPart, ClusterReading {
     links.follow(paths, accused: accused, delay: Self.delay + plan.cluster.heartbeat, now: step.now)
     var problems: [String: String] = [:]
     for vip in plan.cluster.vips where vip.usesARP && !plan.services.contains(where: { $0.vip == vip.name }) {
-      guard let path = plan.cluster.interfaces.firstIndex(of: vip.interface), links.dead.contains(path) else {
+      guard let path = plan.cluster.interfaces.firstIndex(of: vip.interface), DeadLinks.isSilent(path, in: paths),
+        links.dead.contains(path) || hasLostAllServers
+      else {
         continue
       }
-      problems[vip.name] = "no heartbeats pass on \(vip.interface), although other members reach each other there"
+      problems[vip.name] = "no heartbeats pass on \(vip.interface), and other members are better connected"
     }
     if exchange(&toldProblems, with: problems) != problems { children.setReachProblems(problems, of: "link") }
+  }
+
+  /// In a cluster of two, only the servers can show which end of a silent path is cut off.
+  private var hasLostAllServers: Bool {
+    let all = freshReports.compactMapValues(\.network?.serving)
+    let pools = (plan.balancer?.pools ?? []).filter { !$0.servers.contains { $0.endpoint.address.isLoopback } }
+    let remote = Set(pools.map(\.name))
+    guard let own = all[plan.node], remote.isDisjoint(with: own.livePools) else { return false }
+    return !remote.intersection(own.deadPools).isDisjoint(with: all.values.flatMap(\.livePools))
   }
 }

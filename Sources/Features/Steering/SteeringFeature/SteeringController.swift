@@ -277,7 +277,9 @@ actor SteeringController: AgentPart, ClusterReading {
       if awaitingVIPs.contains(vip.name) {
         // A lone holder keeps its VIP, and is ineligible from the first heartbeat after its return.
         let holdsAlone = election?.role == .holder && !members.contains { $0.alive && $0.name != plan.node }
-        if holdsAlone || eligible.contains(where: { $0 != plan.node }) {
+        // A member beyond the holder's tunnel may be the one that is cut off.
+        let beyond = election?.role == .holder ? view.elector?.steering?.unreachable ?? [] : []
+        if holdsAlone || eligible.contains(where: { $0 != plan.node && !beyond.contains($0) }) {
           problems[vip.name] = ShareFault.deadPool.cause
         }
       }
