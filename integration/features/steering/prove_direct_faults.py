@@ -18,8 +18,8 @@ from lab.steered import DIRECT, Steered, lost, servers_of
 BOTH = {"b1", "b2"}
 
 
-def start(steered: Make) -> Steered:
-    lab = steered(members=3, servers=2, serve="holder", direct=sorted(BOTH), heartbeat="200ms")
+def start(steered: Make, members: int = 3) -> Steered:
+    lab = steered(members=members, servers=2, serve="holder", direct=sorted(BOTH), heartbeat="200ms")
     wait_for_spread(lab, BOTH, DIRECT)
     time.sleep(4)  # for the first responses to the probes
     return lab
@@ -63,13 +63,28 @@ def test_a_server_that_loses_the_vip_leaves_the_table(steered: Make) -> None:
     assert_kept(flows, "pings filtered")
 
 
-def start_without_expect(steered: Make) -> Steered:
-    lab = start(steered)
+def start_without_expect(steered: Make, members: int = 3) -> Steered:
+    lab = start(steered, members)
     for agent in lab.agents:
         agent.write(lab.configuration().replace(', "expect": " 4"}, "every": "1s", "timeout": "900ms"', "}"))
         lab.afloat("reload", on=agent)
     lab.settle()
     return lab
+
+
+def test_a_stopping_holder_waits_for_a_starting_voter(steered: Make) -> None:
+    lab = start_without_expect(steered, members=2)
+    holder, standby = lab.holder(), lab.standbys()[0]
+    standby.stop()
+    # Only a silent server makes the first check take its whole timeout.
+    for server in lab.lan.backends:
+        rule = f"ip daddr {server.address} meta l4proto udp drop"
+        server.run("nft", f"table ip quiet {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}")
+    standby.start()
+    wait_until(lambda: standby.holder() == holder.name, 30, "the standby's start")
+    holder.stop()
+    assert standby.name in standby.query("vips")[0]["eligible"]
+    assert servers_of(lab.flows(40, DIRECT, udp=True)) == BOTH
 
 
 def test_udp_flows_leave_a_draining_host_that_is_switched_off(steered: Make) -> None:

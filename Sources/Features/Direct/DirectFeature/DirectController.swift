@@ -47,6 +47,9 @@ final class DirectController: AgentPart {
   /// For a heartbeat, the other electors' next status, and their agents' next step.
   private static let leavingTime = Duration.milliseconds(1_500)
   private static let copyingTime = TimeSpan.seconds(5)
+  /// A voter that has just started is heard within the first time, and is usually eligible within the second.
+  private static let hearingTime = TimeSpan.seconds(1)
+  private static let warmingTime = TimeSpan.seconds(8)
 
   private let cluster: Cluster
   private let heard = Mutex<[NodeName: (conditions: [Condition], at: Instant)]>([:])
@@ -88,8 +91,23 @@ final class DirectController: AgentPart {
   /// The successor gets the latest pins. The channel closes after this, and does not wait for `prepareStop`.
   func stop() async { await advance { $0.scanSoon() } }
 
+  /// In a rolling restart, the previous voter still waits for its first checks.
+  private func awaitSuccessor() async {
+    let (began, node, vips) = (Clock.monotonic, cluster.plan.node, status.withLock { $0?.vips } ?? [])
+    let others = cluster.plan.cluster.members.filter { $0.role == .voter && $0.name != node }.map(\.name)
+    while !others.isEmpty, let elector = cluster.controls.view.elector {
+      let isNeeded = elector.vips.contains { vip in
+        vips.contains(vip.name) && vip.holder == node && vip.eligible.allSatisfy { $0 == node }
+      }
+      let hasCandidate = elector.members.contains { others.contains($0.name) && $0.state != .dead && !$0.draining }
+      let limit = hasCandidate ? Self.warmingTime : Self.hearingTime
+      guard isNeeded, Clock.monotonic - began < limit, (try? await Task.sleep(for: tick)) != nil else { return }
+    }
+  }
+
   /// A member that is a server leaves the others' tables while it still accepts packets.
   func prepareStop() async -> Bool {
+    await awaitSuccessor()
     let servers = status.withLock { $0 }?.tables.values.flatMap(\.servers.values) ?? []
     if servers.contains(where: { $0.path == .member(cluster.plan.node) }) {
       cluster.controls.setDraining(true)
