@@ -32,13 +32,15 @@ package struct CheckFilter: Sendable {
       let retry = check.fast + check.timeout
       // A draining server shows only its last check, so it gets the time that `fall` checks would take.
       keepPasses(in: &status, from: before, for: retry * Int64(check.fall - 1), now: now)
-      if isAlone {
-        if !chain.contains(where: { working.contains($0.name) }) { assume(before.beforeIsolation[name], in: &status) }
-      } else if now - aloneAt < check.down + retry * Int64(check.rise) + Self.statusAge {
+      // A check that began in isolation may fail after the return.
+      let wasAlone = isAlone || before.beforeIsolation[name] != nil && now - aloneAt < check.timeout + Self.statusAge
+      if wasAlone, !chain.contains(where: { working.contains($0.name) }) {
+        assume(before.beforeIsolation[name], in: &status)
+      } else if !isAlone, now - aloneAt < check.down + retry * Int64(check.rise) + Self.statusAge {
         // A node that returns may get the VIP at once, but its checks find the servers later, and one by one.
         assume(before.assumed[name], in: &status)
       }
-      beforeIsolation[name] = isAlone ? before.beforeIsolation[name] : status.byName
+      beforeIsolation[name] = wasAlone ? before.beforeIsolation[name] : status.byName
       filtered.append(status)
     }
     return filtered

@@ -36,6 +36,14 @@ struct CheckFilterTests {
     #expect(seen.allSatisfy { $0 == [.up, .backup, .down] } && late == [.up, .down, .down])
   }
 
+  @Test mutating func aCheckThatFailsJustAfterTheReturnEmptiesNoPool() {
+    _ = states([.up, .up], 0)
+    _ = states([.down, .up], 10, isAlone: true)
+    _ = states([.down, .up], 10.1)
+    let seen = [states([.down, .down], 10.5), states([.up, .down], 15), states([.up, .down], 19)]
+    #expect(seen == [[.up, .up], [.up, .up], [.up, .down]])
+  }
+
   @Test mutating func theLastVoterBelievesItsChecksWhileOnePasses() {
     _ = states([.up, .up], 0)
     _ = states([.down, .down], 10, isAlone: true)
