@@ -108,9 +108,14 @@ def test_a_node_behind_an_isolated_leaf_leaves_the_vip_alone(routed: Any) -> Non
     cluster = routed("bird", vip_options={"prefer": "[n1, n2, n3]"})
     first = cluster.agents[0]
     cluster.roles()
+    rules = [("from", other.address, "to", first.host.address, "blackhole") for other in cluster.lan.nodes[1:]]
+    for rule in rules:
+        cluster.lan.router.run("ip", "rule", "add", *rule)
     first.host.run("ip", "route", "del", "default")
+    time.sleep(3)
     holder = cluster.announcer(other_than=first)
-    time.sleep(10)
+    for rule in rules:
+        cluster.lan.router.run("ip", "rule", "del", *rule)
     first.host.run("ip", "route", "add", "default", "via", first.host.sessions[0].router)
     wait_for_ok(first)
     assert cluster.roles()[0] is holder
