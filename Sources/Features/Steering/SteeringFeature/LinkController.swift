@@ -24,7 +24,8 @@ actor LinkController: AgentPart, ClusterReading {
     let accused = Set(freshReports.values.flatMap { $0.lostPaths?[plan.node] ?? [] })
     links.follow(paths, accused: accused, delay: Self.delay + plan.cluster.heartbeat, now: step.now)
     var problems: [String: String] = [:]
-    for vip in plan.cluster.vips where vip.usesARP && !plan.services.contains(where: { $0.vip == vip.name }) {
+    for vip in plan.cluster.vips.filter(\.isConditional)
+    where vip.usesARP && !plan.services.contains(where: { $0.vip == vip.name }) {
       guard let path = plan.cluster.interfaces.firstIndex(of: vip.interface), DeadLinks.isSilent(path, in: paths),
         links.dead.contains(path) || hasLostAllServers
       else {

@@ -218,7 +218,9 @@ actor SteeringController: AgentPart, ClusterReading {
     let (plan, before) = (plan, exchange(&returnGuards, with: [:]))
     var others = freshReports.compactMapValues(\.network?.serving)
     let dead = Set(others.removeValue(forKey: plan.node)?.deadPools ?? [])
-    let live = others.isEmpty ? nil : Set(others.values.flatMap(\.livePools))
+    // Two members that lack different pools must not give way to each other.
+    let live =
+      others.isEmpty ? nil : Set(others.values.filter { dead.isSuperset(of: $0.deadPools) }.flatMap(\.livePools))
     awaitingVIPs = []
     for vip in plan.cluster.vips where vip.servesAll && vip.usesARP {
       let pools = dead.isEmpty ? [] : (plan.balancer?.listeners ?? []).filter { $0.receives(at: vip) }.flatMap(\.pools)
@@ -280,7 +282,7 @@ actor SteeringController: AgentPart, ClusterReading {
         // A member beyond the holder's tunnel may be the one that is cut off.
         let beyond = election?.role == .holder ? view.elector?.steering?.unreachable ?? [] : []
         if holdsAlone || eligible.contains(where: { $0 != plan.node && !beyond.contains($0) }) {
-          problems[vip.name] = ShareFault.deadPool.cause
+          problems[vip.name] = holdsAlone ? "it hears no member, and has lost a pool" : ShareFault.deadPool.cause
         }
       }
       guard let fault = survey.fault(of: plan.node, for: vip.name) else { continue }
