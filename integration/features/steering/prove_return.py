@@ -1,12 +1,13 @@
 """A member that returns gets no share before it has the changes that it missed, unless it is needed."""
 
+import json
 import time
 from pathlib import Path
 
 from features.steering.scenes import Make
 from lab import wait_until
 from lab.agent import Agent, keygen
-from lab.steered import PROXIED, SESSIONLESS
+from lab.steered import DIRECT, PROXIED, SESSIONLESS, endpoint, ready_members
 
 # This stands for the other agents' pause between two attempts to connect.
 LATE = "table inet late { chain input { type filter hook input priority -1; tcp dport 7076 reject with tcp reset; }; }"
@@ -57,3 +58,25 @@ def test_a_member_that_was_cut_off_waits_for_its_checks(steered: Make) -> None:
         time.sleep(1)
         lab.lan.restore(cut.host)
         lab.settle()
+
+
+def test_members_that_lack_different_pools_do_not_flap(steered: Make) -> None:
+    lab = steered(members=2, servers=2)
+    first, last = lab.agents
+    ports = {"b1": PROXIED, "b2": SESSIONLESS}
+    listeners = {name: {"bind": [endpoint(lab.vips[0], port)], "mode": "tcp", "pool": name} for name, port in ports.items()}
+    pools = {name: {"servers": {name: endpoint(lab.lan[name].address, DIRECT)}, "check": "tcp"} for name in ports}
+    for agent in lab.agents:
+        agent.write(f"{lab.configuration().split('listeners: ')[0]}listeners: {json.dumps(listeners)}\npools: {json.dumps(pools)}\n")
+        lab.afloat("reload", "--force", on=agent)
+    lab.settle()
+    last.stop()
+    for agent, name in zip(lab.agents, ports, strict=True):
+        agent.host.run("ip", "route", "add", "unreachable", lab.lan[name].address)
+    last.start()
+    time.sleep(20)
+    seen = set()
+    for _ in range(60):
+        seen.add((first.holder(), frozenset(ready_members(first))))
+        time.sleep(0.15)
+    assert len(seen) == 1, seen
