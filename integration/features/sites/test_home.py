@@ -50,6 +50,8 @@ def wait_for_status(site, words):
 def wait_until_ok(lab):
     for agent in (agent for site in lab.sites for agent in site.agents):
         wait_until(lambda one=agent: (one.query("status") or {}).get("verdict") == "OK", 40, f"OK at {agent.name}", 0.2)
+    # The home site learns its address one message after the others do.
+    wait_until(lambda: any(Path(lab.home.agent.directory).rglob("site-address.json")), 40, "the stored address", 0.1)
 
 
 def look_up(home, address):
