@@ -1,5 +1,6 @@
 """Fixtures: a LAN of namespaces, backends on it, and Afloat on its nodes. Every test gets its own, fresh."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -9,6 +10,9 @@ import pytest
 
 from lab import Backend, Cluster, Lan, executables, sweep
 from lab.agent import available
+from lab.crashes import assert_no_crash
+from lab.violation import is_violation
+from runner.jobs import VIOLATION
 from support.proxy import lone_balancer
 
 # At the default heartbeat, a host that stalls for 35 ms moves a VIP. So tests that share the machine get a slower one.
@@ -40,6 +44,8 @@ def pytest_runtest_setup(item):
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_makereport(item, call):
+    if call.excinfo and is_violation(call.excinfo.value):
+        item.user_properties.append((VIOLATION, call.when))
     outcome = yield
     report = outcome.get_result()
     if report.when == "call" and report.failed:
@@ -82,10 +88,11 @@ class Stage:
         return cluster
 
     def clear(self):
-        for cluster in self.item.clusters:
-            cluster.stop()
-        for lan in self.lans:
-            lan.down()
+        with contextlib.ExitStack() as stack:
+            for lan in reversed(self.lans):
+                stack.callback(lan.down)
+            for cluster in self.item.clusters:
+                cluster.stop()
 
 
 @pytest.fixture
@@ -104,7 +111,9 @@ def afloat():
     def run(*arguments, **options):
         options.setdefault("capture_output", True)
         options.setdefault("text", True)
-        return subprocess.run([os.path.join(executables(), "afloat"), *arguments], timeout=60, **options)
+        done = subprocess.run([os.path.join(executables(), "afloat"), *arguments], timeout=60, **options)
+        assert_no_crash(done)
+        return done
 
     return run
 

@@ -10,9 +10,10 @@ from .backend import Backend
 from .lan import Host, Lan, sweep
 from .machines import Machine
 from .measure import AnswerWatch, ArpWatch, Probe, Traffic, tool
+from .violation import Violation, invariant
 from .volumes import Volume
 
 __all__ = [
     "Agent", "AnswerWatch", "ArpWatch", "Backend", "Cluster", "Host", "Lan", "Machine", "Probe", "Traffic",
-    "Volume", "executables", "sweep", "tool", "wait_until",
+    "Violation", "Volume", "executables", "invariant", "sweep", "tool", "wait_until",
 ]

@@ -5,6 +5,7 @@ stays up and nothing passes), a cut between two groups or in one direction only.
 """
 
 import atexit
+import contextlib
 import ctypes
 import glob
 import os
@@ -19,6 +20,7 @@ import threading
 import time
 
 from . import groups
+from .crashes import assert_no_crash
 
 PREFIX = "192.0.2"
 PREFIX6 = "2001:db8::"
@@ -82,6 +84,7 @@ class Host:
         options.setdefault("capture_output", True)
         options.setdefault("text", True)
         done = subprocess.run(self._within(command), timeout=timeout, **options)
+        assert_no_crash(done)
         if check and done.returncode != 0:
             raise RuntimeError(f"{self.name}: {' '.join(command)} gave {done.returncode}: {done.stdout}{done.stderr}")
         return done
@@ -234,8 +237,9 @@ class Lan:
             + [f"link set {port} master br1 up" for port in ports] + ["link set br1 up"], self.switch)
 
     def down(self):
-        """Ends every process of the lab and removes its namespaces. Safe to call twice."""
-        if self in _standing:
+        """Ends every process of the lab and removes its namespaces. Safe to call twice. Raises Violation if Afloat has crashed."""
+        was_standing = self in _standing
+        if was_standing:
             _standing.remove(self)
         for host in self.hosts:
             for process in host.processes:
@@ -250,8 +254,13 @@ class Lan:
                     process.kill()
                     process.wait()
         remove([self.switch] + [host.namespace for host in self.hosts])
-        if self._own_directory or self.kept:
-            shutil.rmtree(self.directory, ignore_errors=True)
+        try:
+            if was_standing:
+                processes = [process for host in self.hosts for process in host.processes]
+                assert_no_crash(*processes, directories=[host.directory for host in self.hosts])
+        finally:
+            if self._own_directory or self.kept:
+                shutil.rmtree(self.directory, ignore_errors=True)
 
     def keep(self):
         """Leaves the lab up when this process ends; `afloat-lab down NAME` removes it."""
@@ -349,9 +358,10 @@ def sweep():
 
 
 def _clear_away():
-    for lan in list(_standing):
-        if not lan.kept:
-            lan.down()
+    with contextlib.ExitStack() as stack:
+        for lan in _standing:
+            if not lan.kept:
+                stack.callback(lan.down)
 
 
 def _on_signal(number, _frame):

@@ -22,6 +22,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from . import groups
+from .crashes import assert_no_crash
 from .lan import Host
 from .volumes import Volume
 
@@ -187,6 +188,7 @@ class Machine:
         done = subprocess.run(
             ["nsenter", "--target", str(self._init), "--all", *command], env=ENVIRONMENT, timeout=timeout, capture_output=True,
             text=True, input=stdin)
+        assert_no_crash(done)
         if check and done.returncode != 0:
             raise RuntimeError(f"{self.name}: {' '.join(command)} gave {done.returncode}: {done.stdout}{done.stderr}")
         return done

@@ -45,7 +45,7 @@ def test_servers_that_start_inside_a_batch_job_follow_and_lead(stage):
     system.sql(leader, "insert into batch values (0); select pg_switch_wal();" * 3)
     system.wait(lambda: replica.path(f"{DATA}/afloat_marks").read_text() != saved, "a later position of the saved marks")
     system.write(5)
-    assert system.rows(system.fail_over(leader)) == 15
+    system.assert_rows(system.fail_over(leader), 15)
     leader.boot()
     leader = system.wait_until_ok()
 
@@ -54,7 +54,7 @@ def test_servers_that_start_inside_a_batch_job_follow_and_lead(stage):
         machine.cut_power()
     at_once(lambda one: one.boot(), system.others(leader))
     successor = wait_until(system.holder, 60, "a leader among the closed replicas", every=0.3)
-    assert system.rows(successor) == 25
+    system.assert_rows(successor, 25)
     leader.boot()
     system.wait_until_ok()
     system.write(10)
@@ -152,7 +152,7 @@ def test_disks_that_fill_together_leave_a_leader(stage):
         system.shell(machine, f"fallocate -l $(($(df -B1 --output=avail {DATA} | tail -1) - 24000000)) /var/lib/postgresql/ballast")
     system.wait_for_status(leader, f"^DEGRADED.*{leader.name} is the leader, but is not healthy .the disk of {DATA} is full")
     assert system.holder() is leader
-    assert system.rows(system.fail_over(leader)) == 1
+    system.assert_rows(system.fail_over(leader), 1)
     system.wait(lambda: system.ask("select 1").returncode == 0, "a read through the VIP")
 
 
@@ -174,7 +174,7 @@ def test_servers_that_only_seem_to_work_are_replaced_or_healed(stage):
                 "new receivers")
     system.write(1)
     system.wait_for_rows(3)
-    assert system.rows(system.fail_over(leader)) == 3
+    system.assert_rows(system.fail_over(leader), 3)
 
 
 def test_replicas_that_are_stuck_between_two_states_do_not_block_a_failover(stage):
@@ -200,7 +200,7 @@ def test_replicas_that_are_stuck_between_two_states_do_not_block_a_failover(stag
     for one in (replica, other):
         system.shell(one, "rm -r /var/lib/afloat/services")
     successor = system.fail_over(leader)
-    assert system.rows(successor) == 3
+    system.assert_rows(successor, 3)
     assert "PANIC" not in successor.path("/var/log/postgresql/postgresql-15-main.log").read_text()
 
 
@@ -218,7 +218,7 @@ def test_servers_that_start_with_a_locked_catalog_follow_and_lead(stage):
     leader = system.ready_for_work()
     system.write(3)
     lock_catalog(leader, "reindex table pg_authid")
-    assert system.rows(system.fail_over(leader)) == 3
+    system.assert_rows(system.fail_over(leader), 3)
     leader.boot()
     leader = system.wait_until_ok()
 
@@ -227,7 +227,7 @@ def test_servers_that_start_with_a_locked_catalog_follow_and_lead(stage):
         machine.cut_power()
     at_once(lambda one: one.boot(), system.others(leader))
     successor = wait_until(system.holder, 60, "a leader among the locked replicas", every=0.3)
-    assert system.rows(successor) == 3
+    system.assert_rows(successor, 3)
     leader.boot()
     system.wait_until_ok()
     system.write(1)

@@ -1,6 +1,6 @@
 """Copies of PostgreSQL that cannot simply follow heal by themselves, and one that may lack writes leads only on an operator's word."""
 
-from lab import wait_until
+from lab import invariant, wait_until
 from support.postgresql.database_afloat import Afloat
 
 DATA = "/var/lib/postgresql/15/main"
@@ -106,7 +106,8 @@ def test_beside_a_witness_a_copy_that_lacks_writes_waits_for_an_operator(stage):
     leader.cut_power()
     copy.boot()
     wait_until(lambda: f"may lack writes that {leader.name} acknowledged" in system.explain(copy), 60, "a reason", every=0.2)
-    assert system.holder() is None
+    with invariant():
+        assert system.holder() is None
 
     assert copy.run("afloat", "resume", "db", "--from", leader.name, "--accept-loss", check=False).returncode != 0
     copy.run("afloat", "resume", "db", "--from", copy.name, "--accept-loss")

@@ -1,6 +1,6 @@
 """The first start on machines that each have a database of their own: none is destroyed, and an operator says whose counts."""
 
-from lab import wait_until
+from lab import invariant, wait_until
 from support.postgresql.database_afloat import Afloat
 
 
@@ -18,7 +18,8 @@ def test_databases_with_data_of_their_own_are_left_alone(stage):
     system.launch()
     one, two, three = system.machines
     wait_until(lambda: "hold data of their own" in system.explain(one), 60, "a question to the operator")
-    assert system.holder() is None
+    with invariant():
+        assert system.holder() is None
 
     one.run("afloat", "resume", "db", "--from", "n2")
     wait_until(lambda: system.holder() is two, 60, "the chosen leader")

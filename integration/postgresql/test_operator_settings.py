@@ -67,4 +67,4 @@ def test_afloat_keeps_its_own_part_and_leaves_the_rest(stage):
     system.wait_for_status(prompt, "recovery_min_apply_delay is 1h")
     system.write(10)
     system.wait_until_ok()
-    assert system.rows(system.fail_over(leader)) == 10
+    system.assert_rows(system.fail_over(leader), 10)

@@ -14,7 +14,7 @@ def test_a_power_cut_a_partition_and_a_planned_move(stage):
     upkeep.advance_slot(leader)
     for fault in ("move", "power-cut", "partition"):
         outcome = trials.run(fault)
-        assert outcome.verdict.sound, outcome
+        outcome.verdict.assert_sound(fault)
         assert outcome.moved, outcome
         # On a quiet machine each takes less than a second.
         assert outcome.outage < 10, outcome

@@ -99,7 +99,7 @@ def test_after_a_restored_dump_the_replica_with_all_writes_takes_over(stage):
                           f"add rule inet late in ip saddr {leader.host.address} tcp sport 5432 drop")
     system.write(100)
     assert system.fail_over(leader) is complete
-    assert system.rows(complete) == 100
+    system.assert_rows(complete, 100)
 
     first.host.run("nft", "delete table inet late")
     complete.run("runuser", "-u", "postgres", "--", "psql", "-X", "template1", "-c", "drop database postgres with (force)")

@@ -16,7 +16,8 @@ def test_a_replica_with_a_closed_port_gets_neither_a_move_nor_a_failover(stage):
     assert refused.returncode == 1 and f"{leader.name} cannot log in to the database on {closed.name}" in refused.stderr
     system.wait(lambda: f"{closed.name} follower no" in " ".join(system.shell(leader, "afloat services db").split()), "it not to count")
     system.write(100)
-    assert system.fail_over(leader) is other and system.rows(other) == 100
+    assert system.fail_over(leader) is other
+    system.assert_rows(other, 100)
 
     for machine in (closed, other):
         system.shell(machine, "sed -i '/^  db: {kind/s/db:/pg:/' /etc/afloat/afloat.yaml")
@@ -45,7 +46,8 @@ def test_a_leader_whose_wal_files_were_removed_survives_a_crash_and_gets_its_rep
     system.wait(lambda: system.sql(leader, reached) == "2", "both replicas")
     assert system.wait_until_ok() is leader
     count = system.rows(leader)
-    assert count > 100 and system.rows(system.fail_over(leader)) == count
+    assert count > 100
+    system.assert_rows(system.fail_over(leader), count)
     leader.boot()
     system.wait_for_rows(count)
 

@@ -113,6 +113,6 @@ def consume_a_failover_slot_through_a_power_cut_and_a_move(system, first):
         client.stop()
 
     rows = system.numbers(first)
-    assert judge(client.writes, client.reads, rows).sound
+    judge(client.writes, client.reads, rows).assert_sound()
     wait_until(lambda: consume(first) or set(rows) <= consumed, 30, "every change at the consumer", every=0.5)
     assert consumed == set(system.numbers(first)), "the consumer saw writes that a failover took back"

@@ -59,6 +59,8 @@ class Case:
     is_repeatable: bool = False
     # One line about a failure.
     cause: str = ""
+    # It raised lab.Violation, which no second try makes good.
+    is_violation: bool = False
 
 
 @dataclass
@@ -77,6 +79,8 @@ class Outcome:
 PYTEST_HAS_FAILURES = 1
 PYTEST_HAS_NO_TESTS = 5
 LONGEST_CAUSE = 200
+# The property that conftest.py gives a test case in the JUnit file.
+VIOLATION = "violation"
 
 
 def _cause(element: ET.Element) -> str:
@@ -92,7 +96,9 @@ def _case(element: ET.Element) -> Case:
     result = Result.FAILED if kinds & {"failure", "error"} else Result.SKIPPED if "skipped" in kinds else Result.PASSED
     owner, name, seconds = element.get("classname", ""), element.get("name", ""), float(element.get("time", 0))
     if owner.startswith("integration."):
-        return Case(f"{owner.replace('.', '/')}.py::{name}", result, seconds, is_repeatable=True, cause=_cause(element))
+        is_violation = element.find(f"properties/property[@name='{VIOLATION}']") is not None
+        return Case(f"{owner.replace('.', '/')}.py::{name}", result, seconds, is_repeatable=True, cause=_cause(element),
+                    is_violation=is_violation)
     return Case(f"{owner} {name}".strip(), result, seconds)
 
 

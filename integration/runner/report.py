@@ -58,6 +58,7 @@ def print_verdict(outcomes: Sequence[Outcome], flaky: Sequence[str]) -> int:
         print(f"FLAKY {name} failed at first, and passed when it ran alone")
     failed = [case for outcome in outcomes for case in outcome.having(Result.FAILED)]
     for case in failed:
-        print(f"FAILED {case.name}" + (f"\n    {case.cause}" if case.cause else ""))
+        print(f"FAILED {case.name}" + (" (a violation, which gets no second try)" if case.is_violation else "")
+              + (f"\n    {case.cause}" if case.cause else ""))
     print(counts(outcomes), flush=True)
     return 0 if not failed and any(outcome.having(Result.PASSED) for outcome in outcomes) else 1

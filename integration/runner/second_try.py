@@ -11,9 +11,9 @@ MOST_REPEATED = 8
 
 
 def repeat_failures(outcomes: Sequence[Outcome], run: Callable[[list[Job]], list[Outcome]]) -> list[str]:
-    """Marks the tests that pass now as passed in `outcomes`, and returns their names."""
+    """Marks the tests that pass now as passed in `outcomes`, and returns their names. After a violation nothing is repeated."""
     failed = [(outcome, case) for outcome in outcomes for case in outcome.having(Result.FAILED)]
-    if len(failed) > MOST_REPEATED or not all(case.is_repeatable for _, case in failed):
+    if len(failed) > MOST_REPEATED or not all(case.is_repeatable and not case.is_violation for _, case in failed):
         return []
     flaky: list[str] = []
     for number, (outcome, case) in enumerate(failed, 1):

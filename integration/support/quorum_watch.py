@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from lab import AnswerWatch, wait_until
+from lab import AnswerWatch, Violation, wait_until
 
 OPTIONS = {"quorum": "majority", "lease": "120ms"}
 # Without an answer for so long a node has stopped answering.
@@ -45,7 +45,7 @@ def assert_never_two(*watches: Any, since: float = 0.0) -> list[Spell]:
         for other in found:
             if other is not one and one[0] <= other[0] <= one[1]:
                 both = min(one[1], other[1]) - other[0]
-                raise AssertionError(f"{one[2]} and {other[2]} both answered for {1000 * both:.3f} ms: {found}")
+                raise Violation(f"{one[2]} and {other[2]} both answered for {1000 * both:.3f} ms: {found}")
     return found
 
 

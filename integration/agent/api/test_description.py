@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from agent.api.api_client import DESCRIPTION_TEXT, OPERATIONS, PORT, TOKEN, over_socket, over_tls
-from lab import pki, wait_until
+from lab import invariant, pki, wait_until
 from lab.zone import Server, succeeded
 from support.python_tools import environment
 
@@ -24,8 +24,9 @@ def test_each_route_is_guarded_as_described(cluster):
         target, body = re.sub(r"\{\w+\}", "web", path), "no order" if method == "POST" else None
         access = operation["x-access"]
         assert method == "GET" or access in ("operate", "local", "root"), path
-        assert (api.using(None).ask(target, body).status == 401) == (access != "open"), path
-        assert (api.ask(target, body).status == 403) == (access in ("local", "root")), path
+        with invariant():
+            assert (api.using(None).ask(target, body).status == 401) == (access != "open"), path
+            assert (api.ask(target, body).status == 403) == (access in ("local", "root")), path
 
 
 def test_only_the_holder_confirms_without_a_token(cluster):

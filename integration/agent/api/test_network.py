@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from agent.api.api_client import PORT, TOKEN, over_loopback, over_socket, over_tls, validate, write_certificate, write_token
-from lab import Agent, pki, wait_until
+from lab import Agent, invariant, pki, wait_until
 from lab.zone import refused, succeeded
 from support import ROOT
 
@@ -74,7 +74,8 @@ def test_view_and_metrics_can_be_opened_and_closed(agent):
     assert stranger.ask("/v1/status").headers["www-authenticate"].startswith("Bearer")
     assert stranger.ask("/metrics").status == 200
     succeeded(reload(agent, f"{LOOPBACK}, view: open, metrics: token"))
-    assert [stranger.ask(*one).status for one in (["/v1/status"], ["/metrics"], ["/v1/reload", {}])] == [200, 401, 401]
+    with invariant():
+        assert [stranger.ask(*one).status for one in (["/v1/status"], ["/metrics"], ["/v1/reload", {}])] == [200, 401, 401]
     assert stranger.ok("/v1/access") == {"view": True, "operate": False}
 
 
@@ -89,7 +90,9 @@ def test_a_token_is_exchanged_and_its_streams_end_with_it(agent):
     agent.write(configuration(f"{LOOPBACK}, token: file:new.token"))
     assert old.ok("/v1/reload", {})["applied"]
     assert "reloaded" not in str(list(stream))
-    assert new.answers() and not old.answers()
+    assert new.answers()
+    with invariant():
+        assert not old.answers()
 
 
 def test_the_address_follows_reloads_and_a_taken_port_stops_nothing(agent):
@@ -162,9 +165,12 @@ def test_static_files_are_served_whole_under_a_strict_policy(agent):
 
 def test_foreign_pages_and_guessing_are_refused(agent):
     api = over_loopback(agent)
-    assert api.ask("/metrics", headers={"Host": "other.example"}).status == 403
-    assert api.ask("/v1/reload", {}, {"Origin": "https://other.example"}).status == 403
+    with invariant():
+        assert api.ask("/metrics", headers={"Host": "other.example"}).status == 403
+        assert api.ask("/v1/reload", {}, {"Origin": "https://other.example"}).status == 403
     answers = [api.using(f"wrong-{number}").ask("/v1/status") for number in range(12)]
+    with invariant():
+        assert 200 not in [one.status for one in answers]
     assert [one.status for one in answers] == [401] * 10 + [429] * 2 and int(answers[-1].headers["retry-after"]) > 0
     assert [event["kind"] for event in api.ok("/v1/events")].count("api_guessing") == 1
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab import dashboard
+from lab import dashboard, invariant
 from lab.crowd import Crowd
 from lab.zone import Zone, pool
 from support.browser import ENTER, PHONE
@@ -22,7 +22,8 @@ def crowd(site):
 
 def test_nothing_is_shown_without_the_token(site, page):
     page.wait_for("h1", "Sign in")
-    assert "n1" not in page.text("body")
+    with invariant():
+        assert "n1" not in page.text("body")
     page.inspect("sign-in-phone", PHONE)
     page.press(site.token + ENTER)
     page.wait_for("h1", "CRITICAL")

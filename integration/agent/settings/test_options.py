@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import wait_until
+from lab import invariant, wait_until
 from support.proxy.lone_balancer import ask
 from support.proxy.peers import Wire, plain, request_loop
 
@@ -96,7 +96,8 @@ def test_a_port_that_the_host_contradicts_is_told_only_on_request(lone):
 def test_a_rule_on_the_host_field_holds_for_the_host_of_a_target(lone):
     wire = lone(mirror, listener="routes: [{match: {header_regex: {Host: admin}}, respond: {status: 403}}]").dial()
     wire.send("GET http://admin.example/ HTTP/1.0\r\n\r\n")
-    assert wire.response()[0].status == 403
+    with invariant():
+        assert wire.response()[0].status == 403
 
 
 @pytest.mark.parametrize("on_down", ["finish", "reset"])

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab import executables, wait_until
+from lab import executables, invariant, wait_until
 
 PORT = 7432
 # Nothing keeps data, so that any node may lead.
@@ -57,11 +57,13 @@ def test_a_leader_whose_agent_is_killed_stays_shut_until_somebody_removes_the_le
         os.kill(pid, signal.SIGKILL)
     old.process.wait(10)
     wait_until(lambda: [one for one in leaders(cluster, client) if one is not old], 30, "another leader")
-    assert not reaches(client, old.host)
+    with invariant():
+        assert not reaches(client, old.host)
     command = [os.path.join(executables(), "afloat"), "agent", "--remove-leftovers", "--run-dir", old.directory + "/run"]
     # As systemd calls it before it starts the agent again.
     old.host.run(*command, env=dict(os.environ, SERVICE_RESULT="signal"))
-    assert not reaches(client, old.host)
+    with invariant():
+        assert not reaches(client, old.host)
     done = old.host.run(*command)
     assert "from the service ports" in done.stdout + done.stderr
     assert reaches(client, old.host)

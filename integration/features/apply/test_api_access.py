@@ -1,5 +1,6 @@
 """`api.tls: auto` and a read-only token come with one edit, and outlast a new key of the cluster."""
 
+from lab import invariant
 from lab.pki import replace
 from lab.zone import refused, succeeded
 
@@ -16,10 +17,12 @@ def test_one_authority_verifies_every_member_and_a_reader_changes_nothing(member
                                       *options, f"https://192.0.2.12:7780{path}").stdout
 
     post = ("-H", "Content-Type: application/json", "-d", '{"node": "n2"}')
-    assert [status("/v1/status", "read.token"), status("/v1/undrain", "read.token", *post)] == ["200", "403"]
+    with invariant():
+        assert [status("/v1/status", "read.token"), status("/v1/undrain", "read.token", *post)] == ["200", "403"]
     assert status("/v1/undrain", "api.token", *post) == "200"
     for path in ("/v1/apply", "/v1/members/invite", "/v1/members/remove", "/v1/key/rotate", "/v1/config/rollback/all"):
-        assert status(path, "api.token", *post) == "403"
+        with invariant():
+            assert status(path, "api.token", *post) == "403"
     succeeded(cluster["n2"].afloat("key", "rotate"))
     cluster["n2"].stop()
     cluster["n2"].start()
@@ -58,6 +61,8 @@ def test_apply_loads_a_token_or_a_page_that_was_replaced_outside_the_directory(m
         replace(file, content, 0o600)
         assert "is applied" in succeeded(cluster.apply(text, "--watch", "0"))
     assert "no changes" in succeeded(cluster.apply(text))
-    for letter, status in (("a", "401"), ("b", "200")):
-        assert status == cluster["n2"].host.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--oauth2-bearer", letter * 64,
-                                                "http://127.0.0.1:7780/v1/status").stdout
+    old, new = (cluster["n2"].host.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--oauth2-bearer", letter * 64,
+                                       "http://127.0.0.1:7780/v1/status").stdout for letter in "ab")
+    with invariant():
+        assert old == "401"
+    assert new == "200"

@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from features.migration.both_balancers import both_balancers
-from lab import Lan, pki, wait_until
+from lab import Lan, invariant, pki, wait_until
 from support.proxy.peers import Server, Wire, request_loop
 
 FILES = ["defaults.cfg", "rules.cfg", "pools.cfg"]
@@ -89,6 +89,8 @@ def test_the_same_requests_get_the_same_answers(lan, port, count):
 def test_rules_that_cannot_be_carried_over_only_refuse_more(lan):
     for client, *request in requests(lan, 200):
         theirs, ours = (ask(client, node, 85, *request)["status"] for node in lan.nodes)
+        with invariant():
+            assert (ours, theirs) != (200, 403), request
         assert ours == 403 or ours == theirs == 200, request
     assert ask(lan.client, lan.nodes[1], 85, fields="X-Key: forged\r\n")["seen"][2] == ""
     assert Counter(note["kind"] for note in lan.report["notes"])["closed"] == 4

@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from features.migration.both_balancers import both_balancers
-from lab import Lan, pki, wait_until
+from lab import Lan, invariant, pki, wait_until
 from support.proxy.peers import Server, Wire, request_loop
 
 
@@ -113,7 +113,8 @@ def test_paths_are_rewritten_alike(lan, port):
 
 def test_dot_segments_do_not_lead_around_a_password(lan):
     for node in lan.nodes:
-        assert ask(lan, node, 86, "/admin/../x")["status"] in (400, 401)
+        with invariant():
+            assert ask(lan, node, 86, "/admin/../x")["status"] in (400, 401)
 
 
 def test_a_canary_gets_its_share(lan):

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from lab import wait_until
+from lab import invariant, wait_until
 
 # The file NODE.HOOK.slow makes the next such hook wait for the file `go`, for 20 s at most.
 PROGRAM = """#!/bin/sh
@@ -76,6 +76,8 @@ def test_a_service_that_is_removed_and_added_during_its_promotion_runs_once(clus
     # A hook that still ran would end within 0.1 s.
     time.sleep(1)
     assert not (tmp_path / "ended").exists()
+    with invariant():
+        assert len(running(cluster, tmp_path)) <= 1
     assert running(cluster, tmp_path) == [leader(cluster)]
 
 

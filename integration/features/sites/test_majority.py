@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import wait_until
+from lab import invariant, wait_until
 from lab.signals import pause
 from lab.site_watch import ActiveWatch
 from lab.site_web import PORT
@@ -46,8 +46,11 @@ def lab(standing):
 def never_two(lab):
     with ActiveWatch(lab) as watch:
         wait_until(lambda: {claim.way for claim in watch.claims} == {"answer", "health", "application"}, 10, "a sample of each kind")
-        yield watch
-    assert not watch.overlap()
+        try:
+            yield watch
+        finally:
+            with invariant():
+                assert not watch.overlap()
 
 
 def wait_for_only(watch, *names, timeout=15):

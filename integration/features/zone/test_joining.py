@@ -5,7 +5,7 @@ import shutil
 import time
 from pathlib import Path
 
-from lab import wait_until
+from lab import invariant, wait_until
 from lab.zone import Zone, ask, pool, refused, succeeded, wait_for_words
 
 ZONE = {"pools": {"app": pool(), "other": pool("other")}}
@@ -50,20 +50,26 @@ def test_a_server_joins_by_the_printed_line_serves_and_is_shown_while_silent(zon
     assert kinds[:3] == ["zone_joined", "zone_silent", "zone_back"]
 
 
+def turned_away(join):
+    with invariant():
+        assert join.returncode != 0, join.stdout
+    return refused(join)
+
+
 def test_bad_invitations_and_taken_names_are_refused_with_their_cause(zone):
     revoked = zone.invite()
     addresses, token = good = zone.invite(options=["--revoke"])
     short = zone.invite(options=["--for", "1s"])
     ended = time.monotonic() + 2
     (first,), server = zone.add(1), zone.server()
-    assert "revoked" in refused(server.join(revoked))
+    assert "revoked" in turned_away(server.join(revoked))
     for damaged in (token[:-7], token[:20] + f"{int(token[20], 16) ^ 1:x}" + token[21:], "token"):
         assert "the invitation is invalid or incomplete" in refused(server.join([addresses, damaged]))
     assert f"invite --replace {first.name}" in refused(server.join(good, first.name))
     assert f"invite --replace {first.name}" in refused(server.join(good, first.name.upper()))
     assert "core member" in refused(server.join(good, "n2")) and "core member" in refused(server.join(good, "N2"))
     time.sleep(max(0, ended - time.monotonic()))
-    assert "expired" in refused(server.join(short))
+    assert "expired" in turned_away(server.join(short))
     assert not server.key_file.exists() and list(zone.rows()) == [first.name]
     succeeded(server.join(good))
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import wait_until
+from lab import Violation, wait_until
 from lab.zone import PORT, ask, succeeded
 from lab.zone_wire import ALIVE, Key, Line, frame
 from support import ROOT
@@ -120,16 +120,16 @@ def test_a_key_opens_no_other_identity_and_an_invitation_only_joins(zone, rogue)
     keys += [Key(rogue.invitation.identity, rogue.key.secret), Key(rogue.invitation.identity + ",app", rogue.invitation.secret)]
     for key in keys:
         with pytest.raises(ConnectionError), rogue.line(key):
-            pass
+            raise Violation(f"{key.identity} was admitted with another secret")
     for name, words in (("s1", "another server"), ("n1", "core member")):
         with rogue.line(rogue.invitation) as line, pytest.raises(ConnectionError, match=words):
-            line.join(name)
+            raise Violation(f"a server joined as {name}: {line.join(name).identity}")
     for key in (rogue.invitation, rogue.key):
         with rogue.line(key) as line, pytest.raises(ConnectionError):
-            line.ask({"leave": {}})
+            raise Violation(f"a request without a greeting got {line.ask({'leave': {}})}")
     with Line(zone["n3"].host.connect(zone["n2"].host.address, PORT), rogue.key) as line, \
             pytest.raises(ConnectionError, match="address of a core member"):
-        line.greet()
+        raise Violation(f"a server was admitted at a member's address: {line.greet()}")
 
 
 @pytest.mark.parametrize("data", [

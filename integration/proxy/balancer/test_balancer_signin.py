@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from lab import invariant
 from support.proxy.balancer_backends import Backend, Client, Reader
 from support.proxy.balancer_harness import Balancer, listener, pool, server
 
@@ -99,7 +100,8 @@ def test_after_a_last_answer_the_next_connection_knows_nobody():
     with front() as balancer, Client(balancer.port) as anna:
         sign_in(anna, "anna")
         assert ask(anna, "/last")[1].startswith("anna")
-        assert ask(anna)[0] == 401
+        with invariant():
+            assert ask(anna)[0] == 401
 
 
 def test_who_has_signed_in_waits_for_no_place():
@@ -143,7 +145,8 @@ def test_a_removed_server_is_let_go_at_once():
         balancer.reconfigure(
             [listener("web", [f"127.0.0.1:{balancer.port}"], "app")], [pool("app", [server("s1", new.at)])])
         assert ended.wait(5)
-        assert ask(anna) == (401, "nobody on s1/1")
+        with invariant():
+            assert ask(anna) == (401, "nobody on s1/1")
 
 
 @pytest.mark.parametrize("order", ["quieten", "stop"])

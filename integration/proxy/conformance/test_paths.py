@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+from lab import invariant
 from proxy.conformance.stand import route
 from support.proxy.balancer_backends import Client
 from support.proxy.balancer_harness import Balancer, listener, pool, server
@@ -142,7 +143,8 @@ def test_no_spelling_gets_past_a_rule(servers, name, rule):
             with Client(balancer.port) as client:
                 client.send(f"GET {spelling} HTTP/1.1\r\nHost: a\r\n\r\n")
                 status, _, body = client.reader.response()
-                assert SECRET not in body, f"{spelling} reaches the secret on {name}"
+                with invariant():
+                    assert SECRET not in body, f"{spelling} reaches the secret on {name}"
                 statuses[status] = statuses.get(status, 0) + 1
         with Client(balancer.port) as client:
             assert client.get("/public/open")[2] == OPEN

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lab import Lan, wait_until
+from lab import Lan, invariant, wait_until
 from support.proxy.lone_balancer import start_with
 from support.proxy.peers import Server, Wire, request_loop
 
@@ -169,7 +169,8 @@ def test_routes_trust_and_limits_go_by_the_client_in_the_header(site):
     with connected(site, v1("198.51.100.7") + get("/inside")) as wire:
         assert wire.response()[0].status == 200
     with connected(site, v1("203.0.113.7") + get("/inside")) as wire:
-        assert wire.response()[0].status == 403
+        with invariant():
+            assert wire.response()[0].status == 403
     with connected(site, v1("203.0.113.7") + get(fields="X-Forwarded-For: 192.0.2.99\r\n")) as wire:
         assert forwarded_for(wire) == "192.0.2.99, 203.0.113.7"
     with connected(site, v1("198.51.100.7") + get(fields="X-Forwarded-For: 192.0.2.99\r\n")) as wire:

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from lab import Lan
+from lab import Lan, invariant
 from support.proxy.lone_balancer import start_with
 from support.proxy.peers import Server, Wire, request_loop
 
@@ -105,7 +105,8 @@ def test_a_method_is_part_of_a_match(site):
 @pytest.mark.parametrize("target", ["/admin", "/admin/x", "//admin", "/x/../admin", "/%61dmin/", "/x/%2e%2e%2fadmin", "/./admin?x"])
 def test_a_refusal_cannot_be_evaded_by_spelling(site, target):
     head, body = ask(site, target)
-    assert head.status == 403 and body == b"only from inside\n"
+    with invariant():
+        assert head.status == 403 and body == b"only from inside\n"
 
 
 @pytest.mark.parametrize("target", ["/..", "/%", "/x%00", "/a/../../admin", "/%2e%2e/admin", "/" + "a" * 3000 + "b"])

@@ -8,7 +8,7 @@ from email.utils import parsedate_to_datetime
 
 import pytest
 
-from lab import Lan, wait_until
+from lab import Lan, invariant, wait_until
 from support.proxy.lone_balancer import ask, start_with
 from support.proxy.peers import Server, Wire, plain
 
@@ -127,7 +127,8 @@ def test_files_go_out_with_their_type(site, target, body, kind):
 def test_nothing_else_goes_out(site, target, status):
     before = settled(site)
     head, body = ask(site, target)
-    assert head.status == status and b"secret" not in body and b"root:" not in body
+    with invariant():
+        assert head.status == status and b"secret" not in body and b"root:" not in body
     if status == 200:
         assert body == b"app\n"  # it left the prefix, so it is no file at all
     # The client's end is noticed a moment later; one connection to the server may stay.

@@ -3,6 +3,7 @@
 import signal
 
 import pytest
+from lab import invariant
 from support.http2 import frames
 from support.http2.frames import ACK, LARGEST, Code, Kind
 from support.http2.peer import dial
@@ -137,7 +138,9 @@ def test_new_terms_for_client_certificates_admit_no_further_stream(site):
     client.sync()
     server.send(answer())
     client.wait_for_close()
-    assert stream.is_whole and late.status is None
+    with invariant():
+        assert late.status is None
+    assert stream.is_whole
 
 
 def test_a_stop_lets_running_streams_finish(fresh):

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from lab import pki, wait_until
+from lab import Violation, invariant, pki, wait_until
 from support.proxy.peers import plain
 from support.proxy.tls_peers import CLIENTS, NAME, answer, client_context, get, is_served, request
 from support.proxy.tls_site import Site
@@ -80,17 +80,22 @@ def test_the_server_gets_the_real_certificate_with_every_request(site, version, 
 @pytest.mark.parametrize("port", [80, 81, 444, 445])
 def test_forged_fields_never_reach_a_server(site, port):
     assert get(site.secure(port) if port > 443 else site.connect(port), fields=FORGED)[0].status == 200
-    assert told(site) == {}
+    with invariant():
+        assert told(site) == {}
 
 
 @pytest.mark.parametrize("port, passes", [(443, False), (444, True), (446, False)])
 def test_only_optional_serves_a_client_without_a_certificate(site, version, port, passes):
-    assert is_served(site.prepare(port, client_context(version))) == passes
+    served = is_served(site.prepare(port, client_context(version)))
+    with invariant():
+        assert passes or not served
+    assert served == passes
 
 
 @pytest.mark.parametrize("kind", UNFIT)
 def test_an_unfit_certificate_is_refused_also_where_none_is_required(site, version, kind):
-    assert not any(is_served(site.prepare(port, client_context(version, UNFIT[kind]))) for port in (443, 444))
+    with invariant():
+        assert not any(is_served(site.prepare(port, client_context(version, UNFIT[kind]))) for port in (443, 444))
 
 
 @pytest.mark.parametrize("curve", [ec.SECP384R1, ec.SECP521R1])
@@ -109,7 +114,8 @@ def test_a_client_may_bring_an_intermediate(site, version):
 def test_host_must_be_the_handshakes_name_where_certificates_are_required(site, port, target, host, status):
     wire = site.secure(port, client_context(identity=ALICE))
     assert get(wire)[0].status == 200
-    assert get(wire, target, host=host)[0].status == status
+    with invariant():
+        assert get(wire, target, host=host)[0].status == status
 
 
 @pytest.mark.parametrize("change", ["list in its file", "authority in its file", "reload"])
@@ -150,16 +156,18 @@ def test_lists_of_a_root_and_its_intermediates_revoke_on_both_levels(fresh):
     pki.replace(fresh.folder / "levels.crl", CLIENTS.revocations(fallen) + good.revocations(revoked) + fallen.revocations())
     fresh.serve(8080, plain())
     fresh.start(CONFIGURATION.replace("clients.", "levels."))
-    clients = (good.client("carol"), revoked, fallen.client("dave"))
-    assert [is_served(fresh.prepare(443, client_context(identity=one))) for one in clients] == [True, False, False]
+    assert is_served(fresh.prepare(443, client_context(identity=good.client("carol"))))
+    with invariant():
+        assert not any(is_served(fresh.prepare(443, client_context(identity=one))) for one in (revoked, fallen.client("dave")))
 
 
 def test_plain_ports_are_no_way_round_required_certificates(fresh):
     text = CONFIGURATION.replace("redirect: no", "redirect: no, client_ca: $dir/clients.crt").replace('"*:446"', '"*:446", "*:82"')
     start(fresh).reload(text)
-    assert get(fresh.connect(80))[0].status == 403
+    with invariant():
+        assert get(fresh.connect(80))[0].status == 403
     with pytest.raises(ConnectionError):
-        get(fresh.connect(82))
+        raise Violation(f"a client without a certificate got {get(fresh.connect(82))}")
 
 
 def test_the_log_says_why_a_certificate_was_refused(fresh):

@@ -6,6 +6,7 @@ import subprocess
 import zlib
 
 import pytest
+from lab import Violation, invariant
 from proxy.web.servers import application, figures, seen
 from support.http2.peer import dial
 from support.proxy.peers import plain, request_loop
@@ -105,7 +106,8 @@ def standing():
 def test_every_hash_of_htpasswd_admits_its_password_alone(ask):
     for user in [*HASHES, "plain"]:
         assert seen(ask("/admin", basic(user)))["x-user"] == user
-        assert ask("/admin", basic(user, "pä:s")).status == 401
+        with invariant():
+            assert ask("/admin", basic(user, "pä:s")).status == 401
     assert ask("/exact", basic("apr")).body == b"secret"
 
 
@@ -114,7 +116,8 @@ def test_other_credentials_get_the_challenge(site, ask):
     odd = [{"Authorization": value} for value in ("Basic", "Basic ====", "Basic Og==", "Bearer x", "Basic " + "A" * 4000)]
     for fields in [{}, basic("nobody"), basic("apr", "pä:ss\0x"), twice, *odd]:
         response = ask("/admin", fields)
-        assert (response.status, response.get("www-authenticate")) == (401, 'Basic realm="Staff", charset="UTF-8"')
+        with invariant():
+            assert (response.status, response.get("www-authenticate")) == (401, 'Basic realm="Staff", charset="UTF-8"')
     assert figures(site)["auth"]["denied"] >= 9
 
 
@@ -122,22 +125,25 @@ def test_no_spelling_of_a_path_gets_past(site, ask):
     before = len(site.app.heads)
     paths = [form.format(name) for form in SPELLINGS for name in ("admin", "%74ools", "ADMIN")]
     paths += ["/exact/", "/tools/PUBLIC", "/reports/1/", "/a.php/x", "/CAF%C3%89", "/%C3%BCbersicht", "/tool%C5%BF", "/adm%C4%B0n"]
-    assert {path: status for path in paths if (status := ask(path).status) not in {302, 400, 401}} == {}
-    assert [ask(path).status for path in ("/p/a%2Fb/settings", "/P/%2f/settings")] == [401, 400]
-    hosts = ["STAFF.example.org..", "staff.example.org.:1", "%73taff.example.org", "staff.example.org,x"]
-    assert [ask("/", host=host).status for host in hosts] == [401, 401, 400, 400]
-    assert len(site.app.heads) == before
+    with invariant():
+        assert {path: status for path in paths if (status := ask(path).status) not in {302, 400, 401}} == {}
+        assert [ask(path).status for path in ("/p/a%2Fb/settings", "/P/%2f/settings")] == [401, 400]
+        hosts = ["STAFF.example.org..", "staff.example.org.:1", "%73taff.example.org", "staff.example.org,x"]
+        assert [ask("/", host=host).status for host in hosts] == [401, 401, 400, 400]
+        assert len(site.app.heads) == before
     assert all(seen(ask(path)) for path in ("/administrator", "/tools/public/a;b", "/a%2Fb", "/x/admin", "/caf%C3%A8", "/%C8%BA%FF%C3"))
     assert seen(ask("/q/..%2Fx", host="shop.example.org"))
     assert seen(ask("/p/a%2Fb/settings", basic("apr"))) and seen(ask("/A.JPG", basic("apr"), host="staff.example.org"))
-    assert ask("/doc/..%2Fclosed/x", basic("apr")).status == 403
+    with invariant():
+        assert ask("/doc/..%2Fclosed/x", basic("apr")).status == 403
     assert ask("/Admin", basic("apr")).status == ask("/CLOSED").status == 400
 
 
 def test_a_public_ending_or_a_line_break_opens_no_script(ask):
     paths = ("/w/b.php/x.css", "/w/x.css", "/w/i.php/s/share", "/w/theme.php/x.css")
-    assert [ask(path, host="staff.example.org").status for path in paths] == [400, 200, 200, 200]
-    assert [ask(path).status for path in ("/v/b.php/x.css", "/v/x.css", "/v/x%0Ay")] == [400, 200, 403]
+    with invariant():
+        assert [ask(path, host="staff.example.org").status for path in paths] == [400, 200, 200, 200]
+        assert [ask(path).status for path in ("/v/b.php/x.css", "/v/x.css", "/v/x%0Ay")] == [400, 200, 403]
 
 
 def test_an_escape_does_not_make_a_pattern_match(ask):
@@ -148,7 +154,8 @@ def test_an_escape_does_not_make_a_pattern_match(ask):
 def test_a_rewrite_reads_no_mix_of_slashes_that_a_rule_has_not_seen(ask):
     assert seen(ask("/t/a%2Fb/c"))["target"] == "/c"
     assert seen(ask("/t/a/b%2Fc%2Fd"))["target"] == "/b%2Fc%2Fd"
-    assert ask("/t/a%2Fb/%2Fstaff").status == 400
+    with invariant():
+        assert ask("/t/a%2Fb/%2Fstaff").status == 400
 
 
 def test_a_file_is_protected_under_each_of_its_names(site, ask):
@@ -158,7 +165,8 @@ def test_a_file_is_protected_under_each_of_its_names(site, ask):
         file.write_text(name)
         os.utime(file, (1, 1))
     for path in ("/f/a/", "/f/a/.", "/f/b/index.html", "/f/r.txt.gz"):
-        assert (ask(path).status, ask(path, basic("apr")).status) == (401, 200), path
+        with invariant():
+            assert (ask(path).status, ask(path, basic("apr")).status) == (401, 200), path
     assert ask("/f/g/").status == 403
     assert ask("/f/c/").status == ask("/f/d/").status == 200 and ask("/f/s.txt", {"Accept-Encoding": "gzip"}).body == b"s.txt"
 
@@ -168,7 +176,8 @@ def test_connection_hides_no_header_from_a_rule(site):
                                 ("/f/e/", 1, 403)):
         wire = site.secure()
         wire.send(request(path, f"Connection: close, x-OUTSIDE\r\nX-Outside: {value}\r\n"))
-        assert wire.response()[0].status == status
+        with invariant():
+            assert wire.response()[0].status == status
     for path in ("/office", "/hop"):
         wire = site.secure()
         wire.send(request(path, "Connection: upgrade, te, keep-alive\r\nUpgrade: websocket\r\nTE: trailers\r\nKeep-Alive: 1\r\n"))
@@ -179,7 +188,8 @@ def test_no_route_passes_a_clients_identity_headers(ask):
     names = ["Remote-User", "remote_user", "Remote.User", "Remote-Groups", "X-Original-URL", "X-Rewrite-URL"]
     for path in ("/", "/tools/public", "/tools"):
         got = seen(ask(path, dict.fromkeys(names, "forged") | SESSION))
-        assert "forged" not in str(got) and got.get("remote-user") == ("ann" if path == "/tools" else None)
+        with invariant():
+            assert "forged" not in str(got) and got.get("remote-user") == ("ann" if path == "/tools" else None)
 
 
 def test_templates_and_rate_limits_see_copied_headers(ask):
@@ -213,13 +223,15 @@ def test_a_refusal_reaches_the_client_without_the_routes_headers(ask):
 
 
 def test_a_dead_auth_pool_admits_nobody(ask):
-    assert {ask(path).status for path in ("/fallback", "/sorry")} <= {502, 503}
+    with invariant():
+        assert {ask(path).status for path in ("/fallback", "/sorry")} <= {502, 503}
 
 
 def test_pipelined_requests_are_each_checked_over_one_connection(site):
     wire, cookie, before = site.secure(), "Cookie: session=good\r\nConnection: Remote-User\r\n", len(site.gate.wires)
     wire.send((request("/tools", cookie) + request("/tools") + request("/admin", "Authorization: Basic YTpi\r\n") + request("/")) * 5)
-    assert [wire.response()[0].status for _ in range(20)] == [200, 302, 401, 200] * 5
+    with invariant():
+        assert [wire.response()[0].status for _ in range(20)] == [200, 302, 401, 200] * 5
     assert len(site.gate.wires) <= before + 1 and site.app.heads[-2].get("remote-user") == "ann"
 
 
@@ -247,7 +259,8 @@ def test_a_reload_during_the_question_asks_again(site):
     server.send(answer())
     assert server.head().first.startswith("GET /second")
     server.send("HTTP/1.1 403 No\r\nContent-Length: 0\r\n\r\n")
-    assert wire.response()[0].status == 403
+    with invariant():
+        assert wire.response()[0].status == 403
 
 
 def test_guessing_is_bounded_and_holds_up_nobody(site):
@@ -279,13 +292,15 @@ pools: {app: {servers: {s1: $b1:8080}, check: none}}
     assert "passwords_outdated" in fresh.agent.afloat("status", "--json").stdout
     said = "".join(fresh.agent.afloat(*words.split()).stdout for words in ("reload", "status --json", "events", "config show"))
     assert "$apr1$" not in said + fresh.logs() and "passwords_outdated" not in said
-    assert get(wire, "/", header)[0].status == 401
+    with invariant():
+        assert get(wire, "/", header)[0].status == 401
 
 
 def test_an_unusable_file_locks_its_routes_but_lets_the_agent_start(fresh):
     (fresh.folder / "users").write_text("no colon\n")
     fresh.start('listeners: {web: {bind: ["*:80"], routes: [{auth: {basic: "file:$dir/users"}, respond: {}}]}}')
-    assert get(fresh.connect(80), "/", "Authorization: Basic YTpi\r\n")[0].status == 401
+    with invariant():
+        assert get(fresh.connect(80), "/", "Authorization: Basic YTpi\r\n")[0].status == 401
     assert "admit nobody" in str(fresh.agent.query("status")["reasons"])
 
 
@@ -304,7 +319,7 @@ pools: {played: {servers: {s1: $b1:8082}, check: none}}
     fresh.accept(8082).head()
     fresh.reload(text.replace("clients.crt", "root.crt"))
     with pytest.raises(ConnectionError):
-        wire.head()
+        raise Violation(f"the revoked client got {wire.head()}")
 
 
 def test_a_sign_in_changes_no_public_site_of_another_pool(fresh):

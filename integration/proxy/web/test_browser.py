@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from lab import wait_until
+from lab import invariant, wait_until
 from proxy.web.servers import application
 from support import ROOT
 from support.browser import ENTER, Browser
@@ -77,4 +77,5 @@ def test_chromium_signs_in_and_returns_to_its_page(site, oauth2_proxy):
     got = json.loads(browser.text("body"))
     assert (got["x-auth-request-user"], got["target"]) == ("ann", "/reports?year=2026")
     browser.visit(f"{ORIGIN}/oauth2/sign_out")
-    assert browser.value("fetch('/reports', {headers: {'X-Auth-Request-User': 'ann'}}).then((got) => got.status)") == 403
+    with invariant():
+        assert browser.value("fetch('/reports', {headers: {'X-Auth-Request-User': 'ann'}}).then((got) => got.status)") == 403

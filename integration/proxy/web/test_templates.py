@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from lab import wait_until
+from lab import invariant, wait_until
 from proxy.web.servers import application, figures, seen
 from support.proxy.tls_peers import CLIENTS, NAME, client_context, get
 from support.proxy.tls_site import Site
@@ -88,7 +88,8 @@ def test_the_client_is_the_rightmost_untrusted_address(site, ask):
     ]:
         assert seen(ask("/", [("X-Forwarded-For", line) for line in lines]))["x-real-ip"] == client
     assert figures(site)["unknown_clients"] == unknown + 2
-    assert ask("/", {"X-Forwarded-For": "203.0.113.66"}).status == 403
+    with invariant():
+        assert ask("/", {"X-Forwarded-For": "203.0.113.66"}).status == 403
     assert ask("/edge", {"X-Forwarded-For": "203.0.113.7"}).status == 204
 
 
@@ -108,7 +109,8 @@ def test_status_warns_while_proxies_name_no_client(site):
 
 def test_a_stranger_cannot_name_a_client(site, ask):
     got = seen(ask("/", dict.fromkeys(["CF-Connecting-IP", "cf_connecting_ip", "X-Real-IP"], "203.0.113.7"), port=444))
-    assert got["x-real-ip"] == site.lan.client.address and "203.0.113.7" not in str(got)
+    with invariant():
+        assert got["x-real-ip"] == site.lan.client.address and "203.0.113.7" not in str(got)
 
 
 def test_headers_take_values_and_are_never_split(site, ask):

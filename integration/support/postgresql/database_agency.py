@@ -14,7 +14,7 @@ from typing import Any
 
 import psycopg2
 
-from lab import Machine, wait_until
+from lab import Machine, invariant, wait_until
 from lab.agent import keygen
 from lab.database import DATA, PACKAGES, at_once
 from lab.lan import enter
@@ -232,7 +232,8 @@ class Agency(SiteLab):
             for thread in threads:
                 thread.join(30)
         stored = {int(line) for line in self.sql(self.calm()[0], "select number from orders").split()}
-        assert set(self.acknowledged) <= stored
+        with invariant():
+            assert set(self.acknowledged) <= stored
         times = sorted(at for at in self.acknowledged.values() if at > began)
         print(f"{len(times)} writes, none lost, longest pause {max(b - a for a, b in itertools.pairwise(times)):.1f} s")
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from itertools import pairwise
+
+from lab import Violation
 
 # Numbers of one client host are below its first number plus this.
 RANGE = 10**9
@@ -59,6 +61,12 @@ class Verdict:
     @property
     def sound(self) -> bool:
         return not (self.lost or self.vanished or self.repeated or self.refused_and_there or self.two_leaders or self.stale_reads)
+
+    def assert_sound(self, after: str = "") -> None:
+        """`after` names the fault or the step, for the message."""
+        if not self.sound:
+            found = {name: f"{len(value)}: {value[:10]}" if isinstance(value, list) else value for name, value in asdict(self).items()}
+            raise Violation(f"the clients were wronged{after and f' after {after}'}: {found}")
 
 
 def two_leaders(writes: Iterable[Write]) -> list[tuple[str, str, float]]:

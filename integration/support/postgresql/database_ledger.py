@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Any
 
 from lab import wait_until
@@ -71,8 +71,7 @@ class Ledger:
             self._given_up = None
         verdict = judge(self._writes, self._reads, rows)
         verdict.lost = sorted({*verdict.lost, *(self.promised - there)})
-        found = {name: f"{len(value)}: {value[:10]}" if isinstance(value, list) else value for name, value in asdict(verdict).items()}
-        assert verdict.sound, f"the clients were wronged: {found}"
+        verdict.assert_sound()
         self.promised.update(write.number for write in self._writes if write.result == "acknowledged")
         self.promised.update(*(read.numbers for read in self._reads))
         self._writes, self._reads = self._writes[-OVERLAP:], []

@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
-from lab import Machine, wait_until
+from lab import Machine, Violation, wait_until
 from lab.database import VIP, at_once
 from support.postgresql.database_afloat import Afloat
 
@@ -79,6 +79,13 @@ class Operated(Afloat):
     def rows(self, machine: Machine) -> int:
         """-1 if the server does not respond."""
         return int(self.sql(machine, "select count(*) from judged", check=False) or -1)
+
+    def assert_rows(self, machine: Machine, count: int) -> None:
+        """The leader `machine` has all `count` acknowledged rows, and no other."""
+        found = self.rows(machine)
+        if 0 <= found < count:
+            raise Violation(f"{machine.name} has only {found} of {count} acknowledged rows")
+        assert found == count, f"{machine.name} has {found} rows instead of {count}"
 
     def wait_for_rows(self, count: int) -> None:
         self.wait(lambda: all(self.rows(one) == count for one in self.machines), f"{count} rows on every node")

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from lab import Machine, wait_until
+from lab import Machine, invariant, wait_until
 from lab.database import DATA
 from support.postgresql.database_lived_in import CONSUMER, CREATE_SLOT, PREPARE, SLOT, WAL, LivedIn
 
@@ -90,10 +90,12 @@ class Upkeep:
             assert link.is_symlink() and str(link.readlink()) == WAL, f"pg_wal of {machine.name} is no longer a link to {WAL}"
 
     def _commit_prepared(self, leader: Machine) -> None:
-        assert self.system.sql(leader, "select gid from pg_prepared_xacts") == "order", "the prepared transaction is gone"
+        with invariant():
+            assert self.system.sql(leader, "select gid from pg_prepared_xacts") == "order", "the prepared transaction is gone"
         self._orders += 1
         found = self.system.sql(leader, "commit prepared 'order'; select count(*) from orders")
-        assert found == str(self._orders), f"{found} of {self._orders} prepared transactions have left their row"
+        with invariant():
+            assert found == str(self._orders), f"{found} of {self._orders} prepared transactions have left their row"
 
     def _check_consumer(self, leader: Machine, rows: list[int], keeps_slot: bool) -> None:
         consumer = self._consumer

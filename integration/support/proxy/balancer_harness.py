@@ -15,6 +15,8 @@ import tempfile
 import threading
 import time
 
+from lab import Violation
+from lab.crashes import SIGNALS
 from support import ROOT
 
 TCP_DEFER_ACCEPT = 9
@@ -415,6 +417,7 @@ class Balancer:
             while not condition():
                 left = end - time.monotonic()
                 if left <= 0 or self.process.poll() is not None and not condition():
+                    self._assert_no_crash()
                     raise AssertionError(f"no {what}: exit {self.process.poll()}, {self.reports[-5:]}, {self.errors()}")
                 self._news.wait(min(left, 0.1))
 
@@ -508,7 +511,12 @@ class Balancer:
         self.control.close()
         for item in self.sockets:
             item.close()
+        self._assert_no_crash()
         return status
+
+    def _assert_no_crash(self):
+        if -(self.process.poll() or 0) in SIGNALS:
+            raise Violation(f"afloat-balancer crashed by signal {-self.process.returncode}: {self.errors()}")
 
     def __enter__(self):
         return self
@@ -516,6 +524,7 @@ class Balancer:
     def __exit__(self, *_):
         if self.process.poll() is None:
             self.stop()
+        self._assert_no_crash()
         if self.process.returncode != 0:
             raise AssertionError(f"afloat-balancer ended with {self.process.returncode}: {self.errors()}")
 
