@@ -91,14 +91,16 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
             return plan.fuzz_jobs(chosen, LONG_FUZZING) + plan.proof_jobs(chosen)
 
 
-def plan_run(options: argparse.Namespace, known: Sequence[Area]) -> list[Job]:
+def choose(options: argparse.Namespace, known: Sequence[Area]) -> list[Area]:
     if options.area:
-        chosen = areas.named(known, options.area)
-    elif options.command == "check":
-        chosen = changed_areas(known, options.base)
-    else:
-        chosen = list(known)
-        print("all areas; AREA=NAME after the target takes one")
+        return areas.named(known, options.area)
+    if options.command == "check":
+        return changed_areas(known, options.base)
+    print("all areas; AREA=NAME after the target takes one")
+    return list(known)
+
+
+def plan_run(options: argparse.Namespace, chosen: Sequence[Area], known: Sequence[Area]) -> list[Job]:
     if jobs := jobs_of(options, chosen):
         return plan.with_builds(jobs)
     others = areas.listing(area for area in known if jobs_of(options, [area]))
@@ -118,7 +120,8 @@ def main(words: Sequence[str]) -> int:
         print(areas.listing(known))
         return 0
     try:
-        jobs = plan_run(options, known)
+        chosen = choose(options, known)
+        jobs = plan_run(options, chosen, known)
     except UsageError as error:
         print(error, file=sys.stderr)
         return 2
@@ -134,6 +137,8 @@ def main(words: Sequence[str]) -> int:
     # Arguments such as -x may have kept other tests from running, which a second try would hide.
     flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
+    if options.command in ("check", "test", "integration") and not options.pytest:
+        report.print_left_out(areas.left_to_proofs(chosen))
     return report.print_verdict(outcomes, flaky)
 
 

@@ -1,5 +1,7 @@
 """The areas of integration/areas.toml, and the areas that a file belongs to."""
 
+import ast
+import shlex
 import tomllib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -25,6 +27,7 @@ class Area:
     paths: Sequence[str] = ()
     unit: Sequence[str] = ()
     tests: Sequence[str] = ()
+    long_tests: Sequence[str] = ()
     simulations: dict[str, str] = field(default_factory=dict)
     fuzzers: Sequence[str] = ()
     proofs: dict[str, str] = field(default_factory=dict)
@@ -35,10 +38,14 @@ class Area:
         return [*own, *self.unit]
 
     def test_files(self) -> list[str]:
-        """Its files of integration tests, as paths from the root. A file that a proof names is left to that proof."""
+        """Its files of integration tests, as paths from the root, without the long ones."""
         patterns = [entry if entry.endswith(".py") else f"{entry}/test_*.py" for entry in self.tests]
         files = [str(path.relative_to(ROOT)) for pattern in patterns for path in sorted((ROOT / "integration").glob(pattern))]
-        return [file for file in files if not any(command.endswith(f" {file}") for command in self.proofs.values())]
+        return [file for file in files if file.removeprefix("integration/") not in self.long_tests]
+
+    def proof_files(self) -> list[str]:
+        """The files that its proofs name, as paths from the root."""
+        return [word for command in self.proofs.values() for word in shlex.split(command) if word.endswith(".py")]
 
     def claims(self, path: str) -> bool:
         """Whether the area names this path itself. A helper file of tests belongs to every area with tests in its directory."""
@@ -69,6 +76,14 @@ def targets(top: str) -> set[str]:
 def load() -> list[Area]:
     with open(ROOT / TABLE, "rb") as file:
         return [Area(name, **keys) for name, keys in tomllib.load(file).items()]
+
+
+def left_to_proofs(areas: Sequence[Area]) -> dict[str, int]:
+    """The number of test functions in each file that only the proofs of these areas run."""
+    files = {file for area in areas for file in area.proof_files()} - {file for area in areas for file in area.test_files()}
+    counts = {file: sum(isinstance(node, ast.FunctionDef) and node.name.startswith("test_")
+                        for node in ast.parse((ROOT / file).read_text()).body) for file in sorted(files)}
+    return {file: count for file, count in counts.items() if count}
 
 
 def listing(areas: Iterable[Area]) -> str:

@@ -1,6 +1,6 @@
 """What a run prints: a line for each job, the slowest stages and tests, and the closing count."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from .jobs import Outcome, Result
@@ -50,6 +50,12 @@ def print_times(outcomes: Sequence[Outcome]) -> None:
     for case in sorted(timed, key=lambda case: -case.seconds)[:SLOWEST]:
         print(f"{case.seconds:6.0f} s  {case.name}")
     print()
+
+
+def print_left_out(tests: Mapping[str, int]) -> None:
+    """`tests` has the number of test functions for each file."""
+    if tests:
+        print(f"left to `make prove`: {sum(tests.values())} tests in {len(tests)} {'file' if len(tests) == 1 else 'files'}")
 
 
 def print_verdict(outcomes: Sequence[Outcome], flaky: Sequence[str]) -> int:

@@ -2,11 +2,12 @@
 
 import fnmatch
 import subprocess
+from dataclasses import replace
 
 import pytest
 
-from runner import ROOT, areas, changes, plan
-from runner.areas import UsageError
+from runner import ROOT, areas, changes, plan, report
+from runner.areas import Area, UsageError
 
 AREAS = areas.load()
 SOURCES = [str(path.relative_to(ROOT)) for path in (ROOT / "Sources").rglob("*")]
@@ -28,10 +29,23 @@ def test_every_file_belongs_to_an_area():
 
 def test_the_areas_hold_every_test_and_fuzzer():
     files = {str(path.relative_to(ROOT)) for path in (ROOT / "integration").rglob("test_*.py")}
-    proved = {command.split()[-1] for area in AREAS for command in area.proofs.values()}
-    assert {file for area in AREAS for file in area.test_files()} == files - proved
+    long = {f"integration/{file}" for area in AREAS for file in area.long_tests}
+    assert {file for area in AREAS for file in area.test_files()} == files - long and long <= files
+    proofs = {str(path.relative_to(ROOT)) for path in (ROOT / "integration").rglob("prove_*.py")}
+    assert (long | proofs) - {file for area in AREAS for file in area.proof_files()} == set()
     assert {"TidyTests", *(target for area in AREAS for target in area.unit_targets())} == areas.targets("Tests")
     assert {target for area in AREAS for target in area.fuzzers} == set(output("fuzz/run", "--list").split())
+
+
+def test_only_a_listed_file_is_left_to_its_proof_and_counted(capsys):
+    file = "features/apply/test_hidden_removal.py"
+    area = Area("a", "", tests=[file], proofs={"longer": f"pytest integration/{file}", "script": "integration/run_all.py"})
+    assert area.test_files() == [f"integration/{file}"] and areas.left_to_proofs([area]) == {}
+    area = replace(area, long_tests=[file])
+    assert area.test_files() == []
+    report.print_left_out(areas.left_to_proofs([area]))
+    count = (ROOT / "integration" / file).read_text().count("\ndef test_")
+    assert capsys.readouterr().out == f"left to `make prove`: {count} tests in 1 file\n"
 
 
 def test_the_table_names_nothing_that_is_gone():
