@@ -29,6 +29,6 @@ def older_package(commit: str, programs: Path, directory: Path) -> Path:
     version = subprocess.run([programs / "afloat", "version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
     environment = {**os.environ, "AFLOAT_BIN": str(programs), "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
     environment.pop("AFLOAT_PACKAGE_OUTPUT", None)
-    subprocess.run([directory / "packaging/build", f"{version}~older"], env=environment, check=True)
+    subprocess.run([directory / "packaging/build", f"{version}~~older"], env=environment, check=True)
     (package,) = directory.glob(".build/package/afloat_*.deb")
     return package
