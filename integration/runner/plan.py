@@ -19,7 +19,8 @@ SCRIPT_ENVIRONMENT = {"PYTHONPATH": f"{ROOT}/cluster:{ROOT}/integration"}
 TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests", "ServicesFeatureTests")
 # Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
 LOADS = {
-    Load.BUSY: ("features/adoption/*", "features/certificates/*", "postgresql/*", "release/machines/*", "release/package/*"),
+    Load.BUSY: ("features/adoption/*", "features/certificates/*", "postgresql/*", "proxy/balancer/test_balancer_abuse.py",
+                "release/machines/*", "release/package/*"),
     Load.ALONE: ("election/elector/*", "features/zone/test_thousand.py"),
 }
 

@@ -113,22 +113,25 @@ def test_two_holders_are_a_violation():
         assert_never_two(Watch())
 
 
-def crash(pid):
-    resource.prlimit(pid, resource.RLIMIT_CORE, (0, 0))
-    os.kill(pid, signal.SIGSYS)
+@pytest.fixture
+def crash():
+    """Ends a program by a signal of a crash. Programs that start from now on leave no core file."""
+    limits = resource.getrlimit(resource.RLIMIT_CORE)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, limits[1]))
+    yield lambda pid: os.kill(pid, signal.SIGSYS)
+    resource.setrlimit(resource.RLIMIT_CORE, limits)
 
 
 @pytest.mark.parametrize("victim", ["pid", "balancer"])
-def test_a_lab_reports_a_crash_of_an_agent_or_its_child(victim):
+def test_a_lab_reports_a_crash_of_an_agent_or_its_child(crash, victim):
     with pytest.raises(Violation), Lan(nodes=1, clients=0) as lan:
         agent = Agent(lan.nodes[0], json.dumps({"listeners": {"web": {"bind": ["*:80"], "routes": [{"respond": {}}]}}})).start()
         wait_until(lambda: agent.balancer and agent.query("status"), 20, "the balancer")
-        balancer = agent.balancer
         crash(getattr(agent, victim))
-        wait_until(lambda: not agent.running() or agent.balancer not in (None, balancer), 20, "the end of the process")
+        wait_until(lambda: not agent.running() or "process_ended" in str(agent.query("events")), 20, "the end of the process")
 
 
-def test_the_harness_reports_a_crash_of_its_balancer():
+def test_the_harness_reports_a_crash_of_its_balancer(crash):
     with pytest.raises(Violation), Balancer([listener("web", ["127.0.0.1:0"], "app")], [pool("app", [])]) as balancer:
         crash(balancer.process.pid)
         balancer.process.wait(10)
