@@ -3,7 +3,10 @@
 listeners:
   web:
     bind: ["*:80"]
-    forwarded: {trust: [198.51.100.0/24], client: x-forwarded-for}  # or client: {header: CF-Connecting-IP}
+    forwarded:
+      trust: [198.51.100.0/24]
+      client: x-forwarded-for  # or {header: CF-Connecting-IP}
+      keep: [X-Forwarded-For, X-Forwarded-Proto]  # the CDN writes these; visitors could forge the others
     compress: yes
     routes:
       - {match: {path: /ping}, respond: {body: "pong\n"}, log: no}

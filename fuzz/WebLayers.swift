@@ -42,7 +42,7 @@ public func fuzzWebLayers(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
   RouteRequest(
     head, of: bytes, scratch: scratch, path: path, host: TargetHost(head, of: bytes), source: source ?? .anyV4
   )
-  .writeForwardAuth(target: Text("/"), isSecure: true, to: &question)
+  .writeForwardAuth(target: Text("/"), isSecure: true, slashes: .inNamesAndAlone, to: &question)
   require(!question.hasOverflowed, "the question exceeds its bound")
   require(
     HeadFields(question.text).count { $0.resembles(Text("x-forwarded-uri")) } == 1,

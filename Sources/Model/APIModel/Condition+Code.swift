@@ -77,6 +77,7 @@ extension Condition {
     // The file
     case configurationFallback = "configuration_fallback"
     case passwordsOutdated = "passwords_outdated"
+    case accessRuleVoid = "access_rule_void"
     case startWouldFail = "start_would_fail"
     case versionNotInstalled = "version_not_installed"
     case versionConflict = "version_conflict"

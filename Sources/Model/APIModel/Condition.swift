@@ -28,6 +28,7 @@ package struct Condition: Codable, Hashable, Sendable {
     package static func process(_ name: String) -> Self { Self(rawValue: "process/\(name)") }
     package static func vip(_ name: String) -> Self { Self(rawValue: "vip/\(name)") }
     package static func service(_ name: String) -> Self { Self(rawValue: "service/\(name)") }
+    package static func listener(_ name: String) -> Self { Self(rawValue: "listener/\(name)") }
     package static func pool(_ name: String) -> Self { Self(rawValue: "pool/\(name)") }
     package static func server(_ name: String, of pool: String) -> Self { Self(rawValue: "server/\(pool)/\(name)") }
     package static func site(_ name: String) -> Self { Self(rawValue: "site/\(name)") }

@@ -57,6 +57,8 @@ package struct ListenerConfiguration: Codable, Equatable, Sendable {
   package var forwardedUnderscores: Bool?
   /// The header in which trusted peers name their client, in lower case.
   package var forwardedClient: String?
+  /// The only forwarded headers that are accepted from trusted peers, in lower case; nil: all.
+  package var forwardedKeep: [String]?
   package var compress: CompressionConfiguration?
   /// Single statuses come before classes.
   package var errorPages: [ErrorPage]?

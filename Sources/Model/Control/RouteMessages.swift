@@ -133,6 +133,11 @@ package struct RouteConfiguration: Codable, Equatable, Sendable {
   }
   package var matchesCertificate: Bool { match.clientCertificate != nil || exception.clientCertificate != nil }
 
+  /// Whether the route is an access rule: it has `auth`, or responds with 4xx.
+  package var protects: Bool {
+    if case .respond(400..<500, _, _) = action { true } else { auth != nil }
+  }
+
   /// False if it is called by its place, which changes when a route comes or goes before it.
   package var hasOwnName: Bool { !name.utf8.contains(UInt8(ascii: "/")) }
 

@@ -104,6 +104,8 @@ package struct Configuration: Equatable, Sendable {
   package var warnings: [String] = []
   /// For those warnings that concern one VIP or service.
   package var warningSubjects: [String: Condition.Subject] = [:]
+  /// Those warnings that concern a void access rule, each with its listener.
+  package var voidAccessRules: [String: Condition.Subject] = [:]
 
   /// The file has a key that only matters with servers of a zone.
   package var expectsServers: Bool {

@@ -88,6 +88,7 @@ extension Reader {
   }
 
   private func addWarnings(to configuration: inout Configuration, _ references: References) {
+    if problems.isEmpty { Lint.addWarnings(to: &configuration) }
     configuration.warnings += remarks
     for pool in references.pools where !references.usedPools.contains(pool) {
       // One that a route can be switched to waits for that.
@@ -96,7 +97,6 @@ extension Reader {
     }
     for listener in configuration.listeners {
       configuration.warnings += sharedCookies(of: listener, configuration.pools)
-      configuration.warnings += listener.warningsOfHiddenRoutes()
       let used = Set(listener.pools)
       for pool in configuration.pools where listener.mode == .http && used.contains(pool.name) {
         guard case .grpc = pool.check.kind, pool.check.port == nil, pool.protocol == nil else { continue }

@@ -7,6 +7,7 @@ extension Reader {
   static let maximumListeners = 256
   static let maximumBindsPerListener = 64
   private static let maximumPortsPerListener = 1_024
+  private static let maximumKeptHeaders = 16
   static let listenerKeys = Keys(
     [
       "bind", "mode", "pool", "routes", "served_by_header", "forwarded", "timeouts", "limits", "keepalive", "tls",
@@ -202,11 +203,8 @@ extension Reader {
 
   private func readForwarded(_ field: Field, into listener: inout ListenerConfiguration) {
     let shape = "{trust: [198.51.100.0/24], style: x-forwarded}"
-    guard
-      let fields = self.fields(field, Keys(["trust", "style", "port", "via", "underscores", "client"]), shape: shape)
-    else {
-      return
-    }
+    let keys = Keys(["trust", "style", "port", "via", "underscores", "client", "keep"])
+    guard let fields = self.fields(field, keys, shape: shape) else { return }
     let styles: KeyValuePairs<String, ForwardedStyle> = [
       "x-forwarded": .xForwarded, "x-forwarded-for": .none, "forwarded": .forwarded, "both": .both, "none": .none,
     ]
@@ -216,10 +214,12 @@ extension Reader {
     if flag(fields["underscores"]) == true { listener.forwardedUnderscores = true }
     if fields["port"]?.word != "auto" { listener.forwardedPort = flag(fields["port"]) }
     listener.forwardedClient = fields["client"].flatMap(clientHeader)
+    listener.forwardedKeep = fields["keep"].flatMap(keptHeaders)
     defer {
-      if let client = fields["client"], listener.forwardedTrust.isEmpty {
+      let keep = listener.forwardedKeep == nil ? nil : fields["keep"]
+      for case let key? in [fields["client"], keep] where listener.forwardedTrust.isEmpty {
         add(
-          client.keyPosition, "\(client.path) needs trusted proxies",
+          key.keyPosition, "\(key.path) needs trusted proxies",
           "list the networks of your CDN or proxy in \(field.path).trust")
       }
     }
@@ -235,6 +235,24 @@ extension Reader {
         let example = bare.map { "\($0)/\($0.bitCount)" } ?? "198.51.100.0/24"
         wrongType(item, "a network with its prefix length", example: example)
       }
+    }
+  }
+
+  /// Nil for `all`.
+  private func keptHeaders(_ field: Field) -> [String]? {
+    guard field.word != "all", let items = list(field, orOne: true, item: "X-Forwarded-For") else { return nil }
+    if items.count > Self.maximumKeptHeaders {
+      add(
+        field.position, "\(field.path) has \(items.count) entries", "at most \(Self.maximumKeptHeaders) are supported")
+    }
+    return items.compactMap { item in
+      guard let name = headerName(item, example: "X-Forwarded-For") else { return nil }
+      if !HTTPWords.needsTrust(name) {
+        add(
+          item.position, "\(item.path): \(item.text ?? name) is not a forwarded header",
+          "write all, [], or names such as X-Forwarded-For, X-Forwarded-Proto, Forwarded and Client-Cert")
+      }
+      return name
     }
   }
 
@@ -314,6 +332,11 @@ enum HTTPWords {
 
   /// Written for every file that is sent.
   static let ofFiles: Set<String> = ["accept-ranges", "content-range", "content-type", "etag", "last-modified"]
+
+  /// Whether only trusted proxies may send this header. `name` is in lower case.
+  static func needsTrust(_ name: String) -> Bool {
+    name.hasPrefix("x-forwarded-") || ["forwarded", "client-cert", "client-cert-chain"].contains(name)
+  }
 
   /// Printable ASCII, with spaces and tabs only inside.
   static func isFieldValue(_ text: String) -> Bool {

@@ -297,7 +297,8 @@ extension Reader {
     } else if isRequest, lower == "forwarded" || lower.hasPrefix("x-forwarded-"), !mayForward {
       add(
         position, "\(path): \(name) is set by the balancer",
-        "to change this header in a route, set `forwarded: {style: none}` in the listener")
+        "to change this header in a route, set `forwarded: {style: none}` in the listener; "
+          + "to drop a trusted proxy's value, leave the header out of `forwarded.keep`")
     } else if !isRequest, lower == "date" {
       add(position, "\(path): a route cannot change the Date header", "remove it")
     } else {

@@ -57,7 +57,8 @@ extension Reader {
     switch failure {
     case .strayBrace: return ("has an unmatched brace", braces)
     case .unknown(let word):
-      let nearest = Spelling.nearest(to: word, among: known).map { "did you mean {\($0)}?" }
+      let meant = ForeignVariable.placeholder(forCaddy: word) ?? Spelling.nearest(to: word, among: known)
+      let nearest = meant.map { "did you mean {\($0)}?" }
       return ("has an unknown placeholder {\(word.abbreviated)}", word.contains("\"") ? braces : nearest ?? choice)
     case .unavailable(let word): return ("uses {\(word)}, which has no value in this place", choice)
     case .beforePath(let word):

@@ -62,6 +62,27 @@ extension RequestHead {
     }
     cutCount = cuts.count
   }
+
+  /// Treats a trusted peer's forwarded fields as a stranger's, except those in `kept`. The writer then adds ours in their place.
+  package mutating func cutForwarded(
+    except kept: UnsafeBufferPointer<UnsafeBufferPointer<UInt8>>, from bytes: Bytes, scratch: HeadScratch
+  ) {
+    let families: [4 of StaticString] = ["x-forwarded-", "forwarded", "client-cert", "client-cert-chain"]
+    var cuts = CutList(scratch: scratch, count: cutCount)
+    for field in HeadFields(self, of: bytes) {
+      guard families.indices.contains(where: { field.resembles(.init(families[$0])) }),
+        !kept.contains(where: { field.name.spells($0) })
+      else { continue }
+      let start = field.line.baseAddress! - bytes
+      cuts.insert(ByteRange(start, start + field.line.count))
+      if field.name.spells("forwarded") { flags.remove(.mergesForwarded) }
+      if field.name.spells("x-forwarded-for") { flags.remove(.mergesForwardedFor) }
+      if field.name.spells("x-forwarded-host") { flags.remove(.hasForwardedHost) }
+      if field.name.spells("x-forwarded-port") { flags.remove(.hasForwardedPort) }
+      if field.name.spells("x-forwarded-proto") { flags.remove(.hasForwardedProto) }
+    }
+    cutCount = cuts.count
+  }
 }
 
 extension ByteRange {

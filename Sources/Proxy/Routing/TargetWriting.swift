@@ -17,6 +17,12 @@ package struct PrefixRewrite: @unchecked Sendable {
 
   package func applies(to path: TargetPath) -> Bool { PathPrefix.holds(from, of: path.text) }
 
+  /// Whether the rest of the path reaches the server as it was sent.
+  @inline(__always)  // once per rewritten request
+  package func keepsSpelling(of path: TargetPath, in bytes: UnsafePointer<UInt8>) -> Bool {
+    !path.hasDots && PathPrefix.holds(from, of: path.sent.text(of: bytes))
+  }
+
   /// An upper bound of what `write` writes.
   package func writtenByteBound(_ path: TargetPath) -> Int {
     to.count &+ 2 &+ max(path.sent.count, path.text.count &* 3) &+ path.query.count
@@ -32,7 +38,7 @@ package struct PrefixRewrite: @unchecked Sendable {
     var output = TextOutput(destination, capacity: writtenByteBound(path))
     output.append(to)
     let sent = Text(start: bytes + path.sent.offset, count: path.sent.count)
-    if !path.hasDots && sent.count >= from.count && PathPrefix.holds(from, of: sent) {
+    if keepsSpelling(of: path, in: bytes) {
       output.appendRest(Text(rebasing: sent[from.count...]), encoding: .none)
     } else {
       output.appendRest(Text(rebasing: path.text[from.count...]), encoding: .path)

@@ -9,7 +9,8 @@ import Testing
     let text =
       "listen web\nmode http\nbind :80\nserver a 192.0.2.21:80\n" + rules.map { "http-response \($0)\n" }.joined()
     let translation = try Translation([.init(path: "f", text: text)])
-    _ = try Configuration.parse(Array((translation.yaml ?? "").utf8), file: "/afloat.yaml")
+    let configuration = try Configuration.parse(Array((translation.yaml ?? "").utf8), file: "/afloat.yaml")
+    #expect(configuration.routeWarnings == [])
     return translation
   }
 

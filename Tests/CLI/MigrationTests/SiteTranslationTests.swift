@@ -25,7 +25,8 @@ import Testing
     surroundings.read = { $0 == "/list" ? list : nil }
     let text = "listen web\nmode http\nbind :80\nserver a 192.0.2.21:80 check\n" + lines + Self.users
     let translation = try Translation([.init(path: "f", text: text)], surroundings)
-    _ = try Configuration.parse(Array((translation.yaml ?? "").utf8), file: "/afloat.yaml")
+    let configuration = try Configuration.parse(Array((translation.yaml ?? "").utf8), file: "/afloat.yaml")
+    #expect(configuration.routeWarnings == [])
     return translation
   }
 

@@ -11,7 +11,9 @@ import Testing
     surroundings.members = [1, 2].map { .init(name: "n\($0)", address: IPAddress(v4: 0xc000_020a + $0)) }
     surroundings.read = { files[$0] }
     let translation = try Translation(texts.map { .init(path: "f", text: $0) }, surroundings)
-    if let yaml = translation.yaml { _ = try Configuration.parse(Array(yaml.utf8), file: "/afloat.yaml") }
+    if let yaml = translation.yaml {
+      #expect(try Configuration.parse(Array(yaml.utf8), file: "/afloat.yaml").routeWarnings == [])
+    }
     return (translation.yaml ?? "", translation.notes)
   }
 
@@ -267,4 +269,9 @@ import Testing
     #expect(yaml.contains("[192.0.2.100/24, 192.0.2.101/32]") && yaml.contains("prefer: [n2, n1]"))
     #expect(notes.map(\.directive) == ["notify /x"])
   }
+}
+
+extension Configuration {
+  /// An import must not produce routes that look like mistakes.
+  var routeWarnings: [String] { warnings.filter { $0.contains("route ") } }
 }

@@ -94,7 +94,7 @@ import Testing
     "routes that nobody reaches are named, and no others",
     arguments: [
       ("{path_prefix: /a}", "{path: /a/b}", true), ("{path_prefix: /a}", "{path_prefix: [/a/b, /a]}", true),
-      ("{path_prefix: /}", "{path_regex: '^/x'}", false), ("{path_prefix: /a}", "{path: /ab}", false),
+      ("{path_prefix: /}", "{path_regex: '^/x'}", true), ("{path_prefix: /a}", "{path: /ab}", false),
       ("{path_prefix: /a}", "{path: [/a/b, /c]}", false), ("{path: /a}", "{path: /a, method: GET}", true),
       ("{path: /a, method: GET}", "{path: /a}", false), ("{host: a.example}", "{host: a.example, path: /x}", true),
       ("{host: a.example}", "{host: [a.example, b.example]}", false),

@@ -201,7 +201,7 @@ import Testing
       ),
       (
         "{pool: app, headers: {request: {remove: X-Forwarded-For}}}",
-        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is set by the balancer (to change this header in a route, set `forwarded: {style: none}` in the listener)"
+        "49: listeners.web.routes[0].headers.request.remove: X-Forwarded-For is set by the balancer (to change this header in a route, set `forwarded: {style: none}` in the listener; to drop a trusted proxy's value, leave the header out of `forwarded.keep`)"
       ),
       (
         "{pool: app, headers: {response: {add: {\"X A\": b}}}}",

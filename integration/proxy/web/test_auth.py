@@ -59,6 +59,8 @@ listeners:
       - {match: {path: /exact}, auth: {basic: "file:$dir/users"}, respond: {body: secret}}
       - {match: {path_prefix: /tools}, auth: {forward: {pool: gate, path: /verify, copy: [Remote-User, Remote-Groups]}}, pool: app,
          headers: {response: {set: {Cache-Control: public}}}}
+      - {match: {path_prefix: /files}, auth: {forward: {pool: gate, path: /}}, static: {root: $dir}}
+      - {match: {path_prefix: /mq}, auth: {forward: {pool: gate, path: /}}, pool: app, rewrite: {prefix: {from: /mq, to: /}}}
       - {match: {path: /fallback}, auth: {forward: {pool: falls, path: /}}, pool: app}
       - {match: {path: /sorry}, auth: {forward: {pool: sorry, path: /}}, pool: app}
       - {match: {path: /played}, auth: {forward: {pool: played, path: /first}}, pool: app}
@@ -215,6 +217,14 @@ def test_the_auth_server_sees_the_request_that_was_routed(site, ask):
     assert site.gate.heads[-1].get("x-forwarded-uri") == "/tools/group%2Fproject"
 
 
+def test_the_auth_server_sees_an_encoded_slash_only_if_the_route_keeps_it(site, ask):
+    told = {"/tools/%2f/jobs": "/tools/%2F/jobs", "//tools//%2F": "/tools/%2F", "/tools/%2F/./b": "/tools/b", "/tools/%2Fa": "/tools/a",
+            "/tools/a%2F%2Fb": "/tools/a/b", "/%2F/tools/a": "/tools/a", "/files/%2F/a%2Fb": "/files/a/b", "/mq/%2F/a": "/mq/%2F/a",
+            "/%6Dq/%2F/a": "/mq/a"}
+    for path, expected in told.items():
+        assert (ask(path).status, site.gate.heads[-1].get("x-forwarded-uri")) == (302, expected)
+
+
 def test_a_refusal_reaches_the_client_without_the_routes_headers(ask):
     for method, body in (("GET", b"sign in"), ("HEAD", b"")):
         response = ask("/tools", method=method)
@@ -302,6 +312,42 @@ def test_an_unusable_file_locks_its_routes_but_lets_the_agent_start(fresh):
     with invariant():
         assert get(fresh.connect(80), "/", "Authorization: Basic YTpi\r\n")[0].status == 401
     assert "admit nobody" in str(fresh.agent.query("status")["reasons"])
+
+
+def test_a_void_rule_degrades_the_status_until_it_is_corrected(fresh):
+    text = 'listeners: {web: {bind: ["*:80"], routes: [{match: {path: /admin/*}, respond: {status: 403}}, {respond: {}}]}}'
+    status = fresh.start(text).agent.query("status")
+    void = [(one["severity"], one["subject"]) for one in status["conditions"] if one["code"] == "access_rule_void"]
+    assert status["verdict"] == "DEGRADED" and void == [("degraded", "listener/web")]
+    assert "write path_prefix: /admin" in fresh.agent.afloat("reload").stdout
+    fresh.reload(text.replace("path: /admin/*", "path_prefix: /admin"))
+    assert "access_rule_void" not in fresh.agent.afloat("status", "--json").stdout
+    assert get(fresh.connect(80), "/admin/users")[0].status == 403
+
+
+def test_no_password_is_asked_while_the_certificate_is_awaited(fresh):
+    (fresh.folder / "users").write_text(htpasswd("apr"))
+    fresh.serve(8080, application)
+    fresh.start("""
+listeners:
+  web:
+    bind: ["*:80", "*:443"]
+    forwarded: {trust: [192.0.2.0/24]}
+    tls: {certificates: acme, acme: {contact: admin@example.org, names: [www.example.org], directory: "https://127.0.0.1:9/"}}
+    pool: app
+    routes:
+      - {match: {path: /basic}, auth: {basic: "file:$dir/users"}, pool: app}
+      - {match: {path: /forward}, auth: {forward: {pool: gate, path: /}}, pool: app}
+      - {match: {path: /sign-in}, pool: gate}
+pools:
+  app: {servers: {s1: $b1:8080}, check: none}
+  gate: {servers: {s1: $b1:8080}, check: none}
+""")
+    wire, paths = fresh.connect(80), ("/basic", "/forward", "/sign-in", "/")
+    challenge, by_https = "X-Status: 401\r\nX-Reply: WWW-Authenticate: Basic\r\n", "X-Forwarded-Proto: https\r\n"
+    assert [get(wire, path)[0].status for path in paths] == [503, 503, 503, 200]
+    assert [get(wire, path, by_https)[0].status for path in paths] == [401, 200, 200, 200]
+    assert [get(wire, "/", challenge + more)[0].get("www-authenticate") for more in ("", by_https)] == ["", "Basic"]
 
 
 def test_a_revoked_certificate_ends_a_request_that_waits_for_admission(fresh):

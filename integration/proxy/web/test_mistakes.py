@@ -4,6 +4,7 @@ import pytest
 
 ROUTES = {
     '{redirect: {to: "/{sorce}"}}': "did you mean {source}",
+    '{redirect: {to: "/{http.request.uri.path}"}}': "did you mean {path}",
     '{redirect: {to: "/{status}"}}': "has no value in this place",
     '{redirect: {to: "/{2}"}, match: {path_regex: "(a)"}}': "needs group 2",
     '{redirect: {to: "https://example.org{header.To}"}}': "lets a client choose the host",
@@ -22,6 +23,8 @@ ROUTES = {
 }
 LISTENERS = {f"routes: [{route}]": words for route, words in ROUTES.items()} | {
     "pool: app, forwarded: {client: x-forwarded-for}": "needs trusted proxies",
+    "pool: app, forwarded: {keep: []}": "needs trusted proxies",
+    "pool: app, forwarded: {trust: [192.0.2.0/24], keep: [X-Real-IP]}": "is not a forwarded header",
     "pool: app, mode: tcp, compress: yes": "no meaning in a tcp listener",
 }
 

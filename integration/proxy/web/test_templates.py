@@ -20,7 +20,7 @@ listeners:
   web:
     bind: ["*:443"]
     tls: {certificates: [$dir/www.pem], client_ca: $dir/clients.crt, client_auth: optional}
-    forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for}
+    forwarded: {trust: [192.0.2.0/24], client: x-forwarded-for, keep: [X-Forwarded-For, X-Forwarded-Proto]}
     error_pages: {5xx: $dir/listener.txt}
     routes:
       - {match: {source: 203.0.113.66/32}, respond: {status: 403}}
@@ -91,6 +91,13 @@ def test_the_client_is_the_rightmost_untrusted_address(site, ask):
     with invariant():
         assert ask("/", {"X-Forwarded-For": "203.0.113.66"}).status == 403
     assert ask("/edge", {"X-Forwarded-For": "203.0.113.7"}).status == 204
+
+
+def test_only_the_kept_headers_of_a_trusted_proxy_reach_the_server(ask):
+    forged = dict.fromkeys(["X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Prefix", "Forwarded"], "forged")
+    got = seen(ask("/", forged | {"X-Forwarded-For": "203.0.113.7", "X-Forwarded-Proto": "http"}, host="www.example.org"))
+    assert "forged" not in str(got) and got["x-forwarded-for"].startswith("203.0.113.7, ")
+    assert (got["x-forwarded-host"], got["x-forwarded-proto"], got["x-real-ip"]) == ("www.example.org", "http", "203.0.113.7")
 
 
 def test_clients_on_one_connection_have_their_own_rate_limits(site):

@@ -132,7 +132,11 @@ struct Verdict {
     var seen: Set<String> = []
     for (code, subject, messages) in groups {
       for message in messages where seen.insert(message).inserted {
-        add(.warning, code, configuration.warningSubjects[message] ?? subject, message)
+        if let listener = configuration.voidAccessRules[message] {
+          add(.degraded, .accessRuleVoid, listener, message)
+        } else {
+          add(.warning, code, configuration.warningSubjects[message] ?? subject, message)
+        }
       }
     }
     for member in view.elector?.members ?? [] where member.name != sources.node {

@@ -125,10 +125,10 @@ struct RouteBuilder {
       let cut = Set((route.responseFields.remove + route.responseFields.set.map(\.name)).map { $0.lowercased() })
       let head = PreparedAnswer.head(status, body, fields) { cut.contains($0.lowercased()) }
       record.action = .respond(head: memory.text(head), body: memory.text(body))
-      record.protects = (400..<500).contains(status)
       record.restrictsAccess = status == 401 || status == 403
     }
-    if route.auth != nil { (record.protects, record.restrictsAccess) = (true, true) }
+    record.protects = route.protects
+    if route.auth != nil { record.restrictsAccess = true }
     record.guardsByHeader = route.match.testsHeader && record.protects
     record.exceptsByHeader = route.exception.testsHeader
     record.layers = try layers(of: route, redirect: target)

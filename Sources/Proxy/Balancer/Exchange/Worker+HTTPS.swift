@@ -42,7 +42,11 @@ extension Worker {
     }
     // A listener that requires certificates serves nothing in plain text, not even before its own first one.
     if !isGuarded {
-      if cameByHTTPS(client, head) || !shared.vault.isReady(tls.pointee.listener, for: hostName(head)) { return false }
+      if cameByHTTPS(client, head) { return false }
+      guard shared.vault.isReady(tls.pointee.listener, for: hostName(head)) else {
+        layers(of: client).pointee.awaitsCertificate = true
+        return false
+      }
     }
     guard let path = TargetPath.read(head, of: receiveStart, area: pathArea), !head.flags.contains(.asteriskForm) else {
       refuse(index, client, head, count, status: 400, "the path is ambiguous")

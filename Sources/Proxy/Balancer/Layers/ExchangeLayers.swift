@@ -23,6 +23,8 @@ struct ExchangeLayers {
   /// The client that a trusted proxy has named.
   var source: IPAddress?
   var auth = AuthState.none
+  /// The request came by plain HTTP, and is served only because its redirect to HTTPS waits for a certificate.
+  var awaitsCertificate = false
   /// The client's head, while it waits for admission.
   var head = Buffer()
   /// The connection's `lastServer` during that time.

@@ -9,6 +9,8 @@ internal import Routing
 struct ListenerLayers {
   /// The header in which trusted peers name their client; empty without `forwarded.client`.
   let clientHeader: UnsafeBufferPointer<Text>
+  /// The only forwarded headers that trusted peers may send; nil without `forwarded.keep`.
+  let keptForwarded: UnsafeBufferPointer<Text>?
   /// Headers that no client may send.
   let reservedHeaders: UnsafeBufferPointer<Text>
   let compression: CompressionRule?

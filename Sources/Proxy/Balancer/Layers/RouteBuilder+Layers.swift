@@ -16,9 +16,8 @@ extension RouteBuilder {
   func layers(of listener: ListenerConfiguration) throws(BalancerFault) -> UnsafePointer<ListenerLayers>? {
     let auths = listener.routes.compactMap(\.auth)
     let matchesCertificates = listener.routes.contains(where: \.matchesCertificate)
-    guard !auths.isEmpty || matchesCertificates || listener.compresses || listener.forwardedClient != nil else {
-      return nil
-    }
+    let readsForwarded = listener.forwardedClient != nil || listener.forwardedKeep != nil
+    guard !auths.isEmpty || matchesCertificates || listener.compresses || readsForwarded else { return nil }
     var (reserved, matches): (Set<String>, [RouteMatch]) = (auths.isEmpty ? [] : Set(Self.pathOverrides), [])
     for case .forward(_, _, let copy) in auths { reserved.formUnion(copy) }
     // A client's own credentials claim no identity, and other routes may need them.
@@ -30,7 +29,8 @@ extension RouteBuilder {
           exceptions: try conditions(route.exception.lenient, route.name, ignoresCase: true)))
     }
     let layers = ListenerLayers(
-      clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []), reservedHeaders: texts(Array(reserved)),
+      clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []),
+      keptForwarded: listener.forwardedKeep.map { texts($0) }, reservedHeaders: texts(Array(reserved)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,
       lenientMatches: memory.keep(matches))

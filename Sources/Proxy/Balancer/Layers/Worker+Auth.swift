@@ -20,6 +20,10 @@ extension Worker {
       refuse(index, client, request.head, count, status: 400, "the host is ambiguous")
       return true
     }
+    if client.pointee.exchange.layers?.pointee.awaitsCertificate == true, leadsToSignIn(client) {
+      refuse(index, client, request.head, count, status: 503, "signing in needs HTTPS, which has no certificate yet")
+      return true
+    }
     guard let auth = route(of: client)?.pointee.layers?.pointee.auth?.pointee else { return false }
     let layers = layers(of: client)
     if layers.pointee.auth == .admitted(auth.identity) { return false }
@@ -32,6 +36,17 @@ extension Worker {
     }
     askAuthServer(index, client, request, count, auth.identity, pool, target)
     return true
+  }
+
+  /// Whether the route has `auth`, or leads to the pages of an authentication server.
+  @inline(never)
+  private func leadsToSignIn(_ client: Client) -> Bool {
+    let own = route(of: client)
+    return own?.pointee.auth != nil
+      || snapshot.listeners[Int(client.pointee.listener)].routes.contains { route in
+        guard case .forward(let pool, _, _) = route.layers?.pointee.auth?.pointee.method else { return false }
+        return pool == client.pointee.exchange.pool || own?.pointee.hasPool { $0 == pool } == true
+      }
   }
 
   /// Whether this request's host has an access rule, or its pool has `auth`. A sign-in must not change wholly public sites.

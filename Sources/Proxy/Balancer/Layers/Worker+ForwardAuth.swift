@@ -17,7 +17,8 @@ extension Worker {
     let head = request.head
     if head.host.isEmpty { return refuse(index, client, head, count, status: 400, "the request has no Host header") }
     var question = TextOutput(scratch, capacity: scratchByteCount)
-    request.writeForwardAuth(target: target, isSecure: cameByHTTPS(client, head), to: &question)
+    let slashes = request.path.hasEncodedSlash ? keptSlashes(of: request, client) : .none
+    request.writeForwardAuth(target: target, isSecure: cameByHTTPS(client, head), slashes: slashes, to: &question)
     precondition(!question.hasOverflowed)
     var length = question.count
     for name in snapshot.taggedCookies {
@@ -34,6 +35,19 @@ extension Worker {
     let (server, cause) = choosePoolAndServer(client, head)
     if !cause.isFull { return leadOn(index, client, server, cause) }
     if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
+  }
+
+  /// The authentication server must judge the resource that is served, so it gets no "%2F" that the route itself decodes.
+  private func keptSlashes(of request: RouteRequest, _ client: Client) -> KeptSlashes {
+    guard let route = route(of: client)?.pointee, !route.servesFiles else { return .none }
+    if let rewrite = route.rewrite, rewrite.applies(to: request.path),
+      !rewrite.keepsSpelling(of: request.path, in: receiveStart)
+    {
+      return .none
+    }
+    var sent = request
+    sent.path = request.path.withEncodedSlashes(of: receiveStart, area: targetArea)
+    return route.match.verdict(on: sent, patternMatcher) == .matches ? .inNamesAndAlone : .inNames
   }
 
   /// The authentication server's final head is among the `count` bytes of the receive area. False: it goes on to the client.

@@ -47,7 +47,11 @@ extension Worker {
       client.pointee.exchange.chunkedBody.dropsTrailers = true
     }
     cut(listener.pointee.reservedHeaders)
-    if !client.pointee.isTrusted { cut(listener.pointee.clientHeader) }
+    if !client.pointee.isTrusted {
+      cut(listener.pointee.clientHeader)
+    } else if let kept = listener.pointee.keptForwarded {
+      head.cutForwarded(except: kept, from: receiveStart, scratch: headScratch)
+    }
   }
 
   @inline(never)
@@ -86,6 +90,8 @@ extension Worker {
   mutating func editResponse(_ client: Client, _ layers: Layers, _ count: Int, isOfRoute: Bool) -> HeadEditor {
     var head = HeadEditor(scratch, count: count, capacity: scratchByteCount)
     if isOfRoute, let route = route(of: client)?.pointee.layers { applyTemplates(client, route, to: &head) }
+    // The application's own challenge would make a browser send the password in clear text.
+    if layers.pointee.awaitsCertificate { head.remove(Text("www-authenticate")) }
     // The last cookie wins, and a renewed session must not undo the application's sign-out.
     let lines = layers.pointee.responseLines.text
     if !lines.isEmpty, let cookie = head.first("set-cookie") {

@@ -198,7 +198,9 @@ struct ApplyOrders: ClusterReading, Sendable {
       "\($0) holds an edit that was undone after a failed trial (fix and apply that file, or delete it)"
     }
     answer.warnings += warnings
-    answer.warnings += await agent.sources().conditions.filter { $0.code == .certificateUnusable }.map(\.message)
+    let sources = await agent.sources()
+    answer.warnings += sources.conditions.filter { $0.code == .certificateUnusable }.map(\.message)
+    answer.warnings += sources.configuration.voidAccessRules.keys.sorted().fittingFrame
     return answer
   }
 

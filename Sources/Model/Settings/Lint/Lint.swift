@@ -1,0 +1,66 @@
+// Warns of settings that load, but do something else than their author probably meant. Most are spellings of other proxies.
+// A finding changes no behaviour. If it makes an access rule void, the agent reports that as a condition.
+
+internal import APIModel
+import Control
+
+struct Lint {
+  /// Further findings are only counted. Void access rules come first.
+  private static let maximumFindingCount = 40
+
+  private struct Finding: Hashable {
+    let message: String
+    /// The listener on which an access rule is void.
+    let exposedListener: String?
+  }
+
+  let probe = PatternProbe()
+  let coverage: MatchCoverage
+  /// For single alternatives of a route. It has its own limit, which long lists reach much sooner.
+  let partCoverage: MatchCoverage
+  let pools: [PoolConfiguration]
+  private var findings: [Finding] = []
+
+  var syntax: ForeignSyntax { ForeignSyntax(probe: probe) }
+  var variables: ForeignVariable { ForeignVariable(probe: probe) }
+
+  private init(pools: [PoolConfiguration]) {
+    self.pools = pools
+    (coverage, partCoverage) = (MatchCoverage(probe: probe), MatchCoverage(probe: probe))
+  }
+
+  static func addWarnings(to configuration: inout Configuration) {
+    var lint = Lint(pools: configuration.pools)
+    for listener in configuration.listeners { lint.review(listener) }
+    for pool in configuration.pools { lint.review(pool) }
+    if let log = configuration.log.access { lint.review(log) }
+    var seen: Set<Finding> = []
+    let distinct = lint.findings.filter { seen.insert($0).inserted }
+    let ranked = distinct.filter { $0.exposedListener != nil } + distinct.filter { $0.exposedListener == nil }
+    for finding in ranked.prefix(maximumFindingCount) {
+      configuration.warnings.append(finding.message)
+      configuration.voidAccessRules[finding.message] = finding.exposedListener.map(Condition.Subject.listener)
+    }
+    if ranked.count > maximumFindingCount {
+      configuration.warnings.append("\(ranked.count - maximumFindingCount) more settings have warnings of this kind")
+    }
+  }
+
+  /// `exposing`: the listener, if the finding makes one of its access rules void.
+  mutating func add(_ message: String, exposing listener: ListenerConfiguration? = nil) {
+    let prefix = listener == nil ? "" : "an access rule is void: "
+    findings.append(Finding(message: prefix + message, exposedListener: listener?.name))
+  }
+
+  mutating func add(
+    _ owner: String, _ key: String, _ found: Misreading?, exposing listener: ListenerConfiguration? = nil
+  ) {
+    guard let found else { return }
+    add("\(owner): \(key) \(found.fact) (\(found.remedy))", exposing: listener)
+  }
+
+  /// Whether values under this name are credentials, which are random text and must not appear in a message.
+  func isSecret(_ name: String) -> Bool {
+    probe.finds("(?i)auth|token|secret|key|pass|sess|sig|verif|cookie", in: name)
+  }
+}

@@ -1,0 +1,140 @@
+// Decides whether one match takes every request of another. Only a certain answer is yes, so doubtful cases pass without a warning.
+
+import Control
+import Primitives
+
+final class MatchCoverage {
+  typealias Match = RouteConfiguration.Match
+
+  /// Comparisons of two values. Beyond it, nothing covers anything, so the remaining routes are taken to be reachable.
+  private static let maximumComparisonCount = 1_000_000
+  /// A search by a regular expression counts as this many comparisons.
+  private static let costOfSearch = 8
+
+  /// The paths of one alternative.
+  private enum Paths {
+    case exact(String)
+    /// Every path that begins with this text.
+    case starting(String)
+  }
+
+  private let probe: PatternProbe
+  private var comparisonCount = 0
+  private var lastBounds: (match: Match, bounds: [[Paths]])?
+
+  init(probe: PatternProbe) { self.probe = probe }
+
+  /// Whether `route` matches every request that matches `match` but not `exception`.
+  func takesAll(_ route: RouteConfiguration, of match: Match, except exception: Match) -> Bool {
+    covers(route.match, match) && (route.exception.isEmpty || !exception.isEmpty && covers(exception, route.exception))
+  }
+
+  func covers(_ wide: Match, _ narrow: Match) -> Bool {
+    spend() && holds(wide.hosts, narrow.hosts, Self.covers(host:_:)) && coversPaths(wide, narrow)
+      && holds(wide.serverNames ?? [], narrow.serverNames ?? [], Self.covers(host:_:))
+      && holds(wide.serverNamePatterns ?? [], narrow.serverNamePatterns ?? [], ==)
+      && holds(wide.methods, narrow.methods, ==)
+      && coversNetworks(wide.sources, narrow.sources) && coversNetworks(wide.peers ?? [], narrow.peers ?? [])
+      && coversValues(wide.fields, narrow.fields, ignoresCase: true)
+      && coversValues(wide.fieldPatterns, narrow.fieldPatterns, ignoresCase: true)
+      && coversValues(wide.query, narrow.query) && coversValues(wide.cookies, narrow.cookies)
+      && wide.clientCertificate.map { names in narrow.clientCertificate.map { holds(names, $0, ==) } ?? false } ?? true
+  }
+
+  /// Whether some host may fit both.
+  func sharesHost(_ first: Match, _ second: Match) -> Bool {
+    first.hosts.isEmpty || second.hosts.isEmpty
+      || first.hosts.contains { one in
+        second.hosts.contains { !spend() || Self.covers(host: one, $0) || Self.covers(host: $0, one) }
+      }
+  }
+
+  /// Whether `path` and `path_prefix` of one match have no path in common. `path_regex` is left out, because the importer
+  /// combines it with other rules' paths, and such routes are harmless.
+  func hasContradictingPaths(_ match: Match) -> Bool {
+    !match.paths.isEmpty && !match.pathPrefixes.isEmpty
+      && !match.paths.contains { path in
+        match.pathPrefixes.contains { !spend() || Self.covers(prefix: $0, .exact(path)) }
+      }
+  }
+
+  var isExhausted: Bool { comparisonCount > Self.maximumComparisonCount }
+
+  private func spend(_ count: Int = 1) -> Bool {
+    comparisonCount += count
+    return !isExhausted
+  }
+
+  /// Each entry of a list is an alternative, and an empty list fits everything.
+  private func holds<Wide, Narrow>(_ wide: [Wide], _ narrow: [Narrow], _ covers: (Wide, Narrow) -> Bool) -> Bool {
+    wide.isEmpty || !narrow.isEmpty && narrow.allSatisfy { one in wide.contains { spend() && covers($0, one) } }
+  }
+
+  private static func covers(host: String, _ other: String) -> Bool {
+    host == other || host.hasPrefix("*.") && other.hasSuffix(host.dropFirst())
+  }
+
+  private func coversNetworks(_ wide: [AddressPrefix], _ narrow: [AddressPrefix]) -> Bool {
+    let everybody = [IPAddress.anyV4, .anyV6].compactMap { AddressPrefix(address: $0, length: 0) }
+    return holds(wide, narrow.isEmpty ? everybody : narrow) { $0.length <= $1.length && $0.contains($1.address) }
+  }
+
+  private func coversValues(_ wide: [Match.Field]?, _ narrow: [Match.Field]?, ignoresCase: Bool = false) -> Bool {
+    (wide ?? []).allSatisfy { field in
+      (narrow ?? []).contains {
+        spend() && (ignoresCase ? $0.name.lowercased() == field.name.lowercased() : $0.name == field.name)
+          && holds(field.values, $0.values, ==)
+      }
+    }
+  }
+
+  // MARK: Paths
+
+  private func coversPaths(_ wide: Match, _ narrow: Match) -> Bool {
+    guard !(wide.paths.isEmpty && wide.pathPrefixes.isEmpty && wide.pathPatterns.isEmpty) else { return true }
+    let bounds = bounds(of: narrow)
+    func isCovered(by list: [String], _ covers: (String, Paths) -> Bool) -> Bool {
+      bounds.contains { holds(list, $0, covers) }
+    }
+    return isCovered(by: wide.pathPrefixes, Self.covers(prefix:_:))
+      && isCovered(by: wide.paths) { if case .exact($0) = $1 { true } else { false } }
+      && (holds(wide.pathPatterns, narrow.pathPatterns, ==) || isCovered(by: wide.pathPatterns, covers(pattern:_:)))
+  }
+
+  /// A request meets all conditions of a match, so each of these lists holds all of its paths.
+  private func bounds(of match: Match) -> [[Paths]] {
+    if let lastBounds, lastBounds.match == match { return lastBounds.bounds }
+    let lists: [[Paths]] = [
+      match.paths.map(Paths.exact),
+      match.pathPrefixes.flatMap { $0.hasSuffix("/") ? [Paths.starting($0)] : [.exact($0), .starting($0 + "/")] },
+      match.pathPatterns.map { .starting(literalStart(of: $0)) },
+    ].filter { !$0.isEmpty }
+    let bounds = lists.isEmpty ? [[.starting("/")]] : lists
+    lastBounds = (match, bounds)
+    return bounds
+  }
+
+  private static func covers(prefix: String, _ paths: Paths) -> Bool {
+    switch paths {
+    case .exact(prefix): true
+    case .exact(let path), .starting(let path): path.hasPrefix(prefix.hasSuffix("/") ? prefix : prefix + "/")
+    }
+  }
+
+  private func covers(pattern: String, _ paths: Paths) -> Bool {
+    guard spend(Self.costOfSearch) else { return false }
+    switch paths {
+    case .exact(let path): return probe.finds(pattern, in: path)
+    case .starting(let start):
+      // A match survives any continuation, unless the expression looks ahead or does not backtrack.
+      let open = pattern.hasSuffix(".*$") && !pattern.hasSuffix("\\.*$") ? String(pattern.dropLast()) : pattern
+      return probe.finds(open, in: start) && !probe.finds(#"\$|\\[bBzZRX]|\((?:\*|\?(?!i\)|:))|[*+?}]\+"#, in: open)
+    }
+  }
+
+  /// The text with which every path of the expression begins.
+  private func literalStart(of pattern: String) -> String {
+    guard !pattern.contains("|") else { return "/" }
+    return probe.group(#"^\^(/[\w/-]*)(?![?*{])"#, in: pattern) ?? "/"
+  }
+}

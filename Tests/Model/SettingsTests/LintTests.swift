@@ -1,0 +1,239 @@
+// Settings that load but do something else: each gets a warning with the right spelling, and legitimate ones get none.
+
+import APIModel
+import Settings
+import Testing
+
+@Suite struct LintTests {
+  private static let deny = "respond: {status: 403}"
+  private static let basic = "auth: {basic: file:users}, pool: app"
+
+  private func file(_ routes: String..., listener: String = "pool: app", pool: String = "", rest: String = "") throws
+    -> Configuration
+  {
+    let list = routes.isEmpty ? "" : "routes: [\(routes.map { "{\($0)}" }.joined(separator: ", "))], "
+    return try parse(
+      """
+      listeners: {web: {bind: ["*:80"], \(list)\(listener)}}
+      pools: {app: {servers: {s1: "192.0.2.21:8080"}, \(pool)}}
+      \(rest)
+      """)
+  }
+
+  private func expectOne(_ configuration: Configuration, _ words: String, isVoid: Bool) {
+    #expect(configuration.warnings.count == 1 && configuration.warnings[0].contains(words), "\(configuration.warnings)")
+    #expect(Array(configuration.voidAccessRules.values) == (isVoid ? [.listener("web")] : []))
+  }
+
+  private static let missingConditions: [(String, String)] = [
+    ("path: /admin/*", "write path_prefix: /admin)"), ("path_prefix: /admin/**", "write path_prefix: /admin)"),
+    ("path: '/*'", "write path_prefix: /)"), ("path_prefix: /admin*", "write path_regex: '^/admin')"),
+    ("path: /*.php", #"'^/.*\.php$'"#), ("path: /a/*/b", "'^/a/[^/]+/b$'"), ("path: /.*", #"'^/\.'"#),
+    ("path_prefix: '/u/{id}'", "'^/u/[^/]+(/|$)'"), ("path: '/u/{id:[0-9]+}'", "'^/u/([0-9]+)$'"),
+    ("path: /admin/.*", "'^/admin/.*'"), ("path: '/(a|b)'", "'^/(a|b)'"), ("path: /admin$", "'^/admin$'"),
+    ("path: /a /b", "write [/a, /b]"), ("path_prefix: '/a,/b'", "write [/a, /b]"), ("path_prefix: /wp-", "'^/wp-'"),
+    ("path: /a, path_prefix: /b", "one route for each"),
+    ("path_regex: '~ ^/admin'", "write '^/admin'"), (#"path_regex: '~* \.php$'"#, #"write '(?i)\.php$'"#),
+    ("path_regex: '-i ^/admin'", "write '(?i)^/admin'"), ("path_regex: 'PathRegexp(`^/a`)'", "write '^/a'"),
+    ("path_regex: '/^/admin/i'", "write '(?i)^/admin'"), ("path_regex: '^admin'", "write ^/"),
+    ("path_regex: /a/*/b", "'^/a/[^/]+/b$'"), ("path_regex: /up/*.php", #"'^/up/.*\.php$'"#),
+    ("path_regex: '^/u/{id}'", "write [^/]+"), (#"path_regex: '^/a\?b=c'"#, "with `query`"),
+    ("path_regex: '^/a%20b'", "the character itself"), (#"path_regex: '\\.php$'"#, "inside double quotes"),
+    (#"header_regex: {User-Agent: "\bbot"}"#, "single quotes"), ("header_regex: {User-Agent: '~*bot'}", "'(?i)bot'"),
+    ("host: _", "every host"), ("method: '*'", "every method"), ("method: GET|POST", "write [GET, POST]"),
+    ("method: '!GET'", "not: {method: [GET]}"), ("method: METH_POST", "write [POST]"),
+    ("header: {User-Agent: '*bot*'}", "header_regex: {User-Agent: 'bot'}"),
+    ("header: {User-Agent: '~*bot'}", "header_regex: {User-Agent: '(?i)bot'}"),
+    ("header: {User-Agent: curl|wget}", "write [curl, wget]"), ("header: {Authorization: Basic *}", "'^Basic '"),
+    ("header: {Origin: 'https://*.example.org'}", #"'^https://.*\.example\.org$'"#),
+    ("header: {Origin: 'https://$host'}", "has $host"), ("header: {$http_user_agent: a}", "write user-agent"),
+    ("header: {'!Origin': '*'}", "under `not`"), ("header: {User_Agent: a}", "write User-Agent"),
+    ("header: {X-Forwarded-For: 203.0.113.7}", "forwarded.trust"), ("header: {Keep-Alive: a}", "reaches the servers"),
+    ("query: {$arg_id: a}", "write id"), ("query: {q: 'a*'}", "each whole value"), ("query: {q: a%20b}", "itself"),
+    ("cookie: {'wordpress_*': '*'}", "list each name"), ("cookie: {lang: '^d.'}", "each whole value"),
+    ("source: '::ffff:203.0.113.0/120'", "write 203.0.113.0/24"), ("peer: 0.0.0.0/32", "write 0.0.0.0/0"),
+  ]
+
+  @Test(
+    "a condition that misses its requests voids an access rule, or the exception from an open route",
+    arguments: missingConditions)
+  func missing(_ match: String, _ words: String) throws {
+    expectOne(try file("match: {\(match)}, \(Self.deny)"), words, isVoid: true)
+    expectOne(try file("match: {\(match)}, \(Self.basic)"), words, isVoid: true)
+    expectOne(try file("match: {not: {\(match)}}, pool: app", Self.basic), words, isVoid: true)
+    expectOne(try file("match: {\(match)}, pool: app", Self.basic), words, isVoid: false)
+    expectOne(try file("match: {not: {\(match)}}, \(Self.deny)"), words, isVoid: false)
+  }
+
+  @Test(
+    "a condition that takes too much voids the rule that it is an exception from",
+    arguments: [("path_regex: /public/*", "write path_prefix: /public"), ("source: 192.0.2.7/0", "write 192.0.2.7/32")])
+  func wide(_ match: String, _ words: String) throws {
+    expectOne(try file("match: {\(match)}, pool: app", Self.basic), words, isVoid: true)
+    expectOne(try file("match: {not: {\(match)}}, \(Self.deny)"), words, isVoid: true)
+    expectOne(
+      try file("match: {host: a.example, \(match)}, pool: app", "match: {host: b.example}, \(Self.basic)"), words,
+      isVoid: false)
+  }
+
+  @Test(arguments: [
+    "path: [/$metadata, '/_next/[slug]/(shop)', /c++, /a b, '/admin;', /a.b]", "path_prefix: [/.git, /@scope, /~ann/]",
+    #"path_regex: ['^/a/*$', '^/*admin', '\.(png|css)$', '^/\d{4}/[a-z]{2,}', '/api/', '/a/i', '^/a%2Fb', '^/a\*$']"#,
+    #"path_regex: ['(?i)^/a', '^.*/b', '^/a(\?|$)', '\p{L}', '\\', '~$', '^/~ann', '^/\{id\}']"#,
+    "path: /a/b, path_prefix: /a, path_regex: b$", "host: ['*.example.org', _acme.example.org]",
+    "method: [GET, M-SEARCH]",
+    "header: {Accept: ['*/*', text/*], X-A: '*', X-Api-Key: '*k3.+j*', User-Agent: 'A/5.0 (b; +http://example.org)'}",
+    "header_regex: {User-Agent: ['^$', 'a|b', '^'], Host: '^www'}", "query: {$filter: a, discount: 50%}",
+    "cookie: {__Host-id: 'a|b', session: '^x*'}", "source: [192.0.2.7/24, '::/0', 0.0.0.0/0]",
+  ])
+  func legitimateConditionsGetNoWarning(_ match: String) throws {
+    #expect(try file("match: {\(match)}, \(Self.deny)").warnings == [])
+  }
+
+  @Test(arguments: [
+    ("$remote_addr", #"{template: "{source}"}"#),
+    ("$scheme://$host$uri$is_args$args", #""{scheme}://{host}{path}?{query}""#),
+    ("$http_x_real_ip", "{header.x-real-ip}"), ("${host}", "{host}"), ("/$1", "/{1}"), (#"/\1"#, "/{1}"),
+    ("%[src]", "{source}"), ("%[req.hdr(Host),lower]", "{authority}"), ("%ci:%cp", "{source}:{source_port}"),
+    ("{http.request.remote.host}", "{source}"), ("{remote_host}", "{source}"),
+    ("{http.request.header.X-A}", "{header.X-A}"),
+    ("{source}", #"{template: "{source}"}"#), ("{a} $host", "{{a}} {host}"),
+    ("$connection_upgrade", "no such placeholder"),
+    ("%[ssl_fc]", "no such"), ("{env.ZONE}", "no such"), ("{$ZONE}", "no such"), ("Bearer ${TOKEN}", "no such"),
+    ("%{REMOTE_ADDR}s", "no such"),
+  ])
+  func aVariableInAHeaderIsTranslated(_ value: String, _ words: String) throws {
+    expectOne(try file("pool: app, headers: {request: {set: {X-A: '\(value)'}}}"), words, isVoid: false)
+  }
+
+  @Test(arguments: [
+    ("redirect: {to: 'https://$host$request_uri'}", #"write "https://{host}{uri}""#),
+    ("match: {path_regex: '^/(.*)'}, redirect: {to: '/new/${1}'}", #"write "/new/{1}""#),
+    ("redirect: {to: 'https://%[hdr(host)]%HU'}", #"write "https://{authority}{uri}""#),
+    ("pool: app, rewrite: {path: /v2/$1}", #"{template: "/v2/{1}"}"#),
+    ("pool: app, rewrite: {prefix: {from: /api/*, to: /}}", "plain prefix"),
+    ("pool: app, rewrite: {prefix: {from: /api, to: /$1}}", "plain prefix"),
+    ("pool: app, rewrite: {location: {from: 'http://(.*)/', to: /}}", "plain beginning"),
+    ("pool: app, rewrite: {location: {from: /, to: 'https://$host/'}}", #"{template: "https://{host}/"}"#),
+    ("pool: app, headers: {response: {set: {A: {template: '{host} $status'}}}}", #"write "{host} {status}""#),
+    ("pool: app, headers: {response: {remove: X-Debug-*}}", "list each name"),
+    ("pool: app, headers: {response: {set: {-Server: a}}}", "put Server under `remove`"),
+    ("pool: app, headers: {on_response: {match: {header: {Content-Type: image/*}}, set: {A: b}}}", "each whole value"),
+    ("pool: app, headers: {request: {set: {Authorization: 'hunter2 $host'}}}", #"{template: "…{host}…"}"#),
+    ("pool: app, rate_limit: {requests: 1, per: header $binary_remote_addr}", "`source`"),
+    ("pool: app, rate_limit: {requests: 1, per: header X-Forwarded-For}", "forwarded.trust"),
+    ("pool: app, auth: {forward: {pool: app, path: '/verify?rd={uri}'}}", "takes no placeholders"),
+    ("pool: app, auth: {basic: file:users, realm: 'off'}", "remove `auth`"),
+    ("respond: {body: 'you are {remote_host}'}", "takes no placeholders"),
+    ("respond: {status: 302, headers: {Location: 'https://$host/'}}", "takes no placeholders"),
+    ("static: {root: /srv/$host}", "takes no placeholders"),
+    ("static: {root: /srv, index: index.html index.htm}", "single file"),
+  ])
+  func aRoutesValuesAreReviewed(_ route: String, _ words: String) throws {
+    expectOne(try file(route), words, isVoid: false)
+  }
+
+  @Test(arguments: [
+    "redirect: {to: 'https://{host}/a%20b%C3%A9%bd/$metadata?$top=1&b={{c}}'}", "respond: {body: 'only $5, or 100%'}",
+    #"respond: {body: '{"path": "/users/{id}"}'}"#, "respond: {body: '<script>go(`${host}`)</script>'}",
+    #"pool: app, headers: {response: {set: {NEL: '{"max_age":1}', A: '$2y$10$abc', B: {template: '{{host}}'}, C: $1.50}}}"#,
+    "auth: {forward: {pool: app, path: /, copy: Remote_User}}, pool: app, rate_limit: {requests: 1, per: header Remote_User}",
+  ])
+  func legitimateValuesGetNoWarning(_ route: String) throws { #expect(try file(route).warnings == []) }
+
+  @Test(arguments: [
+    ("check: {http: /, host: $host}", "takes no placeholders"), ("check: {http: /, headers: {A: '%[src]'}}", "%[src]"),
+    ("check: {http: /, expect: {body_contains: 'status.*ok'}}", "use body_regex"),
+    ("check: {http: /, expect: {body_contains: string ok}}", "remove that word"),
+    ("check: {http: /, expect: {body_regex: rstring ^ok}}", "remove that word"),
+    ("check: {http: /, expect: {body_regex: '~ ok'}}", "write 'ok'"),
+    (#"check: {tcp: {send: 'PING\r\n'}}"#, "double quotes"),
+    ("check: {tcp: [{expect: '* OK'}, {expect: binary 00ff}]}", "{hex: BYTES}"),
+    ("check: {udp: {send: a, expect: ^b}}", "literal part"),
+    ("balance: {hash: {header: $remote_addr}}", "`source`"), ("balance: {hash: {cookie: $cookie_sid}}", "write sid"),
+    ("affinity: {cookie: {name: $cookie_sid}}", "write sid"),
+    ("when_all_down: {respond: {body: $host is down}}", "$host"),
+  ])
+  func aPoolsValuesAreReviewed(_ keys: String, _ words: String) throws {
+    expectOne(try file(pool: keys), words, isVoid: false)
+  }
+
+  @Test func theAccessLogsTemplateIsTranslated() throws {
+    let log = "log: {access: {to: stdout, format: {template: '$remote_addr %ST {request}'}}}"
+    expectOne(try file(rest: log), #"write "{source} {status} {request}""#, isVoid: false)
+  }
+
+  @Test func trustingEverybodyVoidsRulesOnTheClientsAddress() throws {
+    let office = "match: {not: {source: 192.0.2.0/24}}, \(Self.deny)"
+    let gate = "match: {not: {peer: 198.51.100.0/24}}, \(Self.deny)"
+    func trusting(_ keys: String) -> String { "pool: app, forwarded: {trust: [0.0.0.0/0, '::/0'], \(keys)}" }
+    expectOne(try file(office, listener: trusting("client: x-forwarded-for")), "choose its own address", isVoid: true)
+    expectOne(try file(gate, office, listener: trusting("client: x-forwarded-for")), "choose its own", isVoid: true)
+    expectOne(try file(listener: trusting("client: x-forwarded-for")), "choose its own address", isVoid: false)
+    #expect(try file(gate, office, listener: trusting("client: {header: CF-Connecting-IP}")).warnings == [])
+    #expect(try file(office, listener: trusting("style: none")).warnings == [])
+  }
+
+  @Test func rulesThatTheListenerDefeatsAreVoid() throws {
+    let cdn = "pool: app, forwarded: {trust: [198.51.100.0/24], client: x-forwarded-for, keep: X-Forwarded-For}"
+    expectOne(try file("match: {source: 0.0.0.0/0}, \(Self.deny)", listener: cdn), "add \"::/0\"", isVoid: true)
+    expectOne(
+      try file("match: {header: {X-Forwarded-Host: a}}, \(Self.deny)", listener: cdn), "forwarded.keep", isVoid: true)
+    expectOne(try file("match: {path: /a/b, not: {path_prefix: /a}}, \(Self.deny)"), "matches nothing", isVoid: true)
+    let signIn = "auth: {forward: {pool: app, path: /, copy: Remote-Groups}}, pool: app"
+    expectOne(try file("match: {header: {Remote-Groups: guests}}, \(Self.deny)", signIn), "before `auth`", isVoid: true)
+    expectOne(
+      try file("match: {not: {sni_regex: ^Admin}}, pool: app", listener: "mode: tcp"), "lower case", isVoid: true)
+  }
+
+  @Test(
+    "an access rule behind a wider open route is void",
+    arguments: [
+      ("path_prefix: /", "path_prefix: /admin", true), ("path_prefix: /", "host: a.example", true),
+      ("host: '*.example.org'", "host: admin.example.org", true), ("host: '*.example.org'", "host: example.org", false),
+      ("path_regex: ^/api", "path_prefix: /api/admin", true),
+      ("path_regex: '^/api/.*$'", "path_prefix: /api/admin", true),
+      ("path_regex: ^/api$", "path_prefix: /api", false), ("path_regex: '^/(?!a/b)'", "path_prefix: /a", false),
+      ("path_regex: '[.]php$'", "path: /admin.php", true), ("path_prefix: /api", "path_regex: '^/api/[0-9]+'", true),
+      ("path_prefix: /api", "path_regex: '^/api/?x'", false), ("path_prefix: /api", "path_regex: '^/api/a|b'", false),
+      ("path_prefix: /admin/", "path_prefix: /admin", false), ("path: /admin", "path_prefix: /admin", false),
+      ("path_prefix: /api", "path_prefix: [/admin, /api/admin]", true),
+      ("host: a.example", "host: [a.example, b.example]", true),
+      ("source: 192.0.2.0/24", "source: 192.0.2.7/32", true), ("source: 192.0.2.0/25", "source: 192.0.2.0/24", false),
+      ("source: [0.0.0.0/0, '::/0']", "path: /a", true), ("header: {x-a: '*'}", "header: {X-A: b}", true),
+      ("path: /a, not: {method: GET}", "path: /a, not: {method: [GET, HEAD]}", true),
+      ("path: /a, not: {method: [GET, HEAD]}", "path: /a, not: {method: GET}", false),
+      ("path_prefix: /admin, source: 192.0.2.0/24", "path_prefix: /admin", false),
+      ("path_prefix: /admin/public", "path_prefix: /admin", false),
+    ])
+  func hidden(_ first: String, _ second: String, _ isHidden: Bool) throws {
+    let configuration = try file("match: {\(first)}, pool: app", "match: {\(second)}, \(Self.basic)")
+    if isHidden {
+      expectOne(configuration, "move web/1 above web/0", isVoid: true)
+    } else {
+      #expect(configuration.warnings == [])
+    }
+  }
+
+  @Test(
+    "a hidden access rule is void only if the earlier route admits more",
+    arguments: [
+      (deny, false), ("redirect: {to: /}", false), ("auth: {basic: file:users, realm: Staff}, pool: app", false),
+      ("auth: {basic: file:everybody}, pool: app", true), ("static: {root: /srv}", true),
+    ])
+  func hiddenBy(_ action: String, _ isVoid: Bool) throws {
+    let configuration = try file("match: {path_prefix: /a}, \(action)", "match: {path: /a/b}, \(Self.basic)")
+    expectOne(configuration, "never reached", isVoid: isVoid)
+  }
+
+  @Test func voidRulesSurviveTheLimitOfFindings() throws {
+    let paths = (1...100).map { "/p\($0)/*" }.joined(separator: ", ")
+    let configuration = try file("match: {path: [\(paths)]}, pool: app", "match: {path: /admin/*}, \(Self.deny)")
+    #expect(configuration.voidAccessRules.count == 1 && configuration.warnings.count == 41)
+    #expect(configuration.warnings.last?.hasPrefix("61 more") == true)
+  }
+
+  @Test(arguments: Samples.names) func noSampleHasAVoidRule(_ name: String) throws {
+    #expect(try Configuration.parse(Samples.bytes(name), file: name).voidAccessRules.isEmpty)
+  }
+}
