@@ -18,6 +18,8 @@ package struct NetworkLink: Equatable, Sendable {
   package var isUplink = false
   /// `lo` or a dummy interface. The packets of its addresses pass through other interfaces.
   package var isAddressOnly = false
+  /// Packets from outside can enter the host's IP stack here. The port of a bridge or a bond leaves that to its master.
+  package var deliversPackets = false
   package var mtu = 0
 
   package init(index: UInt32, name: String, hardwareAddress: UInt64, isUp: Bool, hasCarrier: Bool) {
@@ -33,7 +35,7 @@ package struct NetworkLink: Equatable, Sendable {
 package struct InterfaceAddress: Equatable, Sendable {
   package var interface: UInt32
   package var prefix: AddressPrefix
-  /// Added by us: it carries our mark (IFA_PROTO; kernels before 5.18 do not keep it).
+  /// Added by us, as `AddressMark` decides.
   package var isOurs: Bool
   /// Whether the kernel makes no route to the prefix for it.
   package var noPrefixRoute = false
@@ -62,6 +64,8 @@ extension NetworkLink {
     hasCarrier = link.carrier != 0
     let kind = withUnsafeBytes(of: &link.kind) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
     isAddressOnly = index == 1 || kind == "dummy"
+    // These two kinds only see packets that have passed another interface.
+    deliversPackets = link.is_port == 0 && !isAddressOnly && !["ifb", "vrf"].contains(kind)
     isUplink = link.is_port == 0 && (["", "bond", "team", "vlan"].contains(kind) || name.starts(with: "eth"))
   }
 }
@@ -77,8 +81,11 @@ extension InterfaceAddress {
           low: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt64.self)))
     }
     guard let prefix = AddressPrefix(address: ip, length: Int(address.prefix)) else { return nil }
+    let isOurs = AddressMark.isOurs(
+      mark: address.protocol, timeLeft: address.seconds_left == .max ? nil : .seconds(Int64(address.seconds_left)),
+      isOnLoopback: address.interface == 1, release: AddressMark.kernelRelease)
     self.init(
-      interface: address.interface, prefix: prefix, isOurs: address.protocol == UInt8(AFLOAT_ADDRESS_PROTOCOL),
+      interface: address.interface, prefix: prefix, isOurs: isOurs,
       noPrefixRoute: address.flags & afloat_address_no_prefix_route != 0,
       // The same bit means something else with IPv6.
       isSecondary: address.family == 4 && address.flags & afloat_address_secondary != 0)

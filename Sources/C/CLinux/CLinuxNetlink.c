@@ -52,10 +52,13 @@ static int read_address(struct nlmsghdr *header, struct afloat_address *address)
   struct nlattr *local = attributes[IFA_LOCAL] ? attributes[IFA_LOCAL] : attributes[IFA_ADDRESS];
   int length = body->ifa_family == AF_INET ? 4 : body->ifa_family == AF_INET6 ? 16 : 0;
   if (!length || !local || nla_len(local) < length) return 0;
+  struct ifa_cacheinfo times = {.ifa_valid = UINT32_MAX};
+  if (attributes[IFA_CACHEINFO]) nla_memcpy(&times, attributes[IFA_CACHEINFO], sizeof times);
   *address = (struct afloat_address){
       .interface = body->ifa_index,
       .family = length == 4 ? 4 : 6,
       .flags = attributes[IFA_FLAGS] ? nla_get_u32(attributes[IFA_FLAGS]) : body->ifa_flags,
+      .seconds_left = times.ifa_valid,
       .prefix = body->ifa_prefixlen,
       .protocol = attributes[attribute_proto] ? nla_get_u8(attributes[attribute_proto]) : 0};
   memcpy(address->address, nla_data(local), (size_t)length);

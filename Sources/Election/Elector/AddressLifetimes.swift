@@ -6,7 +6,7 @@ import Primitives
 
 struct AddressLifetimes {
   /// Long enough for a host that stalls for seconds, and for a kernel whose rtnl lock is busy.
-  static let span = TimeSpan.seconds(8)
+  static let span = AddressMark.longestLifetime
 
   private struct Key: Hashable {
     let interface: UInt32

@@ -152,6 +152,21 @@ func inOwnNetwork<Result: Sendable>(_ body: @escaping @Sendable () throws -> Res
     }
   }
 
+  @Test("before Linux 5.18, which keeps no mark, a short lifetime identifies our addresses")
+  func addressesWithoutMark() {
+    func isOurs(mark: UInt8 = 0, seconds: Int64?, onLoopback: Bool = false, _ release: String) -> Bool {
+      AddressMark.isOurs(mark: mark, timeLeft: seconds.map { .seconds($0) }, isOnLoopback: onLoopback) { release }
+    }
+    for old in ["5.4.0-216-generic", "5.10.0-33-amd64", "5.17"] {
+      #expect(isOurs(seconds: 8, old) && isOurs(seconds: 0, old) && isOurs(seconds: 30, onLoopback: true, old))
+      #expect(!isOurs(seconds: 9, old) && !isOurs(seconds: nil, old) && !isOurs(seconds: nil, onLoopback: true, old))
+      #expect(!isOurs(mark: 2, seconds: 8, old), "a kernel with the mark backported names another owner")
+    }
+    for new in ["5.18.0", "6.1.0-40-amd64", "10.0"] {
+      #expect(!isOurs(seconds: 8, new) && isOurs(mark: 0xAF, seconds: nil, new))
+    }
+  }
+
   @Test("the first address of a network goes alone where secondary ones are promoted, and another takes its place")
   func promotion() throws {
     _ = try inOwnNetwork {

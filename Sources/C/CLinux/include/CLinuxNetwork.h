@@ -17,6 +17,7 @@ struct afloat_address {
   uint8_t address[16]; // network order; IPv4 in the first four bytes
   uint8_t family;      // 4 or 6
   uint32_t flags;      // IFA_F_…
+  uint32_t seconds_left; // as listed; UINT32_MAX for a permanent address
   uint8_t prefix;
   uint8_t protocol; // IFA_PROTO, 0 where the kernel does not tell
 };

@@ -8,11 +8,10 @@ internal import Wire
 struct AddressBridge {
   static let loopback: UInt32 = 1
   /// A copy outlasts a restart of the agent, and goes by itself if the agent stays away.
-  private static let lifetime = TimeSpan.seconds(30)
+  private static let lifetime = AddressMark.longestLifetimeOnLoopback
   private static let announceEvery = TimeSpan.milliseconds(200)
 
-  /// Kernels before 5.18 do not keep our mark on an address.
-  private var raised: Set<IPAddress> = []
+  private var isRaised = false
   private var announceAt = Instant(nanoseconds: 0)
 
   /// Call again to prolong it. An address that others have put on `lo` is left alone.
@@ -21,7 +20,7 @@ struct AddressBridge {
     let taken = try netlink.addresses().filter { $0.interface == Self.loopback && !isCopy($0) }.map(\.prefix.address)
     for address in vips.flatMap(\.addresses).map(\.address) where !taken.contains(address) {
       guard let prefix = AddressPrefix(address: address, length: address.bitCount) else { continue }
-      raised.insert(address)
+      isRaised = true
       try netlink.add(
         InterfaceAddress(interface: Self.loopback, prefix: prefix, isOurs: true, noPrefixRoute: true),
         lifetime: Self.lifetime)
@@ -29,15 +28,13 @@ struct AddressBridge {
   }
 
   mutating func lower() throws {
-    guard !raised.isEmpty else { return }
+    guard isRaised else { return }
     let netlink = try NetlinkConnection()
     for address in try netlink.addresses() where isCopy(address) { try netlink.remove(address) }
-    raised = []
+    isRaised = false
   }
 
-  private func isCopy(_ address: InterfaceAddress) -> Bool {
-    address.interface == Self.loopback && (address.isOurs || raised.contains(address.prefix.address))
-  }
+  private func isCopy(_ address: InterfaceAddress) -> Bool { address.interface == Self.loopback && address.isOurs }
 
   /// For an address on `lo` the kernel answers no neighbour solicitation, nor ARP under `arp_ignore`. Announcements stand in.
   mutating func announce(_ vips: [VIPConfiguration]) throws {

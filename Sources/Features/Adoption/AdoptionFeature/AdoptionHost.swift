@@ -10,7 +10,7 @@ struct AdoptionHost {
   /// A keepalived that takes longer to stop is killed; one that takes longer to appear has failed.
   private static let patience = TimeSpan.seconds(5)
   /// The elector prolongs an address well within this time.
-  private static let addressLifetime = TimeSpan.seconds(8)
+  private static let addressLifetime = AddressMark.longestLifetime
 
   private let directory: String
   private(set) var record: AdoptionRecord
