@@ -33,7 +33,8 @@ class Hetzner(TokenCloud):
         return Reply(status, {"error": {"code": code, "message": message}}, {"RateLimit-Reset": str(int(time.time()) + 3600)})
 
     def _server(self, node: str) -> dict[str, Any]:
-        return {"id": self.numbers[node], "public_net": {"ipv4": None, "ipv6": None}, "private_net": [{"ip": self.machines[node]}],
+        private = [self.machines[node], *(host.second_address for host in self.lan.nodes if host.name == node and self.lan.second)]
+        return {"id": self.numbers[node], "public_net": {"ipv4": None, "ipv6": None}, "private_net": [{"ip": ip} for ip in private],
                 "location": {"network_zone": "us-east" if node in self.elsewhere else "eu-central"}}
 
     def _address(self, number: str, slot: Slot) -> dict[str, Any]:

@@ -24,6 +24,8 @@ package struct GateFault: Error, Equatable, Sendable, CustomStringConvertible {
       case EXDEV:
         " (child processes are in another time namespace: start Afloat inside that namespace, with `unshare --fork`)"
       case EBUSY: " (another program has an ingress qdisc on the interface, or a clsact filter at the first priority)"
+      case E2BIG:
+        " (the gate holds \(AFLOAT_GATE_ADDRESSES) addresses and \(AFLOAT_GATE_FURTHER_INTERFACES) further interfaces)"
       default: ""
       }
     description = cause + remedy

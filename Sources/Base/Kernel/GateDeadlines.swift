@@ -24,9 +24,10 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
-  package static let wordCount = 12 * slotCount
+  package static let wordCount = 14 * slotCount
   enum Kind: Int {
-    case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node
+    case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node, quorum,
+      absent
   }
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
@@ -34,7 +35,7 @@ package final class GateDeadlines: @unchecked Sendable {
     var count = Self.wordCount
     var address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
     // During an upgrade, an older agent may restart its elector from the new file. Its array ends before one of these.
-    for end in [Kind.steer, .serve] where address == MAP_FAILED && errno == EINVAL {
+    for end in [Kind.quorum, .steer, .serve] where address == MAP_FAILED && errno == EINVAL {
       count = end.rawValue * Self.slotCount
       address = mmap(nil, count * 8, PROT_READ | PROT_WRITE, MAP_SHARED, file.raw, 0)
     }
@@ -63,6 +64,12 @@ package final class GateDeadlines: @unchecked Sendable {
     store(0, .serve, slot)
     stopSteering(slot)
   }
+
+  /// A VIP with a quorum is fenced on further interfaces too.
+  package func setQuorum(_ hasQuorum: Bool, _ slot: Int) { store(hasQuorum ? 1 : 0, .quorum, slot) }
+
+  /// While the host has none of the slot's addresses, it may forward their packets on further interfaces.
+  package func setAddressesAbsent(_ areAbsent: Bool, _ slot: Int) { store(areAbsent ? 1 : 0, .absent, slot) }
 
   /// Everything, connections included.
   package func shutAll() {

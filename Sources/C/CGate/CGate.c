@@ -42,11 +42,14 @@ int afloat_find_program(struct bpf_object *object, const char *name, struct prog
 static int find_parts(struct afloat_gate *gate) {
   gate->slots = bpf_object__find_map_fd_by_name(gate->object, "afloat_slots");
   gate->words = bpf_object__find_map_fd_by_name(gate->object, "afloat_words");
-  if (gate->slots < 0 || gate->words < 0) return -ENOENT;
+  gate->further_interfaces = bpf_object__find_map_fd_by_name(gate->object, "afloat_further");
+  if (gate->slots < 0 || gate->words < 0 || gate->further_interfaces < 0) return -ENOENT;
   int code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_INPUT), &gate->ethernet[0]);
   if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_OUTPUT), &gate->ethernet[1]);
   if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_BARE_INPUT), &gate->bare[0]);
   if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_BARE_OUTPUT), &gate->bare[1]);
+  if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_FURTHER_INPUT), &gate->further[0]);
+  if (!code) code = afloat_find_program(gate->object, TEXT(AFLOAT_GATE_FURTHER_OUTPUT), &gate->further[1]);
   return code || gate->ports_fault ? code : afloat_find_ports(gate);
 }
 
@@ -208,14 +211,11 @@ static int attach_direction(uint32_t interface, enum bpf_tc_attach_point point, 
   return code == -EEXIST || code == -EINVAL ? -EBUSY : code;
 }
 
-int afloat_gate_attach(const struct afloat_gate *gate, uint32_t interface) {
-  int ethernet = has_ethernet_header(interface);
-  if (ethernet < 0) return ethernet;
+static int attach_programs(uint32_t interface, const struct program programs[directions]) {
   LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = (int)interface, .attach_point = BPF_TC_INGRESS | BPF_TC_EGRESS);
   int code = bpf_tc_hook_create(&hook);
   if (code && code != -EEXIST) return code;
-  if (!has_clsact(interface)) return -EBUSY;
-  const struct program *programs = ethernet ? gate->ethernet : gate->bare;
+  if (code && !has_clsact(interface)) return -EBUSY;
   for (int direction = 0; direction < directions; direction++) {
     code = attach_direction(interface, points[direction], &programs[direction]);
     if (code) {
@@ -224,6 +224,33 @@ int afloat_gate_attach(const struct afloat_gate *gate, uint32_t interface) {
     }
   }
   return 0;
+}
+
+int afloat_gate_attach(const struct afloat_gate *gate, uint32_t interface) {
+  int ethernet = has_ethernet_header(interface);
+  return ethernet < 0 ? ethernet : attach_programs(interface, ethernet ? gate->ethernet : gate->bare);
+}
+
+// The map lists an interface only while its input is marked, or the holder's forwarded packets would be dropped.
+int afloat_gate_attach_further(const struct afloat_gate *gate, uint32_t interface) {
+  uint32_t listed = 1;
+  int code = attach_programs(interface, gate->further);
+  if (code) {
+    afloat_gate_forget_further(gate, interface);
+    return code;
+  }
+  return bpf_map_update_elem(gate->further_interfaces, &interface, &listed, BPF_ANY) ? -errno : 0;
+}
+
+int afloat_gate_is_attached_further(const struct afloat_gate *gate, uint32_t interface) {
+  for (int direction = 0; direction < directions; direction++) {
+    if (find_filter(interface, points[direction]) != gate->further[direction].id) return 0;
+  }
+  return 1;
+}
+
+void afloat_gate_forget_further(const struct afloat_gate *gate, uint32_t interface) {
+  bpf_map_delete_elem(gate->further_interfaces, &interface);
 }
 
 int afloat_gate_is_attached(const struct afloat_gate *gate, uint32_t interface) {

@@ -19,8 +19,8 @@ struct afloat_gate {
   // Null until a VIP needs steering. Its programs are in `ethernet` from then on.
   struct bpf_object *steering;
   struct program tunnel;
-  int slots, words;
-  struct program ethernet[directions], bare[directions];
+  int slots, words, further_interfaces;
+  struct program ethernet[directions], bare[directions], further[directions];
   // Of services' ports; without them where `ports_fault` is not 0.
   int ports, members, home, ports_fault;
   struct program sockets[directions], refusal;

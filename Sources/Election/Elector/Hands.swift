@@ -127,6 +127,7 @@ final class Hands: @unchecked Sendable {
     renewServedAddresses()
     configureTunnel()
     while true {
+      noteAbsentAddresses()
       let count = poller.wait(timeout: patience)
       var readsAgent = false
       var readsNetwork = false

@@ -28,6 +28,7 @@ extension Hands {
       return
     }
     beginConnections(vip)
+    if let slot = gateSlot(vip) { deadlines?.setAddressesAbsent(false, slot) }
     let wanted = interfaces.addresses(of: configuration, beside: otherAddresses)
     endDetours(inTheWayOf: wanted)
     var added: [InterfaceAddress] = []
@@ -188,7 +189,7 @@ extension Hands {
   }
 
   func addressAppeared(_ address: InterfaceAddress) {
-    // Kernels before 5.18 do not keep our mark.
+    // Another program, such as keepalived, may have added a VIP.
     guard !address.isOurs, !isVIP(address.prefix.address) else { return demote(address) }
     let isNew = !otherAddresses.contains { Self.same($0, address) }
     otherAddresses.removeAll { Self.same($0, address) }

@@ -120,6 +120,7 @@ extension Condition {
     case stateNotStored = "state_not_stored"
     case apiNotListening = "api_not_listening"
     case accessLogFailing = "access_log_failing"
+    case interfaceUnfenced = "interface_unfenced"
     case gateWarning = "gate_warning"
     case electorWarning = "elector_warning"
     case leaseTooShort = "lease_too_short"

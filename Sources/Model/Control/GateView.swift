@@ -13,6 +13,8 @@ package struct GateView: Equatable, Sendable {
   package var warnings: [String] = []
   /// The reason why the steering programs or the tunnel are missing.
   package var steeringProblem: String?
+  /// The reason why quorum VIPs are not fenced on some further interface.
+  package var unfencedInterfaces: String?
 
   package init(fenced: Set<String> = [], warnings: [String] = [], steeringProblem: String? = nil) {
     self.steeringProblem = steeringProblem

@@ -108,7 +108,7 @@ def test_with_quorum_a_frozen_holder_does_not_respond_on_a_bridge(routed: Any, d
             return bool(network.client.run("ping", "-c", "1", "-W", "0.5", address, check=False).returncode == 0)
 
     wait_until(lambda: all(map(responds, holder.host.sessions)), 30, "responses on all uplinks")
-    assert not holder.host.run("tc", "filter", "show", "dev", "guests", "ingress").stdout
+    assert "afloat_gate_fin" in holder.host.run("tc", "filter", "show", "dev", "guests", "ingress").stdout
     with frozen(processes(holder)):
         cluster.announcer(other_than=holder)
         wait_for_service(network)

@@ -55,8 +55,9 @@ def in_cloud(stage: Any) -> Iterator[Callable[..., CloudCluster]]:
     clouds: list[Cloud] = []
 
     def make(provider: str | None, reach: str = "public_ip", *, nodes: int = 3, backends: int = 1, start: bool = True,
-             ipv6: bool = False, follows_probes: bool = True, section: dict[str, str] | None = None, **options: Any) -> CloudCluster:
-        lan = stage.lan(nodes=nodes, backends=backends, clients=2, ipv6=ipv6)
+             ipv6: bool = False, second: bool = False, follows_probes: bool = True, section: dict[str, str] | None = None,
+             **options: Any) -> CloudCluster:
+        lan = stage.lan(nodes=nodes, backends=backends, clients=2, ipv6=ipv6, second=second)
         cloud = PROVIDERS[provider](lan)
         clouds.append(cloud)
         address = ADDRESSES[reach].split("/")[0]

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 from features.cloud.scenes import PREFER, REQUEST, condition, fetch, new_connections, roles, wait_for_ok
 from lab import wait_until
+from lab.routed import frozen
 from lab.zone import succeeded
 
 
@@ -86,6 +87,22 @@ def test_with_quorum_only_the_holder_responds_wherever_the_cloud_points(in_cloud
     assert cloud.target() == holder.name and fetch(cluster, timeout=1) == "refused"
     assert condition(other, "cloud_outage", f"at {holder.name}, not at the holder")["severity"] == "critical"
     cloud.revive()
+    cluster.wait_for_cloud(other_than=holder)
+    assert fetch(cluster) == "ok"
+
+
+def test_with_quorum_a_frozen_holder_is_silent_on_the_public_interface(in_cloud):
+    cluster = in_cloud("hetzner", second=True, interface="eth1", member=lambda node: node.second_address,
+                       vip_options={"quorum": "majority", "lease": "1s"}, heartbeat="200ms")
+    cloud, (holder, standby, _) = cluster.cloud, roles(cluster)
+    assert fetch(cluster) == "ok"
+    cloud.locked = True
+    # The balancer keeps running, like a program of the user.
+    with frozen([holder.pid, holder.elector]):
+        wait_until(lambda: standby.holder() not in (None, holder.name), 10, "a successor")
+        assert cloud.target() == holder.name and fetch(cluster, timeout=1) == "refused"
+        assert cluster.vip in holder.host.run("ip", "address").stdout, "the address expired too soon for this test"
+    cloud.locked = False
     cluster.wait_for_cloud(other_than=holder)
     assert fetch(cluster) == "ok"
 

@@ -124,6 +124,7 @@ struct Verdict {
       (.configurationWarning, .agent, CookieClashes.warnings(sources.switches, configuration)),
       (.agentWarning, .agent, view.warnings),
       (.switchNotInForce, .cluster, SwitchNotes.warnings(sources.switches, configuration)),
+      (.interfaceUnfenced, .agent, view.gate?.unfencedInterfaces.map { [$0] } ?? []),
       (.gateWarning, .agent, view.gate?.warnings ?? []),
       (.electorWarning, .process("elector"), view.elector?.warnings ?? []),
       (.leaseTooShort, stall?.subject ?? .agent, stall.map { [$0.message] } ?? []),

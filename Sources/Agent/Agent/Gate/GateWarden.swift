@@ -1,6 +1,6 @@
-// The agent's part in the kernel gate: loads it, says which addresses and ports it guards, attaches it to the VIPs' interfaces and
-// `lo`, and looks that it stays there. Interfaces come and go, and other programs clear what they find; a thread of its own sees to
-// that, because every look takes the kernel's rtnl lock.
+// The agent's part in the kernel gate: loads it, says which addresses and ports it guards, attaches it to the VIPs' interfaces,
+// `lo` and further interfaces, and checks that it stays there. Interfaces come and go, and other programs clear what they find.
+// A thread of its own sees to that, because every check takes the kernel's rtnl lock.
 
 package import Control
 internal import Gate
@@ -19,6 +19,7 @@ package final class GateWarden: Sendable {
     var parts = GuardedParts()
     var ports = GuardedPorts()
     var steering = SteeringPrograms()
+    var further = FurtherInterfaces()
     /// Of VIPs by name, of services by `slotName`.
     var slots: [String: Int] = [:]
     /// The slots that the elector goes by; nil before there is one. What it does not know of it would never open, so that is
@@ -50,6 +51,9 @@ package final class GateWarden: Sendable {
         + (ofServices.map { ["\($0), so this node cannot lead services: the kernel gate cannot fence their ports"] }
           ?? ofProbes ?? [])
     }
+
+    /// Whether the link needs the gate for further interfaces, unless it has the whole gate.
+    func isFurther(_ link: NetworkLink) -> Bool { parts.needsFurtherInterfaces && further.includes(link) }
 
     /// The VIPs and services that can be guarded, since the gate is where their packets pass; with the slots.
     var offered: [String: Int] {
@@ -171,6 +175,7 @@ package final class GateWarden: Sendable {
     self.parts.withLock { $0 = parts }
     guard state.gate != nil else { return show(state, fenced: []) }
     assignSlots(parts.slotNames, &state)
+    markQuorums(state)
     state.fault = nil
     if let gate = state.gate.take() {
       state.ports.change(to: parts, state.slots, gate)
@@ -193,8 +198,20 @@ package final class GateWarden: Sendable {
       deadlines?.shut(free)
       deadlines?.stopServing(free)
       deadlines?.endConnections(free)
+      deadlines?.setAddressesAbsent(false, free)
       state.slots[name] = free
       used.insert(free)
+    }
+  }
+
+  private func markQuorums(_ state: borrowing State) {
+    for (name, slot) in state.slots { deadlines?.setQuorum(state.parts.hasQuorum(name), slot) }
+    // Until the first elector says which addresses are absent, a restart would cut this host's guests off from the holder.
+    guard state.known == nil, let present = try? NetlinkConnection().addresses() else { return }
+    let own = Set(present.map(\.prefix.address))
+    for vip in state.parts.vips {
+      guard let slot = state.slots[vip.name] else { continue }
+      deadlines?.setAddressesAbsent(own.isDisjoint(with: vip.addresses.map(\.address)), slot)
     }
   }
 
@@ -240,7 +257,8 @@ package final class GateWarden: Sendable {
     let links = (try? NetlinkConnection().links()) ?? []
     let wanted = Self.interfaces(state).union(state.parts.uplinks(among: links, routed: state.routing?.uplinks ?? []))
     for link in links where !wanted.contains(link.name) {
-      KernelGate.detach(from: link)
+      // A further interface keeps its gate until that is replaced in one step.
+      if !state.isFurther(link) { KernelGate.detach(from: link) }
       state.attached[link.name] = nil
       state.faults[link.name] = nil
     }
@@ -263,7 +281,7 @@ package final class GateWarden: Sendable {
       let former = exchange(
         &state.uplinks, with: state.parts.uplinks(among: links, routed: state.routing?.uplinks ?? []))
       for name in former.subtracting(state.uplinks).subtracting(Self.interfaces(state)) {
-        for link in links where link.name == name { KernelGate.detach(from: link) }
+        for link in links where link.name == name && !state.isFurther(link) { KernelGate.detach(from: link) }
         (state.attached[name], state.faults[name]) = (nil, nil)
       }
       for name in Self.interfaces(state).union(state.uplinks) {
@@ -286,6 +304,7 @@ package final class GateWarden: Sendable {
           state.faults[name] = isGone && state.uplinks.remove(name) != nil ? nil : "\(error)"
         }
       }
+      news += pollFurtherInterfaces(among: links, &state)
     } catch { state.blindness = "\(error)" }
     let bare = Set(state.parts.vips.map(\.name)).subtracting(state.offered.keys)
     if let gate = state.gate.take() {
@@ -297,6 +316,17 @@ package final class GateWarden: Sendable {
       state.gate = consume gate
     }
     guardAddresses(&state)
+    return news
+  }
+
+  private func pollFurtherInterfaces(among links: [NetworkLink], _ state: inout State) -> [String] {
+    guard let gate = state.gate.take() else { return [] }
+    let gated = Self.interfaces(state).union(state.uplinks)
+    let ungated = links.filter { !gated.contains($0.name) }
+    let wanted = ungated.filter { state.isFurther($0) }
+    let news = state.further.poll(wanted: wanted, ungated: ungated, gate)
+    state.gate = consume gate
+    if state.further.hasBacklog { wakeUp.signal() }
     return news
   }
 
@@ -345,7 +375,8 @@ package final class GateWarden: Sendable {
   package func end(keepsPorts: Bool = false) {
     state.withLock { state in
       state.ended = true
-      for link in (try? NetlinkConnection().links()) ?? [] where state.attached[link.name] != nil {
+      for link in (try? NetlinkConnection().links()) ?? []
+      where state.attached[link.name] != nil || state.further.contains(link) {
         KernelGate.detach(from: link)
       }
       state.attached = [:]
@@ -372,9 +403,9 @@ package final class GateWarden: Sendable {
   }
 
   private func show(_ state: borrowing State, fenced: Set<String>) {
-    let now = Shown(
-      view: GateView(fenced: fenced, warnings: state.warnings, steeringProblem: state.steering.problem),
-      slots: state.gate == nil ? nil : state.offered)
+    var view = GateView(fenced: fenced, warnings: state.warnings, steeringProblem: state.steering.problem)
+    view.unfencedInterfaces = state.further.problem
+    let now = Shown(view: view, slots: state.gate == nil ? nil : state.offered)
     shown.withLock { $0 = now }
   }
 }

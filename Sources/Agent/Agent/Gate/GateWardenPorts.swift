@@ -31,7 +31,15 @@ struct GuardedParts {
 
   var hasProbes: Bool { vips.contains { $0.reach?.probePort != nil } }
 
-  /// A gate on every interface would cut a standby's guests off from the holder.
+  /// In the middle of a reload, a VIP has a quorum only if both of its versions have one.
+  func hasQuorum(_ name: String) -> Bool {
+    let versions = vips.filter { $0.name == name }
+    return !versions.isEmpty && versions.allSatisfy { $0.lease != nil }
+  }
+
+  var needsFurtherInterfaces: Bool { isVoter && vips.contains { $0.lease != nil } }
+
+  /// The whole gate on every interface would cut a standby's guests off from the holder.
   func uplinks(among links: [NetworkLink], routed: Set<String>) -> Set<String> {
     guard vips.contains(where: { $0.bgp != nil || $0.isOnEveryVoter }) else { return [] }
     return Set(

@@ -27,6 +27,11 @@ int afloat_gate_release(const struct afloat_gate *gate, const uint8_t *address);
 int afloat_gate_attach(const struct afloat_gate *gate, uint32_t interface);
 // 1 if this gate is attached to the interface in both directions.
 int afloat_gate_is_attached(const struct afloat_gate *gate, uint32_t interface);
+// The same two for the programs of further interfaces; each kind of gate replaces the other. -E2BIG means too many interfaces.
+int afloat_gate_attach_further(const struct afloat_gate *gate, uint32_t interface);
+int afloat_gate_is_attached_further(const struct afloat_gate *gate, uint32_t interface);
+// The interface no longer counts as a further one. Its filters stay as they are.
+void afloat_gate_forget_further(const struct afloat_gate *gate, uint32_t interface);
 // Removes the filters of this or an earlier agent's gate; the qdisc stays, since others may use it by now. How many filters
 // were removed.
 int afloat_gate_detach(uint32_t interface);

@@ -30,7 +30,13 @@
 #define AFLOAT_GATE_ACCEPTED 10
 // These words belong to no slot. SteeringLayout.h lists them.
 #define AFLOAT_GATE_NODE 11
-#define AFLOAT_GATE_WORDS (12 * AFLOAT_GATE_SLOTS)
+// Not 0 for a VIP with a quorum, which is fenced on further interfaces too.
+#define AFLOAT_GATE_QUORUM 12
+// Not 0 while this host is known to have none of that VIP's addresses.
+#define AFLOAT_GATE_ABSENT 13
+#define AFLOAT_GATE_WORDS (14 * AFLOAT_GATE_SLOTS)
+// Any more are reported as not fenced.
+#define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.
 #define AFLOAT_GATE_ADDRESSES 4096
 // New connections without a socket that a successor remembers while it passes unknown ones on.
@@ -51,6 +57,8 @@
 #define AFLOAT_GATE_OUTPUT afloat_gate_out
 #define AFLOAT_GATE_BARE_INPUT afloat_gate_bin
 #define AFLOAT_GATE_BARE_OUTPUT afloat_gate_bou
+#define AFLOAT_GATE_FURTHER_INPUT afloat_gate_fin
+#define AFLOAT_GATE_FURTHER_OUTPUT afloat_gate_fou
 
 // The programs that guard services' ports; named by the same rules.
 #define AFLOAT_GATE_PORTS_NAME "afloat_ports"

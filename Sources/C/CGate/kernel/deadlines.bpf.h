@@ -42,15 +42,21 @@ static __always_inline __u64 word(__u32 slot, __u32 kind) {
   return value ? *value : 0;
 }
 
-// Of a packet of this host's own, whose IP header is at `at`. The kernel gives its TCP segments no extension headers.
-static __always_inline int is_reset(struct __sk_buff *packet, __u32 at) {
-  enum { tcp = 6, flags_at = 13, flag_reset = 0x04 };
-  __u8 head[10], flags;
-  if (bpf_skb_load_bytes(packet, at, head, sizeof head)) return 0;
+enum { reset_head_bytes = 10, tcp_reset = 0x04 };
+
+// The offset of the TCP flags from this IP header, or 0 without them. The kernel gives its own segments no extension headers.
+static __always_inline __u32 tcp_flags_at(const __u8 head[reset_head_bytes]) {
+  enum { tcp = 6, flags_at = 13 };
   int is_v6 = head[0] >> 4 == 6;
   if (is_v6 ? head[6] != tcp : head[9] != tcp || (head[6] & 0x1f) || head[7]) return 0;
-  at += is_v6 ? 40 : 4 * (head[0] & 0x0f);
-  return !bpf_skb_load_bytes(packet, at + flags_at, &flags, 1) && (flags & flag_reset);
+  return (is_v6 ? 40 : 4 * (head[0] & 0x0f)) + flags_at;
+}
+
+// Of a packet of this host's own, whose IP header is at `at`.
+static __always_inline int is_reset(struct __sk_buff *packet, __u32 at) {
+  __u8 head[reset_head_bytes], flags;
+  __u32 offset = bpf_skb_load_bytes(packet, at, head, sizeof head) ? 0 : tcp_flags_at(head);
+  return offset && !bpf_skb_load_bytes(packet, at + offset, &flags, 1) && (flags & tcp_reset);
 }
 
 static __always_inline int is_before(__u64 deadline) {

@@ -1,4 +1,5 @@
 // The programs that every member loads: the gate of VIPs, and the gate of services' ports.
+#include "further.bpf.h"
 #include "gate.bpf.h"
 #include "ports.bpf.h"
 
@@ -11,6 +12,8 @@ SEC("tc") int AFLOAT_GATE_INPUT(struct __sk_buff *packet) { return judge(packet,
 SEC("tc") int AFLOAT_GATE_OUTPUT(struct __sk_buff *packet) { return judge(packet, ETH_HLEN, OUTPUT); }
 SEC("tc") int AFLOAT_GATE_BARE_INPUT(struct __sk_buff *packet) { return judge(packet, 0, INPUT); }
 SEC("tc") int AFLOAT_GATE_BARE_OUTPUT(struct __sk_buff *packet) { return judge(packet, 0, OUTPUT); }
+SEC("tc") int AFLOAT_GATE_FURTHER_INPUT(struct __sk_buff *packet) { return judge_further_input(packet); }
+SEC("tc") int AFLOAT_GATE_FURTHER_OUTPUT(struct __sk_buff *packet) { return judge_further_output(packet); }
 
 // Uses no helper that asks for the GPL.
 char license_of_gate[] SEC("license") = "Apache-2.0";

@@ -1,0 +1,72 @@
+// Keeps the gate on every further interface that can deliver a VIP with a quorum. A failure here is reported, and excludes no node:
+// one odd interface on each member would otherwise leave the VIP without a holder.
+
+internal import Gate
+internal import Kernel
+
+struct FurtherInterfaces {
+  /// Each check takes the kernel's rtnl lock, and a host may have hundreds of interfaces. The rest waits for the next polls.
+  static let checksPerPoll = 32
+
+  private struct Entry {
+    var link: NetworkLink
+    /// The number of the poll that checked it last; 0 before the first check.
+    var checkedIn = 0
+    var isAttached = false
+    var error: String?
+  }
+  /// By index, which survives a rename.
+  private var entries: [UInt32: Entry] = [:]
+  private var polls = 0
+
+  /// Some interfaces have never been checked, so the next poll should follow at once.
+  var hasBacklog: Bool { entries.values.contains { $0.checkedIn == 0 } }
+
+  var problem: String? {
+    let errors = entries.sorted { $0.key < $1.key }.compactMap(\.value.error)
+    return errors.first.map { first in
+      let others = errors.count > 1 ? ", and likewise for \(errors.count - 1) more" : ""
+      return
+        "\(first)\(others): if this node hangs, clients on such an interface still reach its quorum VIPs for some seconds"
+    }
+  }
+
+  /// A new interface counts once it is up. By then, a container's interface has usually become the port of a bridge.
+  func includes(_ link: NetworkLink) -> Bool {
+    link.deliversPackets && link.name != SteeringTunnel.device && (link.isUp || entries[link.index] != nil)
+  }
+
+  /// Attaches the gate to `wanted`, and detaches it from former further interfaces among `ungated`. Returns messages about filters
+  /// that another program had removed.
+  mutating func poll(wanted: [NetworkLink], ungated: [NetworkLink], _ gate: borrowing KernelGate) -> [String] {
+    var former = exchange(&entries, with: [:])
+    for link in wanted {
+      entries[link.index] = former.removeValue(forKey: link.index) ?? Entry(link: link)
+      entries[link.index]?.link = link
+    }
+    for index in former.keys { gate.forgetFurther(index) }
+    for link in ungated where former[link.index] != nil { KernelGate.detach(from: link) }
+
+    polls += 1
+    func order(_ entry: Entry) -> (Int, Int, UInt32) {
+      (entry.checkedIn, entry.link.isUplink ? 0 : 1, entry.link.index)
+    }
+    var news: [String] = []
+    for var entry in entries.values.sorted(by: { order($0) < order($1) }).prefix(Self.checksPerPoll) {
+      entry.checkedIn = polls
+      if !entry.isAttached || !gate.isAttached(toFurther: entry.link) {
+        do throws(GateFault) {
+          try gate.attach(toFurther: entry.link)
+          if entry.isAttached, gate.isAttached(toFurther: entry.link) {
+            news.append("the kernel gate was removed from \(entry.link.name) by another program")
+          }
+          (entry.isAttached, entry.error) = (true, nil)
+        } catch { (entry.isAttached, entry.error) = (false, "\(error)") }
+      }
+      entries[entry.link.index] = entry
+    }
+    return news
+  }
+
+  func contains(_ link: NetworkLink) -> Bool { entries[link.index] != nil }
+}
