@@ -205,12 +205,12 @@ let targets: [[Target]] = [
     "Features/Services",
     [
       module("Services", ["Primitives"]),
-      module("PostgreSQL", ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"]),
+      module("PostgreSQL", ["CPostgreSQL", "Control", "Cryptography", "Kernel", "Primitives", "Services"]),
       module(
         "ServicesFeature",
         [
-          "APIModel", "AgentKit", "Control", "Intents", "Kernel", "PostgreSQL", "Primitives", "Quorum", "Services",
-          "Settings", .product(name: "Logging", package: "swift-log"),
+          "APIModel", "AgentKit", "Control", "Cryptography", "Intents", "Kernel", "PostgreSQL", "Primitives", "Quorum",
+          "Services", "Settings", .product(name: "Logging", package: "swift-log"),
         ]),
       tests(
         "ServicesFeatureTests",
@@ -360,7 +360,8 @@ let targets: [[Target]] = [
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
       tests("ApplyTests", ["Apply", "Primitives", "Simulator"]),
-      tests("ApplyFeatureTests", ["APIModel", "AgentKit", "Apply", "ApplyFeature", "Control", "Primitives"]),
+      tests(
+        "ApplyFeatureTests", ["APIModel", "AgentKit", "Apply", "ApplyFeature", "Control", "Primitives", "Settings"]),
     ]),
   layer(
     "CLI",

@@ -24,7 +24,8 @@ services:
       synchronous: 1                 # replicas that have each write before it is acknowledged
       strict: no                     # with yes, commits wait while no synchronous replica is available
       settings: {max_connections: 300}
-      hba: ["host all all 192.0.2.0/24 scram-sha-256"]
+      hba: ["host all postgres all reject"]                    # for the top of pg_hba.conf
+      hba_last: ["host all all 192.0.2.0/24 scram-sha-256"]    # for its end
       members: {n2: {promote: yes}}  # with no, this replica never becomes the leader
 
 listeners:

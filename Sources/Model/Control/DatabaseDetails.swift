@@ -24,6 +24,26 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
     }
   }
 
+  /// The state of the role that replicates.
+  package struct Access: Codable, Equatable, Sendable {
+    /// The data has the password that this member uses.
+    package var hasPassword: Bool
+    /// The ID of the cluster's key under which that password was drawn; absent if an older release drew it.
+    package var passwordKey: UInt32?
+    /// The number of databases that pg_hba.conf admits; absent while a former member has a rule, a session or a slot.
+    package var admittedMembers: Int?
+
+    package init(hasPassword: Bool, passwordKey: UInt32?) {
+      (self.hasPassword, self.passwordKey) = (hasPassword, passwordKey)
+    }
+
+    enum CodingKeys: String, CodingKey {
+      case hasPassword = "has_password"
+      case passwordKey = "password_key"
+      case admittedMembers = "admitted_members"
+    }
+  }
+
   /// A report lists at most this many slots, logical ones first. A move keeps at most this many.
   package static let maximumSlotCount = 32
   /// Further libraries and settings are left out.
@@ -49,6 +69,8 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package var closedPorts: [String]?
   /// Equal on two servers if pg_hba.conf admits the same clients from other machines.
   package var accessRulesDigest: String?
+  /// Older releases omit it.
+  package var access: Access?
   /// logical or replica, by its files.
   package var walLevel: String?
   /// It offers TLS to its clients.
@@ -69,7 +91,7 @@ package struct DatabaseDetails: Codable, Equatable, Sendable {
   package init() {}
 
   enum CodingKeys: String, CodingKey {
-    case timeline, slots, problems, notes
+    case timeline, slots, problems, notes, access
     case replayedPosition = "replayed_position"
     case oldestPosition = "oldest_position"
     case pendingRestart = "pending_restart"

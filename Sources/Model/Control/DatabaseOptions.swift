@@ -3,7 +3,7 @@
 package import Primitives
 
 package struct DatabaseOptions: Codable, Hashable, Sendable {
-  /// Of `settings` and of `hba`. With the length they keep a call of a hook within one pipe buffer.
+  /// Of `settings`, and of `hba` and `hba_last` together. With the length they keep a call of a hook within one pipe buffer.
   package static let maximumLineCount = 64
   package static let maximumLineLength = 256
 
@@ -11,8 +11,9 @@ package struct DatabaseOptions: Codable, Hashable, Sendable {
   package var strict = false
   /// `name=value`, sorted.
   package var settings: [String] = []
-  /// Lines for pg_hba.conf.
+  /// Lines for the top of pg_hba.conf, and for its end.
   package var hba: [String] = []
+  package var hbaLast: [String]?
   /// Members with `promote: no`.
   package var neverPromoted: [NodeName] = []
   /// True in a cluster that spans sites: the databases connect to each other by TLS with channel binding.

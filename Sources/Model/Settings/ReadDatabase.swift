@@ -10,6 +10,14 @@ struct ServicePoolMention {
   var tls: ServerTLS?
 }
 
+extension Configuration {
+  /// Whether `postgresql.hba` and `postgresql.hba_last` take this line.
+  package static func isValid(accessRule line: String) -> Bool {
+    line.utf8.count <= DatabaseOptions.maximumLineLength && line.utf8.allSatisfy { (32..<127).contains($0) }
+      && Reader.error(inAccessRule: line) == nil
+  }
+}
+
 extension Reader {
   /// Afloat sets these, or finds the server by them.
   private static let reservedSettings: Set = [
@@ -28,6 +36,14 @@ extension Reader {
     options.strict = flag(fields["strict"]) ?? false
     options.settings = fields["settings"].flatMap(databaseSettings) ?? []
     options.hba = fields["hba"].flatMap(accessRules) ?? []
+    options.hbaLast = fields["hba_last"].flatMap(accessRules)
+    if let field = fields["hba_last"], case let count = options.hba.count + (options.hbaLast?.count ?? 0),
+      count > DatabaseOptions.maximumLineCount
+    {
+      add(
+        field.position, "\(field.path) and hba have \(count) entries together",
+        "at most \(DatabaseOptions.maximumLineCount) are supported; put the rest in pg_hba.conf")
+    }
     options.neverPromoted = fields["members"].flatMap { neverPromoted($0, cluster?.leaders ?? []) } ?? []
     return options
   }
@@ -91,7 +107,7 @@ extension Reader {
     }
   }
 
-  private static func error(inAccessRule line: String) -> String? {
+  fileprivate static func error(inAccessRule line: String) -> String? {
     var isQuoted = false
     let words = line.split { character in
       if character == "\"" { isQuoted.toggle() }

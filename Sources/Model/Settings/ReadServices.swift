@@ -143,7 +143,7 @@ extension Reader {
 
   private func postgresql(_ field: Field, _ cluster: Configuration.Cluster?, _ service: inout ServiceConfiguration) {
     let shape = "{cluster: 15/main, synchronous: 1}"
-    let keys = Keys(["cluster", "synchronous", "strict", "settings", "hba", "members"])
+    let keys = Keys(["cluster", "synchronous", "strict", "settings", "hba", "hba_last", "members"])
     guard let fields = self.fields(field, keys, shape: shape) else { return }
     service.postgresql = databaseOptions(fields, cluster)
     defer {

@@ -53,7 +53,8 @@ private func file(_ services: String, vip: String = "", members: String = member
   @Test(arguments: [
     ("strict: yes, synchronous: 0", "needs a synchronous replica"), ("settings: {port: 1}", "Afloat depends on it"),
     ("settings: {a: \"x\\ny\"}", "line break"), ("settings: {\"a b\": 1}", "is not a valid setting name"),
-    ("hba: [host all all 192.0.2.1 md5]", "prefix length"),
+    ("hba: [host all all 192.0.2.1 md5]", "prefix length"), ("hba_last: [host all all all]", "no valid authentication"),
+    ("hba: [\(String(repeating: "local a b md5, ", count: 64))], hba_last: local c d md5", "65 entries together"),
     ("hba: [host all all 192.0.2.0/24 scram]", "no valid authentication method"),
     ("hba: [all all md5]", "must begin with"), ("members: {n9: {promote: no}}", "not a member with a database"),
   ]) func aWrongDatabaseOptionIsNamed(_ option: String, _ words: String) {

@@ -49,7 +49,7 @@ import Testing
     "Neighbours": ["Kernel", "Primitives", "Wire"],
     "Gate": ["CGate", "Kernel", "Primitives"],
     "Cryptography": ["COpenSSL", "Primitives", "Wire"],
-    "PostgreSQL": ["CPostgreSQL", "Control", "Kernel", "Primitives", "Services"],
+    "PostgreSQL": ["CPostgreSQL", "Control", "Cryptography", "Kernel", "Primitives", "Services"],
     "Certificates": ["APIModel", "COpenSSL", "Primitives", "Control", "Settings", "Kernel", "DNSClient"],
     "ACMEClient": [
       "APIModel", "ACME", "CCurl", "COpenSSL", "Primitives", "Kernel", "Cryptography", "Control", "DNSClient",
@@ -71,7 +71,7 @@ import Testing
     ],
     "API": agentKit.union(["Cryptography", "TLS"]),
     "Agent": agentKit.union(["API", "Cryptography", "Gate", "Intents", "Quorum", "Wire"]),
-    "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum"]),
+    "ServicesFeature": agentKit.union(["Services", "PostgreSQL", "Intents", "Quorum", "Cryptography"]),
     "ZoneFeature": agentKit.union(["Zone", "Intents", "Cryptography", "TLS"]),
     "SitesFeature": agentKit.union(["Sites", "DNSClient", "Cryptography"]),
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),

@@ -84,6 +84,28 @@ def test_the_old_key_stays_until_an_absent_member_has_the_new_one(members):
     cluster.wait_until_calm()
 
 
+def test_new_keys_keep_sticky_clients_and_end_invitations(members):
+    cluster = members(spare=1)
+    text = cluster.text.replace("  app:\n", "  app:\n    affinity: cookie\n")
+    succeeded(cluster.apply(text, "--watch", "0"))
+    jar, url = f"{cluster.lan.directory}/cookies", f"http://{cluster.cluster.vip}/"
+    server = cluster.lan.client.run("curl", "-s", "-c", jar, url).stdout
+    invitation = cluster.invite()
+    assert "not replaced: apply.key" in cluster["n2"].afloat("key", "rotate").stderr
+    assert cluster.lan.client.run("curl", "-s", "-b", jar, *[url] * 6).stdout == server * 6
+    assert "revoked" in refused(cluster.join("n4", invitation))
+
+    key, public = keygen().encode(), cluster.file("n3", "apply.pub").read_text()
+    for agent in cluster.running():
+        replace(cluster.file(agent.name, "apply.key"), key, 0o600)
+        succeeded(agent.afloat("reload"))
+    succeeded(cluster["n1"].afloat("apply", "--watch", "0"))
+    succeeded(cluster["n3"].afloat("key", "rotate"))
+    assert cluster.file("n3", "apply.pub").read_text() != public
+    cluster.wait_until_calm()
+    assert cluster.lan.client.run("curl", "-s", "-b", jar, *[url] * 6).stdout == server * 6
+
+
 def test_a_rotation_leaves_no_key_that_a_removed_member_knows(members):
     cluster = members(count=4)
     succeeded(cluster.apply(cluster.text.replace("prefer: [n1]", "prefer: [n1, n4]"), "--watch", "0"))

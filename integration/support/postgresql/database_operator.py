@@ -19,8 +19,8 @@ UNIT = "postgresql@15-main"
 class Operated(Afloat):
     """`settings` are lines of the operator's own postgresql.conf."""
 
-    def __init__(self, stage: Any, settings: str = "") -> None:
-        super().__init__(stage.lan(nodes=3, clients=1), profile="vm")
+    def __init__(self, stage: Any, settings: str = "", nodes: int = 3) -> None:
+        super().__init__(stage.lan(nodes=nodes, clients=1), profile="vm")
         self.settings = settings
 
     def install(self) -> None:

@@ -22,7 +22,8 @@ extension FirstFile {
       name: options.name ?? "vip-" + String(vip.description.map { $0 == "." || $0 == ":" ? "-" : $0 }), node: node,
       interface: interface,
       address: own.address, vip: prefix,
-      purpose: try options.app.map { .application(port: $0, listener: options.port) } ?? Self.database())
+      purpose: try options.app.map { .application(port: $0, listener: options.port) }
+        ?? Self.database(for: prefix.network))
     isVirtualMachine = Self.detectsHypervisor
   }
 
@@ -57,7 +58,7 @@ extension FirstFile {
   }
 
   /// The only cluster of Debian's PostgreSQL here.
-  private static func database() throws -> Purpose {
+  private static func database(for network: AddressPrefix) throws -> Purpose {
     let result = try? Program.run(
       "/usr/bin/pg_lsclusters", arguments: ["--no-header"], limit: 65_536, timeout: .seconds(20))
     let rows = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n").map {
@@ -70,6 +71,21 @@ extension FirstFile {
           + "(if there is none, run apt install postgresql)"
       )
     }
-    return .postgresql(cluster: "\(rows[0][0])/\(rows[0][1])", port: port)
+    let (version, name) = (String(rows[0][0]), String(rows[0][1]))
+    let rules: FirstAccessRules = FirstAccessRules(file: try accessFile(version, name), network: network)
+    return .postgresql(cluster: "\(version)/\(name)", port: port, rules: rules)
+  }
+
+  private static func accessFile(_ version: String, _ name: String) throws -> [String] {
+    let result: Program.Result? = try? Program.run(
+      "/usr/bin/pg_conftool", arguments: ["--short", version, name, "show", "hba_file"], limit: 4_096,
+      timeout: .seconds(20))
+    let named: String = String(decoding: (result?.output ?? []).prefix { $0 != 10 }, as: UTF8.self)
+    let path: String = named.hasPrefix("/") ? named : "/etc/postgresql/\(version)/\(name)/pg_hba.conf"
+    do throws(SystemError) {
+      return try Files.read(path).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
+    } catch {
+      throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
+    }
   }
 }

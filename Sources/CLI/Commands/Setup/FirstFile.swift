@@ -7,7 +7,7 @@ package struct FirstFile {
   package enum Purpose {
     case application(port: UInt16, listener: UInt16)
     /// With Debian's VERSION/NAME.
-    case postgresql(cluster: String, port: UInt16)
+    case postgresql(cluster: String, port: UInt16, rules: FirstAccessRules)
   }
 
   package var name: String
@@ -66,7 +66,7 @@ package struct FirstFile {
             timeouts: {connect: 500ms}             # after this, a request tries another member's application
             # check: {http: /healthz}              # without it, a server is healthy if it accepts connections
         """
-    case .postgresql(let cluster, let port):
+    case .postgresql(let cluster, let port, let rules):
       let lines = """
         vips:
           db: {addresses: [\(quoted(vip))]}
@@ -77,7 +77,7 @@ package struct FirstFile {
             ports: [\(port)]
             postgresql:
               cluster: \(cluster)
-              hba: ["host all all \(vip.network) scram-sha-256"]
+        \(rules.yaml.map { "      " + $0 }.joined(separator: "\n"))
         """
       let waiting = lines.split(separator: "\n").map { ConfigurationEditor.waitingMark + $0 }
       return (["# A database needs three voters. Afloat uncomments these lines when the third voter joins."] + waiting)

@@ -77,6 +77,7 @@ struct InitCommand: ParsableCommand {
       say(
         "this is a virtual machine, so the configuration uses `profile: vm` (slower failover that tolerates VM pauses)")
     }
+    if report.changed, case .postgresql(_, _, let rules) = file.purpose { explain(rules) }
     if local.agent == nil { try examine() }
     report.started = try local.agent != nil || config == LocalNode.usualConfiguration && local.controlUnit("start")
     if config == LocalNode.usualConfiguration { local.enableUnit(connection) }
@@ -89,6 +90,18 @@ struct InitCommand: ParsableCommand {
   }
 
   private func say(_ line: String) { if !connection.json { Terminal.write(Words.printable(line) + "\n") } }
+
+  private func explain(_ rules: FirstAccessRules) {
+    if rules.isIncomplete {
+      connection.warn([
+        "the configuration cannot repeat the rules of pg_hba.conf (copy that file to each member yourself)"
+      ])
+    } else if rules.lines.count > 1 {
+      say(
+        "`postgresql.hba_last` repeats the remote rules of pg_hba.conf for all members: to delete a rule, delete it in both"
+      )
+    }
+  }
 
   /// False if an earlier `init` has written the file. It may have got further members since.
   private func write(_ file: FirstFile, _ local: LocalNode) throws -> Bool {
@@ -122,7 +135,8 @@ struct InitCommand: ParsableCommand {
         by: ConfigurationEditor(Array(file.text.utf8)).value(of: "members", in: ["cluster"]) ?? "")
       var active = ConfigurationEditor(Array(file.text.utf8))
       active.activateWaitingLines()
-      if [Array(file.text.utf8), active.bytes].contains(editor.bytes) { return false }
+      let expected: [[[UInt8]]] = [Array(file.text.utf8), active.bytes].map(FirstAccessRules.removing)
+      if expected.contains(FirstAccessRules.removing(from: editor.bytes)) { return false }
     } catch {
       throw ChangeStatus.failed.failure("\(error)\(error.code == SystemError.accessDenied ? " (run as root)" : "")")
     }

@@ -13,6 +13,7 @@ struct KeyCommand: ParsableCommand {
       discussion: """
         Run it as root on any member. The rotation does not move any VIP. \
         The old key stays valid until every member and server has the new one. \
+        The password with which PostgreSQL replicates changes too, and the command names the secrets that it does not replace. \
         If the old key was stolen, replace it by hand instead: the thief could read the new key in transit.
         \(ChangeStatus.help)
         """)

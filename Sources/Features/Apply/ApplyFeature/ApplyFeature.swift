@@ -22,6 +22,9 @@ package enum ApplyFeature: JoiningFeature {
   package static func prepare(_ start: inout PlannedStart) throws -> Builder {
     // Unlike `repair`, this stops the start if the files cannot move.
     try FormerState(directory: start.stateDirectory).setAsideIfMarked()
+    let cookieKeys: CookieKeys = CookieKeys(stateDirectory: start.stateDirectory)
+    cookieKeys.addFormer(to: &start.plan)
+    if start.plan.elector != nil { cookieKeys.remember(start.plan.balancer) }
     return { [path = start.path] context in
       let joint = JointReload(path: path, context)
       guard let cluster = context.cluster else { return [joint, ApplyRoutes(orders: nil, admission: nil)] }
@@ -34,7 +37,7 @@ package enum ApplyFeature: JoiningFeature {
       try await notices.refuseStartIfRemoved()
       return [
         joint, driver, admission, notices, HostWatch(place, driver), ApplyRoutes(orders: orders, admission: admission),
-        CatchUpHold(place: place, driver: driver, children: context.controls),
+        CatchUpHold(place: place, driver: driver, children: context.controls), cookieKeys,
       ]
     }
   }

@@ -15,7 +15,7 @@ struct ApplyRoutes: AgentPart {
     table.post(Endpoints.removeMember) { request, _ in try await ofMember(orders).remove(request, agent) }
     table.post(Endpoints.rotateKey) { request, _ in
       // The rotation goes on when the client leaves.
-      try await Task { try await ofMember(orders).rotateKey(request, agent) }.value
+      try await Task { try await KeyRotation(orders: ofMember(orders)).run(request, agent) }.value
     }
   }
 

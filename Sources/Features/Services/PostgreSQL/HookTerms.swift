@@ -45,6 +45,7 @@ package struct HookTerms: Sendable {
   /// `postgresql.settings` and `postgresql.hba`; nil where an operator runs a hook by hand.
   package var settings: [(name: String, value: String)]?
   package var accessRules: [String]?
+  package var lastAccessRules: [String]?
   /// Of connections between the members; nil where an operator runs a hook by hand.
   package var requiresTLS: Bool?
 
@@ -86,6 +87,7 @@ package struct HookTerms: Sendable {
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
     requiresTLS = environment["AFLOAT_TLS"].map { $0 == "yes" }
     accessRules = environment["AFLOAT_HBA"]?.split(separator: "\n").map(String.init)
+    lastAccessRules = environment["AFLOAT_HBA_LAST"]?.split(separator: "\n").map(String.init)
     settings = environment["AFLOAT_SETTINGS"]?.split(separator: "\n").map { line in
       (String(line.prefix { $0 != "=" }), String(line.drop { $0 != "=" }.dropFirst()))
     }

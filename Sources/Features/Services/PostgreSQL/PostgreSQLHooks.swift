@@ -15,7 +15,7 @@ package enum PostgreSQLHooks {
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
     "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
     "AFLOAT_SETTINGS",
-    "AFLOAT_HBA", "AFLOAT_TLS",
+    "AFLOAT_HBA", "AFLOAT_HBA_LAST", "AFLOAT_TLS",
   ]
   private static let usage = """
     usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
@@ -61,6 +61,9 @@ package enum PostgreSQLHooks {
       let cluster = try DebianCluster(HookTerms(environment), session)
       if cluster.terms.term != session.term {
         (session.term, session.comparedSince) = (cluster.terms.term, Clock.monotonic)
+      }
+      if exchange(&session.secret, with: cluster.terms.secret) != cluster.terms.secret {
+        session.upkeepAt = Clock.monotonic
       }
       if words.first == "check" { return look(cluster) }
       if urgent.contains(words.first ?? "") { session.hurriesUntil = Clock.monotonic + hurry }

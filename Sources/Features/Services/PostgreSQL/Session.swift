@@ -12,15 +12,18 @@ final class Session {
   static let promptRefusal = TimeSpan.seconds(1)
 
   private var kept: (connection: Connection, postmaster: Int32, renewAt: Instant)?
-  /// Another member's server has accepted this password, so the data has it.
+  /// The password of the last hook.
+  var secret: String?
+  /// The data here has this password.
   var provenSecret: String?
+  var access: RoleAccess.Memory = RoleAccess.Memory()
   /// Until then clients may be waiting for this node, and housekeeping waits.
   var hurriesUntil = Instant(nanoseconds: .min)
   /// The next check from then on reconciles, and renews `details`.
   var upkeepAt = Instant(nanoseconds: .min)
   var details: DatabaseDetails?
-  /// The password of the role as the server stored it when Afloat last set it.
-  var storedPassword: String?
+  /// The password that Afloat last gave the role, and the form in which the server stored it.
+  var storedPassword: (secret: String, verifier: String)?
   /// The text of `postgresql.settings` that PostgreSQL has refused, with its error.
   var refusedSettings: (text: String, error: String)?
   /// The marks of the leader from which the replica last streamed.

@@ -75,6 +75,16 @@ package struct Leadership: Hashable, Sendable {
     return true
   }
 
+  /// True if that begins a change of the record. The commit rule stays, so the voters can be asked at once.
+  mutating func replaceSecret(by secret: String) -> Bool {
+    guard isChosen, isPromoted, next == nil, handover == nil,
+      RolePassword.keyID(of: secret) != RolePassword.keyID(of: record.secret)
+    else { return false }
+    (next, isNextWritten) = (record, true)
+    next?.secret = secret
+    return true
+  }
+
   mutating func forgetVotes(besides me: NodeName) { votes.formIntersection([me]) }
 
   /// Whether clients may come.

@@ -83,6 +83,8 @@ package enum ServiceEvent: Sendable {
   case unservedNames([NodeName: Int])
   /// A cloud would not send clients here. The node gets no planned handover, but still stands in a failover.
   case unroutable(Bool)
+  /// A leader writes this password into the record, unless the record's was drawn under the same key.
+  case replaceSecret(String)
   /// `--from NODE`: its data counts on the first start; with `acceptsLoss` also later, whatever the lost copies had.
   case choose(NodeName, acceptsLoss: Bool)
   case command(MemberCommand)

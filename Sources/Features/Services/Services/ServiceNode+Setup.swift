@@ -1,5 +1,7 @@
 // The configuration and the set of voters may change while a service runs.
 
+internal import Primitives
+
 extension ServiceNode {
   /// Goes on by this setup; say `tick` afterwards.
   package mutating func take(_ next: ServiceSetup) {
@@ -27,8 +29,15 @@ extension ServiceNode {
     return voter.promised
   }
 
-  /// With which copies sign in at the leader.
+  mutating func replaceSecret(by secret: String, _ now: Instant) {
+    guard !isPaused, case .leading(var leadership) = phase, leadership.replaceSecret(by: secret) else { return }
+    phase = .leading(leadership)
+    propose(now)
+  }
+
+  /// With which copies sign in at the leader. A leader changes the database only after a majority has the new one.
   package var secret: String {
+    if case .leading(let leadership) = phase, !leadership.record.secret.isEmpty { return leadership.record.secret }
     let known = [voter.accepted?.record.secret, chosen?.record.secret].compactMap { $0 }.first { !$0.isEmpty }
     return known ?? setup.secret
   }

@@ -123,6 +123,7 @@ package struct ServiceNode: Sendable {
       sites.unserved = counts
       holdBackWorseSites()
     case .unroutable(let isUnroutable): self.isUnroutable = isUnroutable
+    case .replaceSecret(let secret): replaceSecret(by: secret, now)
     case .choose(let node, let acceptsLoss): choose(node, acceptsLoss: acceptsLoss, now)
     case .command(let command):
       guard hasDatabase, !isPaused else { break }

@@ -13,8 +13,8 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   package private(set) var copies: [NodeName]
   /// How many of the others have each write before it is acknowledged. With 0 only the leader itself may lead again.
   package private(set) var acknowledgements: Int
-  /// With which the copies sign in at the leader. The first one draws it.
-  package private(set) var secret: String
+  /// With which the copies sign in at the leader. See `RolePassword`.
+  package internal(set) var secret: String
   /// The first of the terms that this leader has led in a row, on one disk. Nil in records of older releases.
   package var leadsSince: Term?
   /// The last term that began with `--accept-loss`.

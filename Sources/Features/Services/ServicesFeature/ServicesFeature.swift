@@ -14,7 +14,11 @@ package enum ServicesFeature: Feature {
           service: service.name, hooks: try service.kind.traits.makeHooks(service, members, context),
           logger: context.logger)
       }
-      return [coordinator, ServiceRoutes(coordinator: coordinator, board: context.board)]
+      return [
+        FormerReplica(coordinator: coordinator, context: context), coordinator,
+        PasswordController(coordinator: coordinator),
+        ServiceRoutes(coordinator: coordinator, board: context.board),
+      ]
     }
   }
 

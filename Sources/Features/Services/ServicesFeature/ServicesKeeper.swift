@@ -17,6 +17,7 @@ package final class ServicesKeeper: Sendable {
     package var node: NodeName
     package var members: [MemberConfiguration]
     package var services: [ServiceConfiguration]
+    var keyID: UInt32 = 0
 
     package init(node: NodeName, members: [MemberConfiguration], services: [ServiceConfiguration]) {
       self.node = node
@@ -26,6 +27,7 @@ package final class ServicesKeeper: Sendable {
 
     init(_ plan: ClusterPlan) {
       self.init(node: plan.node, members: plan.cluster.members, services: plan.services)
+      keyID = plan.keyID
     }
   }
 
@@ -161,6 +163,8 @@ package final class ServicesKeeper: Sendable {
     lane(service)?.post(.choose(node, acceptsLoss: acceptsLoss))
   }
 
+  func replaceSecret(of service: String, by secret: String) { lane(service)?.post(.replaceSecret(secret)) }
+
   func leave(_ service: String, to node: NodeName) { lane(service)?.post(.move(to: node)) }
 
   func command(_ command: MemberCommand, for service: String) { lane(service)?.post(.command(command)) }
@@ -254,7 +258,7 @@ package final class ServicesKeeper: Sendable {
           state.made[service.name] = service
           continue
         }
-        setup.secret = Self.drawSecret()
+        setup.secret = PasswordController.drawPassword(keyID: settings.keyID)
         state.made[service.name] = service
         let previous = state.removed[service.name]?.lane
         previous?.interruptLastHook()
@@ -270,11 +274,6 @@ package final class ServicesKeeper: Sendable {
       } catch { state.faults[service.name] = "this node cannot take part in service \(service.name): \(error)" }
     }
     state.madeFor = settings.members
-  }
-
-  /// Letters and digits, as every program takes them.
-  private static func drawSecret() -> String {
-    String((0..<32).compactMap { _ in "abcdefghijklmnopqrstuvwxyz0123456789".randomElement() })
   }
 
   static func setup(

@@ -53,7 +53,7 @@ import Testing
     #expect(once.suffix(own.count) == own[...] && rewritten(once, AccessRules(once).configured) == once)
     let secure = AccessRules(AccessRules(once).file(members: ["192.0.2.11"], configured: [], requiresTLS: true))
     #expect(secure.requiresTLS && secure.configured.isEmpty && !AccessRules(once).requiresTLS)
-    #expect(AccessRules(once).block.count == 3 && AccessRules(once).block[1].contains("::1/128"))
+    #expect(AccessRules(once).block.count == 4 && AccessRules(once).block[1].contains("::1/128"))
   }
 
   @Test(arguments: [

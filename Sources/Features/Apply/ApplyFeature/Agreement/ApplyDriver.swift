@@ -211,14 +211,16 @@ actor ApplyDriver: AgentPart, ClusterReading {
       )
     }
     guard case .apply(let message)? = event.message(Message.self) else { return }
+    if !message.versions.isEmpty { strangers.remove(event.peer) }
     for version in message.versions where !verified.contains(version) {
       guard keys.verifies(version) else {
         strangers.insert(event.peer)
+        // After a new apply.key, the next version builds on one that the old key signed.
+        if version == node.record.committed { continue }
         return
       }
       verified = (verified + [version]).suffix(Self.maximumVerifiedCount)
     }
-    if !message.versions.isEmpty { strangers.remove(event.peer) }
     handle(.message(message, from: event.peer))
   }
 

@@ -18,6 +18,8 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let role: MemberConfiguration.Role
     let by: String?
     let round: Int?
+    /// The invitation ends with this key of the cluster, because a removed member may know it.
+    let key: [UInt8]
     /// Only this machine may use the invitation again.
     var usedBy: MemberConfiguration?
     /// The cluster has listed that machine, so its absence means a removal.
@@ -42,7 +44,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
     let role: MemberConfiguration.Role = request.witness == true ? .witness : .voter
     let one = Open(
       invitation: MemberInvitation(), until: Clock.monotonic + Self.lifetime, role: role, by: request.by,
-      round: round(agent))
+      round: round(agent), key: plan.cluster.keys[0])
     open.withLock { $0 = ($0.filter { Clock.monotonic < $0.until } + [one]).suffix(Self.maximumCount) }
     let ends = APITime(unixNanoseconds: Clock.unixNanoseconds + Self.lifetime.nanoseconds)
     controls.record(
@@ -60,7 +62,7 @@ final class MemberAdmission: AgentPart, ChannelGuests, ClusterReading {
   }
 
   private func refuseIfRevoked(_ one: Open, _ agent: any RunningAgent) throws {
-    guard one.round != round(agent) else { return }
+    guard one.round != round(agent) || !plan.cluster.keys.contains(one.key) else { return }
     throw Refusal(.conflict, "the invitation was revoked", advice: "create a new one with afloat invite --member")
   }
 

@@ -11,6 +11,8 @@ extension CheckHook {
   func details(_ report: CopyReport, _ connection: Connection, problems: [String]) -> DatabaseDetails {
     var details = DatabaseDetails()
     details.problems = problems + [cluster.process.fullDisk].compactMap(\.self)
+    // Its absence marks an older release, so it is there after an error too.
+    details.access = .init(hasPassword: false, passwordKey: RolePassword.keyID(of: cluster.terms.secret))
     details.timeline = cluster.wal.history.timeline
     details.oldestPosition = cluster.wal.segments.first?.start(size: cluster.wal.segmentSize)
     describeOverrides(&details)
@@ -24,6 +26,7 @@ extension CheckHook {
     do throws(HookEnd) {
       try describeSettings(connection, isLeader: report.role == .leader, &details)
       details.slots = try slots(connection)
+      try cluster.roleAccess.describe(connection, &details)
       try describeRisks(connection, &details)
       if let missing = try cluster.process.missingWAL(report, connection) { details.problems.append(missing) }
       if report.role == .leader {

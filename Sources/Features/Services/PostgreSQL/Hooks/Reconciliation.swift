@@ -32,6 +32,7 @@ extension CheckHook {
       try cluster.dataCopy.keepWALForRewind(
         report.role == .leader ? !cluster.terms.isLeading : !report.isStreaming && cluster.dataCopy.keepsWALForRewind)
     }
+    attempt { try cluster.roleAccess.endStrangers(connection) }
     attempt { try cluster.slots.makeSlots(connection, reserve: report.role == .leader) }
     if report.role == .leader {
       // A database that an operator has started by hand may not be the leader's.
@@ -98,7 +99,7 @@ extension CheckHook {
     let role = DebianCluster.role
     let exists = try connection.holds("exists(select from pg_roles where rolname = '\(role)')")
     let password = try connection.encrypted(cluster.terms.secret, of: role)
-    cluster.session.storedPassword = password
+    cluster.session.storedPassword = (cluster.terms.secret, password)
     return [
       "\(exists ? "alter" : "create") role \(role) login replication inherit connection limit -1 valid until 'infinity' "
         + "password '\(password)'",
@@ -133,10 +134,12 @@ extension CheckHook {
         and pg_has_role(oid, 'pg_checkpoint', 'usage') and pg_has_role(oid, 'pg_read_all_stats', 'usage') \(rights)
       """
     ).first
-    if password == nil || password != cluster.session.storedPassword {
-      let wasKnown = cluster.session.storedPassword != nil
+    let stored = cluster.session.storedPassword
+    if password == nil || password != stored?.verifier || stored?.secret != cluster.terms.secret {
       try connection.ask(roleStatements(connection).joined(separator: "; "))
-      if wasKnown {
+      if let stored, stored.secret != cluster.terms.secret {
+        cluster.session.notify("replaced the password of the role \(DebianCluster.role)")
+      } else if stored != nil {
         cluster.session.notify("restored the password and the privileges of the role \(DebianCluster.role)")
       }
     }

@@ -1,44 +1,111 @@
-// Afloat's block at the top of pg_hba.conf. The rest of the file stays byte for byte.
+// Afloat's blocks at the top and at the end of pg_hba.conf. The rest of the file stays byte for byte.
+
+internal import Control
+internal import Primitives
 
 struct AccessRules {
   private static let begin = Array("# Afloat: replication between the members. These lines are rewritten.".utf8)
+  private static let beginOfLast: [UInt8] = Array("# Afloat: postgresql.hba_last. These lines are rewritten.".utf8)
   private static let end = Array("# Afloat: end".utf8)
   /// Afloat's own sessions depend on it.
   static let localRule = "local postgres postgres peer"
+  /// A further former member replaces the oldest.
+  private static let maximumFormerCount: Int = 64
 
   /// The lines between the marks.
   private(set) var block: [String] = []
+  private(set) var lastBlock: [String] = []
   private var others: [ArraySlice<UInt8>]
 
   init(_ file: [UInt8]) {
     others = file.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-    guard let first = others.firstIndex(where: { $0.starts(with: Self.begin) }),
+    lastBlock = takeBlock(from: Self.beginOfLast)
+    block = takeBlock(from: Self.begin)
+  }
+
+  private mutating func takeBlock(from mark: [UInt8]) -> [String] {
+    guard let first = others.firstIndex(where: { $0.starts(with: mark) }),
       let last = others[first...].firstIndex(where: { $0.starts(with: Self.end) })
-    else { return }
-    block = others[(first + 1)..<last].map { String(decoding: $0.filter { $0 != 13 }, as: UTF8.self) }
-    others.removeSubrange(first...last)
+    else { return [] }
+    defer { others.removeSubrange(first...last) }
+    return others[(first + 1)..<last].map { String(decoding: $0.filter { $0 != 13 }, as: UTF8.self) }
   }
 
   /// The configured lines that the block has now.
   var configured: [String] {
-    block.filter { !$0.hasPrefix(Self.memberRule) && $0 != Self.localRule && !Self.plainTextRules.contains($0) }
+    block.filter {
+      !$0.hasPrefix(Self.memberRule) && !$0.hasPrefix(Self.strangerRule) && $0 != Self.localRule
+        && !Self.plainTextRules.contains($0)
+    }
   }
 
   var requiresTLS: Bool { block.starts(with: Self.plainTextRules) }
+  var members: [IPAddress] { addresses(after: Self.memberRule) }
+
+  /// Whether the block keeps the role out from this address.
+  func rejects(_ address: IPAddress) -> Bool {
+    !members.contains(address)
+      && (block.contains(Self.allStrangersRule) || addresses(after: Self.strangerRule).contains(address))
+  }
+
+  private func addresses(after prefix: String) -> [IPAddress] {
+    block.filter { $0.hasPrefix(prefix) }.compactMap { AccessRule($0)?.network?.address }
+  }
+
+  private var ownLines: [String] { others.map { String(decoding: $0, as: UTF8.self) } }
 
   private static let memberRule = "host replication,postgres \(DebianCluster.role) "
+  private static let strangerRule: String = "host replication,all \(DebianCluster.role) "
+  private static let allStrangersRule: String = strangerRule + "all reject"
   /// These come first, so no rule of the operator admits the role without TLS either.
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
 
   /// The file with lines for the members' addresses and the configured lines.
-  func file(members: [String], configured: [String], requiresTLS: Bool = false) -> [UInt8] {
+  func file(members: [String], configured: [String], last: [String] = [], requiresTLS: Bool = false) -> [UInt8] {
+    let own: [AccessRule] = AccessRule.all(in: ownLines)
     var lines = requiresTLS ? Self.plainTextRules : []
     lines += members.map { "\(Self.memberRule)\($0)/\($0.contains(":") ? 128 : 32) scram-sha-256" }
-    if !Self.admitsLocalSuperuser(configured + others.map { String(decoding: $0, as: UTF8.self) }) {
-      lines.append(Self.localRule)
+    let current: [IPAddress] = members.compactMap { IPAddress($0) }
+    let former: [IPAddress] = (addresses(after: Self.strangerRule) + self.members).filter { !current.contains($0) }
+    lines += former.suffix(Self.maximumFormerCount).map { "\(Self.strangerRule)\($0)/\($0.bitCount) reject" }
+    if !(own + AccessRule.all(in: configured + last)).contains(where: Self.mayServeMember) {
+      lines.append(Self.allStrangersRule)
     }
-    let all = [Self.begin] + (lines + configured).map { Array($0.utf8) } + [Self.end] + others.map(Array.init)
+    if !Self.admitsLocalSuperuser(configured + ownLines + last) { lines.append(Self.localRule) }
+    var all = [Self.begin] + (lines + configured).map { Array($0.utf8) } + [Self.end] + others.map(Array.init)
+    // A repeated rule has no effect, and would make this file differ from those of the other members.
+    let appended: [String] = last.filter { line in AccessRule(line).map(own.contains) != true }
+    if !appended.isEmpty {
+      if all.last == [] { all.removeLast() }
+      all += [Self.beginOfLast] + appended.map { Array($0.utf8) } + [Self.end, []]
+    }
     return Array(all.joined(separator: [UInt8(ascii: "\n")]))
+  }
+
+  /// A member with several addresses may connect from one that Afloat does not know. It then depends on such a rule.
+  private static func mayServeMember(_ rule: AccessRule) -> Bool {
+    guard rule.isRemote, rule.admits else { return rule.isInclude }
+    if rule.users.contains(where: { $0.filter { $0 != "\"" } == DebianCluster.role }) { return true }
+    return rule.databases.contains { $0 == "replication" || $0.hasPrefix("@") }
+      && rule.users.contains { $0 == "all" || ["@", "+", "/"].contains($0.drop { $0 == "\"" }.prefix(1)) }
+  }
+
+  /// The configured lines for all users and databases that override rules of the file, each with those rules.
+  /// Earlier releases of `afloat init` wrote such a line.
+  var hiddenRules: [(line: String, hidden: [String])] {
+    let own: [AccessRule] = AccessRule.all(in: ownLines).filter { $0.isRemote && $0.databases != ["replication"] }
+    return AccessRule.all(in: configured).compactMap { broad in
+      guard broad.words.starts(with: ["host", "all", "all"]), broad.authentication == ["scram-sha-256"],
+        let network = broad.network
+      else { return nil }
+      let hidden: [AccessRule] = own.filter { rule in
+        (rule.authentication != broad.authentication || rule.type != broad.type)
+          && rule.network.map { $0.contains(network.address) || network.contains($0.address) } ?? true
+      }
+      // Options may hold passwords.
+      let texts: [String] = hidden.map { $0.words.dropLast(max(0, $0.authentication.count - 1)).joined(separator: " ") }
+      return texts.isEmpty ? nil : (broad.text, texts)
+    }
   }
 
   /// Whether the first rule that may match lets the system user postgres in without a password.

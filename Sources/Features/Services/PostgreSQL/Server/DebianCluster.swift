@@ -74,6 +74,7 @@ struct DebianCluster {
 
   var process: ServerProcess { ServerProcess(cluster: self) }
   var settingsFiles: SettingsFiles { SettingsFiles(cluster: self) }
+  var roleAccess: RoleAccess { RoleAccess(cluster: self) }
   var slots: ReplicationSlots { ReplicationSlots(cluster: self) }
   var archive: WALArchive { WALArchive(cluster: self) }
   var dataCopy: DataCopy { DataCopy(cluster: self) }
@@ -129,11 +130,7 @@ struct DebianCluster {
   /// A hook that an operator runs by hand keeps what the agent has set up.
   var requiresTLS: Bool { terms.requiresTLS ?? AccessRules(read(settingsFiles.accessFile) ?? []).requiresTLS }
 
-  func connect(to peer: Peer) throws(HookEnd) -> Connection {
-    let connection = try peer.connect()
-    session.provenSecret = terms.secret
-    return connection
-  }
+  func connect(to peer: Peer) throws(HookEnd) -> Connection { try peer.connect() }
 
   /// A connection string for PostgreSQL's own programs, which call themselves `name` there.
   func access(to peer: Peer, as name: String) -> String {

@@ -151,7 +151,8 @@ struct SettingsFiles {
       guard let before = cluster.read(path) else { throw .notHere("\(path) cannot be read") }
       let rules = AccessRules(before)
       let wanted = rules.file(
-        members: members, configured: cluster.terms.accessRules ?? rules.configured, requiresTLS: cluster.requiresTLS)
+        members: members, configured: cluster.terms.accessRules ?? rules.configured,
+        last: cluster.terms.lastAccessRules ?? rules.lastBlock, requiresTLS: cluster.requiresTLS)
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
       if cluster.read(path) == before { return try cluster.write(path, wanted, mode: 0o640, isTheirs: true) }

@@ -139,6 +139,7 @@ package struct PostgreSQLProgram: HookProgram {
       "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
       "AFLOAT_TLS=\(service.postgresql.requiresTLS == true ? "yes" : "no")",
       "AFLOAT_HBA=\(service.postgresql.hba.joined(separator: "\n"))",
+      "AFLOAT_HBA_LAST=\((service.postgresql.hbaLast ?? []).joined(separator: "\n"))",
     ]
     return all
   }

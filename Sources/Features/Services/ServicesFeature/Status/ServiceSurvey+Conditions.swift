@@ -215,13 +215,17 @@ extension ServiceSurvey {
 }
 
 extension APIServiceMember {
+  /// A replica refuses a new password until it has replayed it, which a delay puts off. A promotion sets the password.
+  private var awaitsPassword: Bool { role != "leader" && database?.access?.hasPassword == false }
+
   /// The errors of fresh connections to the peers whose databases run. A peer that is down has its own reason.
   func signInErrors(in service: APIService) -> [String] {
     guard role != "leader" else { return [] }
-    let own = service.members.filter { $0.fit == true }.compactMap { peer in
+    let own = service.members.filter { $0.fit == true && !$0.awaitsPassword }.compactMap { peer in
       database?.signInErrors[peer.name].map { "it cannot log in to the database on \(peer.name): \($0)" }
     }
-    let ofLeader = service.members.filter { $0.role == "leader" && streaming == true }.compactMap { leader in
+    let ofLeader = service.members.filter { $0.role == "leader" && streaming == true && !awaitsPassword }.compactMap {
+      leader in
       leader.database?.signInErrors[name].map { "\(leader.name) cannot log in to the database on \(name): \($0)" }
     }
     return own + ofLeader

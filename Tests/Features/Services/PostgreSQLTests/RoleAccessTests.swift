@@ -1,0 +1,78 @@
+// The rules that keep the role to the members, and the operator's rules in effect.
+
+import Primitives
+import Testing
+
+@testable import PostgreSQL
+
+private let broad = "host all all 192.0.2.0/24 scram-sha-256"
+
+private func rewritten(_ text: String, members: [Int] = [11, 12], top: [String] = [], last: [String] = []) -> String {
+  let file = AccessRules(Array(text.utf8)).file(members: members.map { "192.0.2.\($0)" }, configured: top, last: last)
+  return String(decoding: file, as: UTF8.self)
+}
+
+private func rejects(_ text: String, _ host: Int) -> Bool {
+  AccessRules(Array(text.utf8)).rejects(IPAddress("192.0.2.\(host)")!)
+}
+
+@Suite struct `The access rules` {
+  @Test(arguments: ["host all app all md5\n", "host all app all md5", ""])
+  func `of hba_last come after the operator's, once`(own: String) {
+    let once = rewritten(own, last: [broad])
+    let rules = once.split(separator: "\n").filter { !$0.hasPrefix("#") }
+    #expect(rules.last == broad[...] && (own.isEmpty || once.contains(own)))
+    #expect(rewritten(once, last: [broad]) == once && AccessRules(Array(once.utf8)).lastBlock == [broad])
+    #expect(!rewritten(once).contains(broad))
+  }
+
+  @Test func `of hba_last move behind a rule that is appended later, and repeat none`() {
+    let file = rewritten(
+      rewritten("", last: [broad]) + "host  all app all  md5 # mine\n", last: ["host all app all md5", broad])
+    #expect(
+      file.hasSuffix("# mine\n# Afloat: postgresql.hba_last. These lines are rewritten.\n\(broad)\n# Afloat: end\n"))
+  }
+
+  @Test(arguments: [
+    ("host all postgres 192.0.2.0/24 reject", "host all postgres 192.0.2.0/24 reject"),
+    ("host app app 192.0.0.0 255.255.0.0 \\\n md5", "host app app 192.0.0.0 255.255.0.0 md5"),
+    ("hostssl all all 192.0.2.7/32 scram-sha-256", "hostssl all all 192.0.2.7/32 scram-sha-256"),
+    ("host all all all ldap ldapbindpasswd=x", "host all all all ldap"),
+    ("host all all 198.51.100.0/24 md5", nil), ("host all all 127.0.0.1/32 trust", nil), ("local all all md5", nil),
+    ("host replication all 192.0.2.0/24 md5", nil), ("host app app 192.0.2.0/24 scram-sha-256", nil),
+    ("# host all all all reject", nil),
+  ])
+  func `that a broad line on top hides are named`(own: String, hidden: String?) {
+    #expect(AccessRules(Array(rewritten(own, top: [broad]).utf8)).hiddenRules.first?.hidden.first == hidden)
+    #expect(AccessRules(Array(rewritten(own, last: [broad]).utf8)).hiddenRules.isEmpty)
+  }
+
+  @Test func `reject the role from other machines before any broad rule`() {
+    let file = rewritten("host replication all 127.0.0.1/32 md5\nhost replication barman all md5\n", top: [broad])
+    #expect(rejects(file, 50) && !rejects(file, 11))
+    #expect(AccessRules(Array(file.utf8)).block[2] == "host replication,all afloat all reject")
+    #expect(AccessRules(Array(file.utf8)).configured == [broad])
+  }
+
+  @Test(arguments: ["host replication all 192.0.2.0/24 md5", "host all afloat samenet md5", "include more.conf"])
+  func `reject only former members where a member may depend on the operator's rule`(own: String) {
+    let removed = rewritten(rewritten(rewritten(own, members: [11, 12, 13])))
+    #expect(rejects(removed, 13) && !rejects(removed, 50) && rewritten(removed) == removed)
+    #expect(!rewritten(removed, members: [11, 12, 13]).contains("reject"))
+  }
+}
+
+@Suite struct `A stored password` {
+  /// The password and salt of RFC 7677.
+  private let verifier =
+    "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY="
+    + ":wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="
+
+  @Test func `matches only its own password`() {
+    #expect(PasswordVerifier.matches(verifier, password: "pencil"))
+    #expect(!PasswordVerifier.matches(verifier, password: "pencils"))
+  }
+
+  @Test(arguments: ["", "md5abc", "SCRAM-SHA-256$0:AA==$AA==:AA==", "SCRAM-SHA-256$2000000000:AA==$AA==:AA=="])
+  func `of another form matches none`(text: String) { #expect(!PasswordVerifier.matches(text, password: "pencil")) }
+}

@@ -1,0 +1,58 @@
+// The conditions for a new password, and for the claim that a rotation or a removal is done.
+
+import APIModel
+import AgentKit
+import Control
+import Primitives
+import ServicesFeature
+import Testing
+
+@Suite struct `The access to a database` {
+  private let nodes = (1...3).map { NodeName("n\($0)")! }
+  private var keys: [NodeName: [UInt32]?] { Dictionary(uniqueKeysWithValues: nodes.map { ($0, [7]) }) }
+
+  /// n1 leads, n3 is a witness, and `change` edits the report of n2.
+  private func access(key: UInt32? = 7, _ change: (inout ServiceView) -> Void = { _ in }) -> DatabaseAccess {
+    var details = DatabaseDetails()
+    details.access = .init(hasPassword: true, passwordKey: key)
+    details.access?.admittedMembers = 2
+    var leader = ServiceView(name: "db", phase: .leading, role: .leader, term: "1.n1")
+    var replica = ServiceView(name: "db", role: .follower, term: "1.n1")
+    (leader.database, replica.database) = (details, details)
+    change(&replica)
+    let views = ServiceViews([nodes[0]: [leader], nodes[1]: [replica]])
+    return DatabaseAccess(service: "db", views, databases: Array(nodes.prefix(2)))
+  }
+
+  @Test func `gets a new password only when no voter accepts the old key`() {
+    #expect(access(key: 6).obstacles(toKey: 7, keys: keys).isEmpty)
+    for (accepted, cause) in [([7, 6], "n3 accepts another key"), (nil, "n3 is unreachable")] as [([UInt32]?, String)] {
+      let others = keys.merging([nodes[2]: accepted]) { $1 }
+      #expect(access(key: 6).obstacles(toKey: 7, keys: others).map(\.cause) == [cause])
+    }
+  }
+
+  @Test func `keeps its password beside an older release, and says so`() {
+    let mixed = access(key: nil) { $0.database?.access = nil }
+    let expected = [AccessObstacle("n2 runs an older Afloat", needsOperator: true)]
+    #expect(mixed.obstacles(toKey: 7, keys: keys) == expected && mixed.oldPasswords(key: 7, keys: keys) == expected)
+    #expect(mixed.openDatabases == expected && !mixed.isOutdated(key: 7))
+  }
+
+  @Test func `counts as rotated only when every database has the password`() {
+    #expect(access().oldPasswords(key: 7, keys: keys).isEmpty && access(key: 6).isOutdated(key: 7))
+    #expect(access(key: 6).oldPasswords(key: 7, keys: keys).count == 2)
+    #expect(access { $0.database?.access?.hasPassword = false }.oldPasswords(key: 7, keys: keys).count == 1)
+    #expect(access { $0.database = nil }.oldPasswords(key: 7, keys: keys).count == 1)
+  }
+
+  @Test func `is closed to a former member once every running database says so`() {
+    #expect(access().openDatabases.isEmpty && access { $0.role = .stopped }.openDatabases.isEmpty)
+    #expect(access { $0.database?.access?.admittedMembers = 3 }.openDatabases.count == 1)
+    let paused = access {
+      $0.isPaused = true
+      $0.database = nil
+    }
+    #expect(paused.openDatabases.map(\.needsOperator) == [true])
+  }
+}

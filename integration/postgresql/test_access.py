@@ -1,0 +1,125 @@
+"""Who gets into the database: the operator's own rules stay in effect, and a removed member loses its access."""
+
+import threading
+import time
+
+from lab.database import NETWORK, VIP, at_once
+from support.postgresql.database_operator import ETC, UNIT, Operated
+
+FILE = "/etc/afloat/afloat.yaml"
+
+
+class Joined(Operated):
+    """Four databases by `init` and `join`. Only the first one has rules of its own."""
+
+    def __init__(self, stage):
+        super().__init__(stage, nodes=4)
+
+    def set_up(self):
+        self.install()
+        first = self.machines[0]
+        at_once(lambda one: self.shell(one, f"rm {FILE} /etc/afloat/cluster.key; systemctl start {UNIT}"), self.machines)
+        self.shell(first, f"printf 'host all postgres {NETWORK} reject\\nhost all app {NETWORK} md5\\n' >> {ETC}/pg_hba.conf")
+        self.sql(first, "alter role postgres password 'lab'; create role other login password 'lab'; create table kept ();"
+                        "set password_encryption = md5; create role app login password 'lab'")
+        self.shell(first, f"afloat init --postgresql --vip {VIP}")
+        self.shell(first, f"grep -q profile: {FILE} || sed -i 's/^  members:/  profile: vm\\n&/' {FILE};"
+                          "afloat apply --watch 0; systemctl restart afloat")
+        for other in self.others(first):
+            self.shell(other, self.shell(first, "afloat invite --member").strip() + " --wait 1m")
+
+    def calm(self):
+        holder = self.holder()
+        return holder if holder and self.ready(holder) else None
+
+    def admits(self, host, user, password, server=VIP):
+        login = f"host={server} user={user} password={password} dbname=postgres gssencmode=disable connect_timeout=5"
+        return host.run("psql", "-wX", login, "-c", "select", check=False).returncode == 0
+
+    def clients(self):
+        return [user for user in ("postgres", "app", "other") if self.admits(self.lan.client, user, "lab")]
+
+    def password(self, machine):
+        return machine.path(f"{ETC}/afloat.pass").read_text().strip().split(":")[-1]
+
+    def opened_by(self, password, machines):
+        """From a member's address, so that only the password decides."""
+        return [one.name for one in machines if self.admits(machines[0], "afloat", password, one.host.address)]
+
+
+def longest_commit(system, work):
+    times, done = [], threading.Event()
+
+    def write():
+        while not done.wait(0.1):
+            began = time.monotonic()
+            failed = system.ask("insert into judged (number) values (1)").returncode
+            times.append(float("inf") if failed else time.monotonic() - began)
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        work()
+    finally:
+        done.set()
+        writer.join()
+    return max(times)
+
+
+def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
+    system = Joined(stage)
+    leader = system.ready_for_work()
+    n1, n2, n3, n4 = system.machines
+    members = [n1, n2, n3]
+    assert leader is n1 and system.clients() == ["app", "other"] and "pg_hba" not in system.status(n1)
+    assert " exists" in system.shell(n1, f"afloat init --postgresql --vip {VIP}")
+
+    # Without its agent, n4 does not learn of its removal, and goes on streaming.
+    old = system.password(n4)
+    n4.run("systemctl", "stop", "afloat")
+    system.wait_for_status(n1, "^DEGRADED.*n4")
+    assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "1"
+
+    def remove_and_rotate():
+        assert "n4 can no longer replicate" in n1.run("afloat", "members", "remove", "n4", timeout=120).stderr
+        assert system.sql(n1, "select count(*) from pg_replication_slots where slot_name = 'afloat_n4'") == "0"
+        assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "0"
+        assert not any(system.admits(n4, "afloat", old, one.host.address) for one in members)
+        assert system.opened_by(old, members) == ["n1", "n2", "n3"]
+        done = n2.run("afloat", "key", "rotate", timeout=120)
+        assert "has a new password" in done.stdout and "not replaced: apply.key" in done.stderr
+        assert system.opened_by(old, members) == []
+        assert system.opened_by(system.password(n3), members) == ["n1", "n2", "n3"]
+
+    # A commit that waits for a lost replica takes 5 s.
+    assert longest_commit(system, remove_and_rotate) < 4
+
+    # A pause holds the password back. The leader then fails just after the pause ends, and returns with the old password.
+    old = system.password(n1)
+    n1.run("afloat", "pause", "db")
+    done = n1.run("afloat", "key", "rotate", check=False, timeout=120)
+    assert done.returncode == 5 and "the service is paused" in done.stderr, done.stderr
+    system.wait_for_status(n2, "password from before the key rotation")
+    n1.run("afloat", "resume", "db")
+    system.fail_over(n1)
+    system.wait(lambda: system.ask("insert into judged (number) values (2)").returncode == 0, "a write")
+    assert system.clients() == ["app", "other"]
+    n1.boot()
+    system.wait(lambda: system.password(n1) != old and system.opened_by(system.password(n1), members) == ["n1", "n2", "n3"],
+                "the new password everywhere")
+    system.wait(lambda: all(system.status(one).startswith("OK") for one in members), "status OK")
+    assert system.opened_by(old, members) == [] and system.rows(n4) < system.rows(n1)
+
+    # The machine can join again. With its agent running, it detaches itself in a removal.
+    system.shell(n4, f"rm {FILE} /etc/afloat/*.key")
+    system.shell(n4, system.shell(n2, "afloat invite --member").strip() + " --wait 1m")
+    system.wait_for_rows(system.rows(system.wait_until_ok()))
+    n2.run("afloat", "members", "remove", "n4", timeout=120)
+    system.wait(lambda: system.sql(n4, "show primary_conninfo") == "", "a detached replica")
+    assert system.password(n4) != system.password(n2)
+
+    # Earlier releases of `init` wrote their line for the top.
+    text = n2.path(FILE).read_text()
+    n2.path(FILE).write_text(text.replace("      hba_last:", f"      hba: [host all all {NETWORK} scram-sha-256]\n      hba_last:"))
+    n2.run("afloat", "apply", "--watch", "0")
+    system.wait_for_status(n2, f"^OK.*on n1: the line .* overrides .*'host all postgres {NETWORK} reject'.*hba_last")
