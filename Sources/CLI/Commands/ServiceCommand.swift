@@ -15,7 +15,7 @@ struct ServiceCommand: ParsableCommand {
       `restart` restarts the replicas one by one, promotes one of them, and then
       restarts the old leader. If a limit such as max_connections was lowered, the
       leader goes first. If you name a node, only its database restarts, in place.
-      `reinit` replaces a replica's data with a fresh copy from the leader.
+      `reinit` replaces a replica's data with a fresh copy from the leader, and discards any writes that the leader lacks.
       Both wait until replication is streaming again. If you interrupt the command,
       the current step still finishes.
       Examples: afloat service db restart

@@ -79,6 +79,8 @@ package struct APIMemberRemoval: Codable, Equatable, Sendable, OperatorOrder {
   package var isLost: Bool?
   /// The operator accepts that the remaining members may be unable to serve.
   package var force: Bool?
+  /// The operator gives up writes that only this member has.
+  package var acceptLoss: Bool?
   package var by: String?
 
   package init(name: String) { self.name = name }
@@ -86,6 +88,7 @@ package struct APIMemberRemoval: Codable, Equatable, Sendable, OperatorOrder {
   enum CodingKeys: String, CodingKey {
     case name, check, force, by
     case isLost = "lost"
+    case acceptLoss = "accept_loss"
   }
 }
 

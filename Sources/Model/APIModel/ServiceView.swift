@@ -58,6 +58,9 @@ package struct ServiceView: Codable, Equatable, Sendable {
 
   /// It knows of writes that the present leader has lost.
   package var knowsLostWrites: Bool?
+  /// Users wrote to its data outside the service's terms, and the leader lacks those writes.
+  package var hasOwnWrites: Bool?
+  package var holdsUserData: Bool?
   /// Its data is older than acknowledged writes.
   package var isRolledBack: Bool?
   /// Of a candidate: by the majority's record it may lack acknowledged writes, so it will not lead.

@@ -80,6 +80,8 @@ package protocol ServiceControl: Sendable {
   func move(_ service: ServiceConfiguration, _ request: APIMoveRequest, _ sources: APISources) async throws
     -> APIMoveAnswer
   func preflight(moving service: APIService, to target: String) throws -> Preflight
+  /// The reasons why the member may have the only copy of a write. With `afterDrain`, it hands over its services first.
+  func losses(without member: NodeName, afterDrain: Bool) -> [String]
 
   /// The servers that are out of their pool's role now.
   func exclusions(in pools: [PoolConfiguration]) -> [ServerName: RoleExclusion]

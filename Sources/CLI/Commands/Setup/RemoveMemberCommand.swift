@@ -26,11 +26,15 @@ struct RemoveMemberCommand: ParsableCommand {
   @Flag(help: "Remove the member even if the remaining ones cannot reach each other, or cannot serve clients.")
   var force = false
 
+  @Flag(help: "Remove the member even if it may have the only copy of a service's writes.")
+  var acceptLoss = false
+
   @OptionGroup var connection: ConnectionOptions
 
   func run(_ openVoters: (_ stateDirectory: String) throws -> OfflineVoters) throws {
     var request = APIMemberRemoval(name: member)
     (request.check, request.force, request.by) = (true, force ? true : nil, Operator.name)
+    request.acceptLoss = acceptLoss ? true : nil
     var checked = try connection.change(Endpoints.removeMember, request)
     let members = try connection.client().get(Endpoints.members)
     let isDead = members.contains { $0.name == member && $0.state == .dead }

@@ -38,6 +38,7 @@ package struct HookTerms: Sendable {
   /// See `HookContext`.
   package var isLeading: Bool
   package var lossAccepted: Term?
+  package var firstTerm: Term?
   package var isReinit: Bool
   package var transfer: String
   /// The ports behind the gate.
@@ -82,6 +83,7 @@ package struct HookTerms: Sendable {
     isPaused = environment["AFLOAT_PAUSED"] == "yes"
     isLeading = environment["AFLOAT_LEADING"] != "no"
     lossAccepted = environment["AFLOAT_LOSS_ACCEPTED"].flatMap { Term($0) }
+    firstTerm = environment["AFLOAT_FIRST_TERM"].flatMap { Term($0) }
     isReinit = environment["AFLOAT_REINIT"] == "yes"
     transfer = environment["AFLOAT_TRANSFER"] ?? ""
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)

@@ -14,8 +14,8 @@ package enum PostgreSQLHooks {
   package static let variables = [
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
     "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
-    "AFLOAT_SETTINGS",
     "AFLOAT_HBA", "AFLOAT_HBA_LAST", "AFLOAT_TLS",
+    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM",
   ]
   private static let usage = """
     usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart
@@ -35,7 +35,9 @@ package enum PostgreSQLHooks {
       return words.isEmpty ? 6 : 0
     }
     if hook == HookCall.command { return serve() }
-    let answer = answer(words, environment, Session())
+    let session = Session()
+    defer { session.permit.waitForEnd() }
+    let answer = answer(words, environment, session)
     if !answer.output.isEmpty { writeLine(answer.output, to: STDOUT_FILENO) }
     if !answer.reason.isEmpty { writeLine(answer.reason, to: STDERR_FILENO) }
     return answer.status
@@ -65,6 +67,8 @@ package enum PostgreSQLHooks {
       if exchange(&session.secret, with: cluster.terms.secret) != cluster.terms.secret {
         session.upkeepAt = Clock.monotonic
       }
+      if cluster.runsAsFollower { session.permit.revokeIfExpired(StreamPermit.File(cluster)) }
+      cluster.supervision.noteChangesByHand()
       if words.first == "check" { return look(cluster) }
       if urgent.contains(words.first ?? "") { session.hurriesUntil = Clock.monotonic + hurry }
       session.upkeepAt = Clock.monotonic

@@ -72,6 +72,11 @@ final class Session {
   private(set) var refusal: (reason: String, since: Instant)?
   /// The term of the last hook.
   var term: Term?
+  /// The replica ends at this position, and has writes from outside the service's terms that the leader lacks.
+  var ownWritesAt: UInt64?
+  /// The last check that found this node leading, without a pause since.
+  var led: (start: String, position: UInt64, at: Instant)?
+  let permit = StreamPermit()
   let probes = PeerProbes()
   let archiver = Archiver()
   /// More notices between two checks are dropped.

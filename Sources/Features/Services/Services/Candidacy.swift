@@ -29,6 +29,8 @@ package enum Shortage: Hashable, Sendable {
   case copies([NodeName], missing: Int)
   /// No record yet, and several copies hold data: an operator has to say which one counts.
   case choice([NodeName])
+  /// These voters have seen the service removed, and too few others have responded to tell whether a majority has.
+  case removal([NodeName])
   /// The service may still run there. It ends with the lease that the node had.
   case ending(NodeName)
   /// A restarted leader waits for the positions of these replicas.
@@ -40,7 +42,7 @@ package enum Shortage: Hashable, Sendable {
   package var isStale: Bool {
     switch self {
     case .notCounted, .onlyLeader, .behind, .restored: true
-    case .votes, .unfit, .copies, .choice, .ending, .positions: false
+    case .votes, .unfit, .copies, .choice, .removal, .ending, .positions: false
     }
   }
 
@@ -57,6 +59,8 @@ package enum Shortage: Hashable, Sendable {
       "it must reach \(missing) more of the replicas on \(list(nodes)) to rule out data loss"
     case .choice(let nodes):
       "\(list(nodes)) each hold data of their own: to choose which data to keep, run afloat resume NAME --from NODE"
+    case .removal(let nodes):
+      "the service was removed on \(list(nodes)) and added again, so it is waiting for the other voters"
     case .ending(let node): "it is waiting for the service to stop on \(node)"
     case .positions(let nodes): "it is waiting for the replication position of \(list(nodes))"
     case .restored: "its data lacks acknowledged writes"
@@ -72,11 +76,16 @@ package struct Candidacy: Hashable, Sendable {
   package private(set) var copies: [NodeName: CopyReport] = [:]
   /// The voters' watermarks.
   private var watermarks: Set<Watermark> = []
+  /// See `RecordVoter.removedAfter`.
+  private(set) var removals: [NodeName: Term] = [:]
 
   package init(_ term: Term) { self.term = term }
 
-  package mutating func add(vote record: StampedRecord?, of node: NodeName, watermark: Watermark? = nil) {
+  package mutating func add(
+    vote record: StampedRecord?, of node: NodeName, watermark: Watermark? = nil, removedAfter: Term? = nil
+  ) {
     votes[node] = .some(record)
+    removals[node] = removedAfter
     if let watermark { watermarks.insert(watermark) }
   }
 
@@ -87,12 +96,16 @@ package struct Candidacy: Hashable, Sendable {
   }
   mutating func forgetVotes(besides me: NodeName) { votes = votes.filter { $0.key == me } }
 
-  /// The record that counts: the newest among a quorum.
-  /// Voters of older releases store it without its newer fields.
-  package var newest: ServiceRecord? {
-    func rank(_ one: StampedRecord) -> (Stamp, Int) { (one.stamp, one.record.leadsSince == nil ? 0 : 1) }
-    return votes.values.compactMap(\.self).max { rank($0) < rank($1) }?.record
+  /// Voters of older releases store a record without its newer fields.
+  var newestVote: StampedRecord? {
+    func rank(_ one: StampedRecord) -> (Stamp, Int) {
+      (one.stamp, [one.record.leadsSince, one.record.firstTerm].count { $0 != nil })
+    }
+    return votes.values.compactMap(\.self).max { rank($0) < rank($1) }
   }
+
+  /// The newest record among a quorum. It counts unless it is retired.
+  package var newest: ServiceRecord? { newestVote?.record }
 
   /// - Parameters:
   ///   - chosen: the node whose data an operator named for the first start.
@@ -104,7 +117,8 @@ package struct Candidacy: Hashable, Sendable {
     faults: ServiceFaults = []
   ) -> Verdict {
     guard setup.voters.isQuorum(votes.keys) else { return .wait(.votes) }
-    guard let record = newest else { return firstStart(me, setup, chosen) }
+    guard let record = record(setup.voters) else { return firstStart(me, setup, chosen) }
+    if let removers = undecidedRemoval(setup.voters) { return .wait(.removal(removers)) }
     guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
     if own.leads(record.term), knowsProcess || !setup.marksEachStart || !own.isFit,
       reachesWatermarks(own, record, since: knowsProcess ? record.term : nil, faults)
@@ -194,11 +208,11 @@ package struct Candidacy: Hashable, Sendable {
   }
 
   /// An operator has said that the copies with more are lost for good. Nil where that decides nothing.
-  package func verdictByChoice(_ me: NodeName, _ chosen: NodeName?) -> Verdict? {
-    guard let chosen, let record = newest, let own = copies[me] else { return nil }
+  package func verdictByChoice(_ me: NodeName, _ chosen: NodeName?, _ setup: ServiceSetup) -> Verdict? {
+    guard let chosen, let own = copies[me] else { return nil }
     guard chosen == me else { return .handOn(to: chosen) }
     guard own.isFit, let history = own.history else { return .wait(.unfit(own.reason)) }
-    var next = record.successor(term, history, isAlone: true)
+    var next = record(setup.voters)?.successor(term, history, isAlone: true) ?? firstRecord(history, setup)
     next.lossAccepted = term
     return .promote(next)
   }
@@ -265,33 +279,5 @@ package struct Candidacy: Hashable, Sendable {
   ) -> ServiceRecord {
     let reachable = record.copies.count { $0 != me && copies[$0]?.history?.isPrefix(of: history) ?? false }
     return record.successor(term, history, isAlone: reachable < record.acknowledgements && !setup.isStrict)
-  }
-
-  /// Without a record one node leads by itself only if every copy is heard and no data can be lost.
-  private func firstStart(_ me: NodeName, _ setup: ServiceSetup, _ chosen: NodeName?) -> Verdict {
-    let unheard = setup.databases.filter { copies[$0] == nil }
-    guard chosen != nil || unheard.isEmpty else { return .wait(.copies(unheard, missing: unheard.count)) }
-    let full = setup.databases.filter { copies[$0]?.holdsUserData ?? false && !isStandbyOfPrimary($0) }
-    guard chosen != nil || full.count <= 1 else { return .wait(.choice(full)) }
-    let leader = chosen ?? full.first ?? me
-    guard !setup.neverLeading.contains(leader) else {
-      return .wait(.unfit("\(leader) holds the data, but `promote: no` prevents it from leading"))
-    }
-    guard leader == me else { return .handOn(to: leader) }
-    guard let own = copies[me] else { return .wait(.copies([me], missing: 1)) }
-    guard own.isFit, let history = own.history else { return .wait(.unfit(own.reason)) }
-    var first = ServiceRecord(
-      leader: me, term: term, history: history, copies: [me], acknowledgements: 0, secret: setup.secret)
-    first.leadsSince = term
-    return .promote(first)
-  }
-
-  /// A standby from before the first start has no data of its own, if a running primary of the same origin is not behind it.
-  private func isStandbyOfPrimary(_ node: NodeName) -> Bool {
-    guard let copy = copies[node], copy.role == .follower, let history = copy.history else { return false }
-    return copies.values.contains {
-      guard $0.role == .leader, let primary = $0.history, primary.identity == history.identity else { return false }
-      return primary.stretches.starts(with: history.stretches) && (copy.isStreaming || history.applied <= primary.end)
-    }
   }
 }

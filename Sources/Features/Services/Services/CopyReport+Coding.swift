@@ -10,6 +10,7 @@ extension CopyReport: Codable {
     case needsTransfer = "needs_transfer"
     case rolledBack = "rolled_back"
     case userData = "user_data"
+    case ownWrites = "own_writes"
   }
   private struct Part: Codable {
     /// Empty: nobody marked it.
@@ -37,6 +38,7 @@ extension CopyReport: Codable {
     try container.encodeIfPresent(committed, forKey: .committed)
     if !unreachable.isEmpty { try container.encode(unreachable.sorted(), forKey: .unreachable) }
     try container.encodeIfPresent(transfer, forKey: .transfer)
+    try container.encodeIfPresent(hasOwnWrites, forKey: .ownWrites)
     for (key, flag) in Self.flags where self[keyPath: flag] { try container.encode(true, forKey: key) }
     if !isFit { try container.encode(false, forKey: .fit) }
     if !reason.isEmpty { try container.encode(reason, forKey: .reason) }
@@ -72,6 +74,7 @@ extension CopyReport: Codable {
     committed = try container.decodeIfPresent(UInt64.self, forKey: .committed)
     unreachable = try container.decodeIfPresent(Set<NodeName>.self, forKey: .unreachable) ?? []
     transfer = try container.decodeIfPresent(String.self, forKey: .transfer)
+    hasOwnWrites = try container.decodeIfPresent(Bool.self, forKey: .ownWrites)
     for (key, flag) in Self.flags {
       self[keyPath: flag] = try container.decodeIfPresent(Bool.self, forKey: key) ?? false
     }

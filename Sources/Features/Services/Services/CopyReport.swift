@@ -36,6 +36,8 @@ package struct CopyReport: Hashable, Sendable {
   package var isDelayed = false
   /// Of a replica: its content shows that the leader has lost entries, whatever the positions say.
   package var isAhead = false
+  /// Of a replica: users wrote to it outside the service's terms, and the leader lacks that. Nil if the hook cannot tell.
+  package var hasOwnWrites: Bool?
   /// Set by the agent: this process began below the watermark, wherever it has written itself to since.
   package var isRolledBack = false
   /// Of a leader: it has state that does not replicate, such as logical slots. `demote` then returns it as `transfer`.

@@ -45,8 +45,21 @@ package struct History: Hashable, Codable, Sendable {
     return applied <= other.end(of: place)
   }
 
+  /// Whether no part of the data was written in this term or a later one.
+  package func predates(_ term: Term) -> Bool { stretches.compactMap(\.term).allSatisfy { $0 < term } }
+
+  /// The position up to which the marks of both histories agree. Nil if they share no marked stretch.
+  package func end(sharedWith other: History) -> UInt64? {
+    for index in stretches.indices.reversed() where stretches[index].term != nil {
+      if let place = other.stretches.lastIndex(of: stretches[index]) {
+        return min(end(of: index), other.end(of: place))
+      }
+    }
+    return nil
+  }
+
   /// Where the stretch after `index` begins, or the end.
-  func end(of index: Int) -> UInt64 { index + 1 < stretches.count ? stretches[index + 1].start : end }
+  package func end(of index: Int) -> UInt64 { index + 1 < stretches.count ? stretches[index + 1].start : end }
 }
 
 /// How much of a record's history a copy holds.

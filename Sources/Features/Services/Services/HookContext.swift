@@ -12,6 +12,8 @@ package struct HookContext: Hashable, Sendable {
   package var isLeading = false
   /// The last term that began with `--accept-loss`.
   package var lossAccepted: Term?
+  /// See `ServiceRecord.firstTerm`.
+  package var firstTerm: Term?
 
   /// Of `rebuild`: an operator has asked for a full copy.
   package var isReinit = false
@@ -36,7 +38,7 @@ extension ServiceNode {
     var context = HookContext(term: knownTerm, isPlanned: isHandingOver, secret: secret)
     context.isPaused = isPaused
     context.isReinit = copy.command == .reinit
-    context.lossAccepted = voter.accepted?.record.lossAccepted
+    (context.lossAccepted, context.firstTerm) = (voter.record?.lossAccepted, voter.record?.firstTerm)
     if case .leading(let leadership) = phase {
       context.isLeading = true
       if !leadership.isPromoted { context.transfer = transfer?.payload ?? "" }

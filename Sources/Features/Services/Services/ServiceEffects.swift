@@ -6,7 +6,9 @@ package import Primitives
 package enum ServiceMessage: Hashable, Codable, Sendable {
   /// The winner of the lease asks everybody to take orders of no older term any more.
   case seal(Term)
-  case sealed(Term, record: StampedRecord?, watermark: Watermark? = nil)
+  case sealed(Term, record: StampedRecord?, watermark: Watermark? = nil, removedAfter: Term? = nil)
+  /// A majority has seen the service removed since this record. Voters that missed the removal learn it here.
+  case retired(Stamp)
   /// The copy's report, read after its database had left the earlier leader.
   case copy(Term, CopyReport)
   /// A newer term was sealed.
@@ -21,8 +23,8 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   /// The receiver is to know it, and the answer: it knows that or a newer one.
   case keep(StampedRecord)
   case kept(Stamp)
-  /// The answer to `chosen` of this term: whether that node could lead now, and whether it knows of writes that the leader lost.
-  case standby(Term, isReady: Bool, knowsLostWrites: Bool? = nil)
+  /// The answer to `chosen` of this term: whether that node could lead now, and whether the leader lacks writes.
+  case standby(Term, isReady: Bool, knowsLostWrites: Bool? = nil, hasOwnWrites: Bool? = nil)
   /// The lease is about to be free for the receiver, which stands for it for a while, even if it is drained or `failover` is manual.
   case invite
   /// An operator moves the service from the leader of this term to the receiver.
@@ -77,6 +79,8 @@ package enum ServiceEvent: Sendable {
   case draining(Bool)
   /// A leader does not wait for these replicas to reconnect.
   case drainedMembers(Set<NodeName>)
+  /// The service has left this node's configuration. No event follows.
+  case removed
   /// The agent is about to end.
   case stopping
   /// By node: the number of DNS names that follow the service, and that its site cannot serve.

@@ -86,7 +86,9 @@ extension ServiceNode {
       if !isFenced, copy.divergedFrom != lord { return .follow(lord) }
       // Without its history, a running replica cannot tell whether it has writes that the leader lost.
       let isKnown = report.role != .follower || report.history != nil
-      if copy.divergedFrom == lord, isKnown, let leader = rebuildSource { return .rebuild(from: leader) }
+      if copy.divergedFrom == lord, isKnown, !needsConsent, let leader = rebuildSource {
+        return .rebuild(from: leader)
+      }
     }
     return copy.owed != nil || isDue ? .check : nil
   }
@@ -96,8 +98,11 @@ extension ServiceNode {
     guard copy.owed == nil, let chosen, chosen.stamp.term == voter.promised, chosen.record.leader != me else {
       return nil
     }
-    return knowsLostWrites && !faults.contains(.overwritesNewer) ? nil : chosen.record.leader
+    return chosen.record.leader
   }
+
+  /// A rebuild could destroy writes that only `reinit` or `--accept-loss` may give up.
+  private var needsConsent: Bool { (knowsLostWrites || hasOwnWrites) && !faults.contains(.overwritesNewer) }
 
   private func nextHook(_ leadership: Leadership, _ report: CopyReport, _ isDue: Bool) -> Hook? {
     if !leadership.isPromoted {
@@ -209,7 +214,7 @@ extension ServiceNode {
     var report = report
     // A position counts only if the earlier leader cannot use this copy any more.
     let isFenced = report.role != .follower || report.isDetached || term.node == me || copy.source == term.node
-    if !mayLead, voter.accepted?.record.leader != me {
+    if !mayLead, voter.record?.leader != me {
       (report.isFit, report.reason) = (false, "it is configured with `promote: no`")
     }
     if !isFenced, !faults.contains(.readsBeforeFence) { report.history = nil }

@@ -13,7 +13,12 @@ extension ServiceNode {
     if let ownTerm, let newest, newest > ownTerm { return stand(now) }
     switch phase {
     case .following: sendAt = .distantFuture
-    case .standing(let candidacy): tell(.seal(candidacy.term))
+    case .standing(let candidacy):
+      tell(.seal(candidacy.term))
+      if let stamp = candidacy.retiredStamp(setup.voters) {
+        retire(upTo: stamp)
+        tell(.retired(stamp))
+      }
     case .leading(let leadership):
       if let proposal = leadership.proposal {
         tell(.write(proposal))
@@ -47,14 +52,15 @@ extension ServiceNode {
       sealed(term, now)
     case .write(let record): wrote(record, from: node, now)
     case .chosen(let record): learned(record, now)
-    case .sealed(let term, let record, let watermark):
+    case .retired(let stamp): retire(upTo: stamp)
+    case .sealed(let term, let record, let watermark, let removedAfter):
       guard case .standing(var candidacy) = phase, candidacy.term == term else { return }
       // This node has used the term before, and its restored disk has forgotten that.
       if let record, record.stamp.term >= term {
         heard(record.stamp.term, now)
         return stand(now)
       }
-      candidacy.add(vote: record, of: node, watermark: watermark)
+      candidacy.add(vote: record, of: node, watermark: watermark, removedAfter: removedAfter)
       if let watermark { raiseWatermark(to: watermark) }
       phase = .standing(candidacy)
     case .copy(let term, let report):
@@ -79,15 +85,24 @@ extension ServiceNode {
     case .invite:
       invitedUntil = now + setup.patience
       restsUntil = now
-    case .standby(let term, let isReady, let knowsLostWrites):
+    case .standby(let term, let isReady, let knowsLostWrites, let hasOwnWrites):
       guard term == ownTerm else { return }
-      standbys.note(node, knowsLostWrites: knowsLostWrites ?? false, every: setup.every, now)
+      standbys.note(
+        node, knowsLostWrites: knowsLostWrites ?? false, hasOwnWrites: hasOwnWrites ?? false, every: setup.every, now)
       standbys.note(node, isReady: isReady, every: setup.every, now)
     case .stopping(let term): if term == voter.promised { sites.yieldsUntil = now + Self.restartGracePeriod }
     case .placed(let term): placedAfter = term
     case .acknowledged(let watermark): raiseWatermark(to: watermark)
     case .transfer(let term, let payload): transfer = (term, payload)
     }
+  }
+
+  private mutating func retire(upTo stamp: Stamp) {
+    let before = voter
+    voter.retire(upTo: stamp)
+    guard voter != before else { return }
+    chosen = nil
+    effects.append(.persist(voter))
   }
 
   /// Another node has the lease and wants to lead.
@@ -99,11 +114,15 @@ extension ServiceNode {
       return
     }
     if isNew { effects.append(.persist(voter)) }
-    effects.append(.send(.sealed(term, record: voter.accepted, watermark: watermark), to: term.node))
+    let vote = ServiceMessage.sealed(
+      term, record: voter.accepted, watermark: watermark, removedAfter: voter.removedAfter)
+    effects.append(.send(vote, to: term.node))
     guard hasDatabase, isNew || copy.owed == nil else { return }
     if copy.source != term.node { copy.divergedFrom = nil }
     // A candidate does not wait until a failure of earlier is over.
     if isNew { copy.retryAt = now }
+    // The same node may have restarted its database, and a replica connects to a new process only after `follow`.
+    if isNew, copy.divergedFrom == nil { copy.source = nil }
     copy.owe(term)
   }
 
@@ -133,7 +152,9 @@ extension ServiceNode {
     if isNew { adopt(chosen: record) }
     let isLost = knowsLostWrites
     if hasDatabase || isLost, record.stamp.term.node != me {
-      let answer = ServiceMessage.standby(record.stamp.term, isReady: isReady, knowsLostWrites: isLost ? true : nil)
+      let answer = ServiceMessage.standby(
+        record.stamp.term, isReady: isReady, knowsLostWrites: isLost ? true : nil,
+        hasOwnWrites: hasOwnWrites ? true : nil)
       effects.append(.send(answer, to: record.stamp.term.node))
     }
     guard isNew else { return }

@@ -1,4 +1,4 @@
-// A node's part in noticing restored disks: it stores the watermark, and keeps a replica that has writes which the leader lost.
+// A node's part in noticing writes that the leader lacks: it stores the watermark, and keeps a replica that has such writes.
 
 internal import Primitives
 
@@ -15,10 +15,21 @@ extension ServiceNode {
       || (copy.divergedFrom == chosen.record.leader && report.history.map(chosen.record.hasLostEntries) ?? false)
   }
 
+  /// Users wrote to the data here outside the service's terms, and the leader lacks that. It stays until an operator chooses.
+  package var hasOwnWrites: Bool {
+    guard let record = chosen?.record, record.leader != me, let report = copy.report, !report.isStreaming,
+      let history = report.history, !(record.lossAccepted.map(history.predates) ?? false)
+    else { return false }
+    if let said = report.hasOwnWrites { return said }
+    // Without the hook's word, all diverged data counts that no leader of this record has written.
+    return copy.divergedFrom == record.leader && report.holdsUserData && history.applied > 0
+      && record.firstTerm.map(history.predates) ?? false
+  }
+
   /// This node led last, and its data is older than writes that it acknowledged.
   package var isRolledBack: Bool {
     if case .leading(let leadership) = phase, leadership.isOpen { return false }
-    guard let record = voter.accepted?.record, record.leader == me, let history = copy.report?.history else {
+    guard let record = voter.record, record.leader == me, let history = copy.report?.history else {
       return false
     }
     if copy.report?.isRolledBack == true { return true }
@@ -28,7 +39,7 @@ extension ServiceNode {
 
   /// A restored primary soon writes past the watermark, so the finding holds for as long as its process runs in that term.
   mutating func latchRollback() {
-    guard let report = copy.report, report.role == .leader, let term = voter.accepted?.record.term else { return }
+    guard let report = copy.report, report.role == .leader, let term = voter.record?.term else { return }
     if isRolledBack { rolledBack = (report.start, term) }
     copy.report?.isRolledBack = rolledBack.map { $0 == (report.start, term) } ?? false
   }
@@ -75,6 +86,6 @@ extension ServiceNode {
     self.acceptsLoss = acceptsLoss
     choiceEnds = now + Self.choiceLifetime
     if node == me { restsUntil = min(restsUntil, now) }
-    if acceptsLoss, case .leading = phase, standbys.knowOfLostWrites(now) { stand(now) }
+    if acceptsLoss, case .leading = phase, standbys.needChoice(now) { stand(now) }
   }
 }

@@ -115,6 +115,9 @@ package struct ServiceNode: Sendable {
       }
     case .draining(let isDraining): self.isDraining = isDraining
     case .drainedMembers(let nodes): drainedMembers = nodes
+    case .removed:
+      voter.noteRemoval()
+      return [.persist(voter)]
     case .stopping:
       isStopping = true
       holdBackWorseSites()
@@ -169,13 +172,13 @@ package struct ServiceNode: Sendable {
   private func wantsLease(_ now: Instant) -> Bool {
     if hasLease { return hasDatabase }
     guard hasDatabase, now >= restsUntil, let report = copy.report else { return false }
-    let isRegistered = voter.accepted?.record.leader == me
+    let isRegistered = voter.record?.leader == me
     if isPaused { return isRegistered && report.role == .leader }
     guard report.isFit, report.history != nil, mayLead || isRegistered else { return false }
     // A service that ends with its agent must not start here again.
     if now < invitedUntil { return !(isStopping && setup.stopsWithLease) }
     return !isDraining && !isStopping && (now >= sites.yieldsUntil || firstLeader == me)
-      && mayFollow(voter.accepted?.record)
+      && mayFollow(voter.record)
   }
 
   /// With `failover: manual` a node leads after itself only, or because somebody wants it to.
@@ -195,7 +198,7 @@ package struct ServiceNode: Sendable {
     let isNewer = voter.seal(term)
     precondition(isNewer, "a term of its own that this node has promised not to follow")
     effects.append(.persist(voter))
-    candidacy.add(vote: voter.accepted, of: me, watermark: watermark)
+    candidacy.add(vote: voter.accepted, of: me, watermark: watermark, removedAfter: voter.removedAfter)
     if let report = copy.report, report.role == .leader { candidacy.add(report, of: me) } else { copy.owe(term) }
     phase = .standing(candidacy)
     tell(.seal(term))
@@ -208,6 +211,11 @@ package struct ServiceNode: Sendable {
 
   private mutating func judge(_ candidacy: Candidacy, _ now: Instant) {
     if awaitsRestart(candidacy, now) { return }
+    // The data remembers terms that these voters never knew.
+    if candidacy.record(setup.voters) == nil, let mark = candidacy.newestMark, mark >= candidacy.term {
+      newest = max(newest ?? mark, mark)
+      return stand(now)
+    }
     switch verdict(candidacy, now) {
     case .wait(let shortage):
       self.shortage = shortage
@@ -230,12 +238,12 @@ package struct ServiceNode: Sendable {
     case .promote(let record):
       // A new mark in a running leader's data starts nothing, so a pause allows it.
       guard !isPaused || candidacy.onlyMarks(record, me) else { return }
-      if let last = candidacy.newest, !mayFollow(last), leasedAt >= invitedUntil {
+      if let last = candidacy.record(setup.voters), !mayFollow(last), leasedAt >= invitedUntil {
         return handOn(to: last.leader, now)
       }
       if candidacy.newest?.leader != me { sites.isMakeshift = placedAfter == nil && firstLeader != me }
       if transfer?.after != candidacy.newest?.term { transfer = nil }
-      if record.lossAccepted == record.term { standbys.forgetLostWrites() }
+      if record.lossAccepted == record.term { standbys.forgetObjections() }
       lead(Leadership(StampedRecord(Stamp(candidacy.term), record), isPromoted: false), now)
     }
   }
@@ -254,8 +262,8 @@ package struct ServiceNode: Sendable {
       waited: comparesSince.map { now - $0 } ?? .zero, faults: faults)
     guard acceptsLoss, usual != .wait(.votes) else { return usual }
     // The last leader has come back whole, so the operator need not lose anything.
-    if case .resume = usual, !standbys.knowOfLostWrites(now) { return usual }
-    return candidacy.verdictByChoice(me, firstLeader) ?? usual
+    if case .resume = usual, !standbys.needChoice(now) { return usual }
+    return candidacy.verdictByChoice(me, firstLeader, setup) ?? usual
   }
 
   private mutating func lead(_ leadership: Leadership, _ now: Instant) {

@@ -19,6 +19,8 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   package var leadsSince: Term?
   /// The last term that began with `--accept-loss`.
   package var lossAccepted: Term?
+  /// The term of the service's last first start. Earlier terms belong to a retired record. Nil in records of older releases.
+  package var firstTerm: Term?
 
   package init(
     leader: NodeName, term: Term, history: History, copies: [NodeName], acknowledgements: Int, secret: String = ""
@@ -40,7 +42,7 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
   package func with(copies: [NodeName], acknowledgements: Int) -> ServiceRecord {
     var next = ServiceRecord(
       leader: leader, term: term, history: history, copies: copies, acknowledgements: acknowledgements, secret: secret)
-    (next.leadsSince, next.lossAccepted) = (leadsSince, lossAccepted)
+    (next.leadsSince, next.lossAccepted, next.firstTerm) = (leadsSince, lossAccepted, firstTerm)
     return next
   }
 
@@ -51,8 +53,12 @@ package struct ServiceRecord: Hashable, Codable, Sendable {
       acknowledgements: isAlone ? 0 : acknowledgements, secret: secret)
     // A record of an older release may have followed an accepted loss.
     (next.leadsSince, next.lossAccepted) = (term, leadsSince == nil ? self.term : lossAccepted)
+    next.firstTerm = firstTerm
     return next
   }
+
+  /// Whether the term is from before the service's last first start.
+  func hasRetired(_ term: Term) -> Bool { firstTerm.map { term < $0 } ?? false }
 }
 
 package struct StampedRecord: Hashable, Codable, Sendable {
@@ -70,10 +76,30 @@ package struct RecordVoter: Hashable, Codable, Sendable {
   /// The newest term that this voter has sealed. Its node is the only one with which the copy here replicates.
   package private(set) var promised: Term?
   package private(set) var accepted: StampedRecord?
+  /// The service left this voter's configuration after this term, and no leader has written here since.
+  package private(set) var removedAfter: Term?
 
   package init(promised: Term? = nil, accepted: StampedRecord? = nil) {
     self.promised = promised
     self.accepted = accepted
+  }
+
+  /// The accepted record, unless the service was removed since.
+  package var record: ServiceRecord? {
+    guard let record = accepted?.record else { return nil }
+    return removedAfter.map(record.hasRetired) ?? true ? record : nil
+  }
+
+  /// The vote for retiring the record. The promise stays, so terms never restart.
+  package mutating func noteRemoval() {
+    guard let term = accepted?.stamp.term else { return }
+    removedAfter = max(promised ?? term, term)
+  }
+
+  /// A majority has retired the record with this stamp, and all earlier ones.
+  mutating func retire(upTo stamp: Stamp) {
+    guard let accepted, accepted.stamp <= stamp, record != nil else { return }
+    removedAfter = stamp.term
   }
 
   /// From now on nothing of an older term counts here. False: a newer one was sealed already.
@@ -88,7 +114,7 @@ package struct RecordVoter: Hashable, Codable, Sendable {
     if let promised, written.stamp.term < promised { return false }
     if let accepted, written.stamp < accepted.stamp { return false }
     promised = written.stamp.term
-    accepted = written
+    (accepted, removedAfter) = (written, nil)
     return true
   }
 

@@ -6,14 +6,20 @@ struct Standbys: Sendable {
   /// The leader asks once per interval, and each answer counts for a few times as long.
   private static let intervalsPerAnswer: Int64 = 3
   private var ready: [NodeName: (since: Instant, until: Instant)] = [:]
-  private var lossKnownUntil: [NodeName: Instant] = [:]
+  /// The nodes that know of writes which the leader lacks.
+  private var objections: [NodeName: (isLoss: Bool, until: Instant)] = [:]
 
-  mutating func note(_ node: NodeName, knowsLostWrites: Bool, every interval: TimeSpan, _ now: Instant) {
-    lossKnownUntil[node] = knowsLostWrites ? now + interval * Self.intervalsPerAnswer : nil
+  mutating func note(
+    _ node: NodeName, knowsLostWrites: Bool, hasOwnWrites: Bool, every interval: TimeSpan, _ now: Instant
+  ) {
+    let until = now + interval * Self.intervalsPerAnswer
+    objections[node] = knowsLostWrites || hasOwnWrites ? (knowsLostWrites, until) : nil
   }
 
-  func knowOfLostWrites(_ now: Instant) -> Bool { lossKnownUntil.values.contains { now < $0 } }
-  mutating func forgetLostWrites() { lossKnownUntil = [:] }
+  func knowOfLostWrites(_ now: Instant) -> Bool { objections.values.contains { $0.isLoss && now < $0.until } }
+  /// An operator has to say whose data counts.
+  func needChoice(_ now: Instant) -> Bool { objections.values.contains { now < $0.until } }
+  mutating func forgetObjections() { objections = [:] }
 
   mutating func note(_ node: NodeName, isReady: Bool, every interval: TimeSpan, _ now: Instant) {
     ready[node] = isReady ? (since(node, now) ?? now, now + interval * Self.intervalsPerAnswer) : nil

@@ -47,7 +47,7 @@ extension ServiceRecord {
   /// False once an operator has accepted the loss. Older releases do not record that, so their records void earlier watermarks.
   func honours(_ watermark: Watermark) -> Bool {
     guard leadsSince != nil else { return watermark.term >= term }
-    return lossAccepted.map { watermark.term >= $0 } ?? true
+    return !hasRetired(watermark.term) && lossAccepted.map { watermark.term >= $0 } ?? true
   }
 
   /// Whether `copy` has entries that this leader wrote in earlier terms and lacked at its promotion.

@@ -17,6 +17,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     var closedSince: [String: Instant] = [:]
     /// The last leader of each service, on an observer.
     var leaders: [String: NodeName] = [:]
+    /// By node: the services for which its last report named writes that the leader lacks.
+    var ownWrites: [NodeName: [String]] = [:]
   }
 
   /// Within this time the leader's own probes find a replica that is closed too.
@@ -116,6 +118,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let views = views
     leaveIfClosed(views, step.now)
     noteLeaders(views, step.now)
+    let reported = views.byNode.mapValues { $0.filter { $0.hasOwnWrites == true }.map(\.name) }
+    seen.withLock { $0.ownWrites.merge(reported) { $1 } }
     probeLeaders(views, step.now)
     let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
     let unheard = members.filter { $0.alive && voting.contains($0.name) && views.byNode[$0.name] == nil }.map(\.name)
@@ -233,6 +237,15 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   func leader(of service: String) -> NodeName? { views.leader(of: service) }
   func take(_ standing: VoterStanding) { services.take(standing) }
   func isHandedOver(_ document: AcceptedDocument) -> Bool { services.isHandedOver(document) }
+
+  func losses(without member: NodeName, afterDrain: Bool) -> [String] {
+    guard plan.cluster.members.contains(where: { $0.name == member && $0.role == .voter }) else { return [] }
+    let (views, remembered) = (views, seen.withLock { $0.ownWrites[member] ?? [] })
+    return plan.services.filter { $0.hasCopies && !(afterDrain && views.leader(of: $0.name) == member) }.compactMap {
+      views.loss(without: member, in: $0.name, hadOwnWrites: remembered.contains($0.name))
+    }
+  }
+
   func preflight(moving service: APIService, to target: String) throws -> Preflight {
     try .moving(service, to: target, outage: outage(of: service.name, afterMoveTo: target))
   }

@@ -106,7 +106,10 @@ final class ServiceLane: @unchecked Sendable {
     resetQueue = previous?.resetQueue ?? DispatchQueue(label: "clients of \(name)")
     // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
     handsOver = Atomic(false)
-    node = ServiceNode(me, setup, voter: store.stored, watermark: watermarks.read(), isPaused: isPaused)
+    var voter = store.stored
+    // The previous lane may not have stored its last vote yet.
+    if previous != nil { voter.noteRemoval() }
+    node = ServiceNode(me, setup, voter: voter, watermark: watermarks.read(), isPaused: isPaused)
     wish = ServiceWish(service: name)
     shown = Mutex(ServiceView(name: name))
     if isDraining { tell(.draining(true)) }
@@ -119,11 +122,12 @@ final class ServiceLane: @unchecked Sendable {
   }
 
   /// Ends nothing of the service itself: the process goes on, without clients.
-  func stop() {
+  func stop(isRemoved: Bool = false) {
     queue.async { [self] in
+      ask(ServiceWish(service: name))
+      if isRemoved { tell(.removed) }
       isStopped = true
       leader = nil
-      ask(ServiceWish(service: name))
     }
   }
 

@@ -16,9 +16,13 @@ extension ServiceRoutes {
   func preflight(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws -> Preflight {
     let member = try await check(request, agent)
     let action = request.command == .restart ? "restarts" : "is replaced by a fresh copy from the leader"
-    return Preflight(
-      steps: ["the database of \(request.service) on \(member.name) \(action)"],
-      warnings: member.role == "leader" ? ["clients of \(request.service) will have to reconnect"] : [])
+    var warnings = member.role == "leader" ? ["clients of \(request.service) will have to reconnect"] : []
+    if request.command == .reinit,
+      let loss = NodeName(member.name).flatMap({ views.loss(without: $0, in: request.service) })
+    {
+      warnings.append("\(loss), and they will be lost")
+    }
+    return Preflight(steps: ["the database of \(request.service) on \(member.name) \(action)"], warnings: warnings)
   }
 
   private func check(_ request: APIServiceCommand, _ agent: any RunningAgent) async throws
@@ -63,10 +67,6 @@ extension ServiceRoutes {
     }
     if leader == node {
       throw Refusal(.conflict, "\(node) leads \(name): move the service first (afloat move \(name) NODE)")
-    }
-    if view.knowsLostWrites == true {
-      throw Refusal(
-        .conflict, views.loss(in: name) ?? "\(node) has newer data than the leader, which reinit would destroy")
     }
     return member
   }

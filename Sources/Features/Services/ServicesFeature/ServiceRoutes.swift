@@ -109,7 +109,7 @@ struct ServiceRoutes: AgentPart {
       throw Refusal(.notFound, "\(from) cannot lead \(service.name) (possible leaders: \(known))")
     }
     let views = self.views
-    let hasLoss = views.loss(in: service.name) != nil
+    let hasLoss = views.loss(in: service.name) != nil || !views.ownWrites(in: service.name).isEmpty
     if let leader = views.leader(of: service.name), !hasLoss {
       throw Refusal(
         .conflict,

@@ -23,6 +23,20 @@ final class ServiceStore {
     }
   }
 
+  /// Votes for retiring the records of services that left the configuration while no agent ran.
+  static func noteRemovals(in directory: String, keeping configured: [String]) -> [any Error] {
+    let stored = ((try? Files.names(in: directory + "/services")) ?? []).filter { !$0.hasSuffix(".new") }
+    return stored.filter { !configured.contains($0) }.compactMap { name in
+      do {
+        let store = try ServiceStore(directory: directory, service: name)
+        var voter = store.stored
+        voter.noteRemoval()
+        try store.write(voter)
+        return nil
+      } catch { return error }
+    }
+  }
+
   /// Throws, and the disk has what it had, where it refuses.
   func write(_ voter: RecordVoter) throws {
     guard voter != stored else { return }

@@ -7,7 +7,7 @@ internal import Services
 
 extension ServiceView {
   init(_ name: String, of node: ServiceNode, isOpen: Bool, diskError: String?, hookError: String?, checkError: String) {
-    let record = node.chosen?.record ?? node.voter.accepted?.record
+    let record = node.chosen?.record ?? node.voter.record
     let report = node.copy.report
     let phase: Phase =
       switch node.phase {
@@ -43,6 +43,7 @@ extension ServiceView {
       )
     }
     if node.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
+    if node.hasOwnWrites { reasons = ["it has writes that the leader lacks, so Afloat does not overwrite it"] }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
     self.init(
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
@@ -52,7 +53,7 @@ extension ServiceView {
       isPaused: node.isPaused, reason: reasons.joined(separator: "; "), hook: node.copy.running?.words)
     // No check runs during a rebuild, so the report is from before it.
     if case .rebuild = node.copy.running { (isFit, isStreaming) = (false, false) }
-    knowsLostWrites = node.knowsLostWrites
+    (knowsLostWrites, hasOwnWrites, holdsUserData) = (node.knowsLostWrites, node.hasOwnWrites, report?.holdsUserData)
     isRolledBack = node.isRolledBack || node.shortage == .restored
     if node.shortage?.isStale == true { isStale = true }
     isDelayed = report?.isDelayed

@@ -90,6 +90,9 @@ package final class ServicesKeeper: Sendable {
   package func start() {
     state.withLock { state in
       state.isRunning = true
+      for error in ServiceStore.noteRemovals(in: directory, keeping: state.settings.services.map(\.name)) {
+        around.record("warning", state.settings.node.text, "cannot retire the record of a removed service: \(error)")
+      }
       settle(&state)
     }
   }
@@ -243,7 +246,7 @@ package final class ServicesKeeper: Sendable {
     guard state.isRunning else { return }
     let settings = state.settings
     for (name, lane) in state.lanes where !settings.services.contains(where: { $0.name == name }) {
-      lane.stop()
+      lane.stop(isRemoved: true)
       state.lanes[name] = nil
       state.removed[name] = RemovedLane(lane: lane)
     }

@@ -172,6 +172,7 @@ extension ApplyOrders {
         advice:
           "open cluster.zone_port (usually TCP \(ZoneTerms.usualPort)) on the other members, or override with --force")
     }
+    let losses = try acceptedLosses(without: member.name, request, isDrainedFirst: isReachable && state != .dead, agent)
     var draft = try await commonDraft(by: request.by, agent)
     var editor = ConfigurationEditor(draft.main.bytes)
     editor.remove(request.name, from: ["cluster", "members"])
@@ -190,6 +191,7 @@ extension ApplyOrders {
       request.check == true, request.isLost == true && !isReachable && members.count { $0.role != .observer } == 2
     )
     var answer = try await submit(draft, keepingOut: member.name, agent)
+    if answer.outcome == .applied { answer.warnings += losses }
     if answer.outcome == .applied, !isReachable {
       answer.warnings.append(
         "\(member.name) is unreachable, so it has not been told of its removal "
@@ -197,6 +199,21 @@ extension ApplyOrders {
           + "(wipe that machine; if it is out of your control, replace the cluster's keys)")
     }
     return answer
+  }
+
+  /// The warnings about writes that the operator gives up. `--force` is no consent to that.
+  private func acceptedLosses(
+    without name: NodeName, _ request: APIMemberRemoval, isDrainedFirst: Bool, _ agent: any RunningAgent
+  ) throws -> [String] {
+    let services = agent.parts.first(offering: (any ServiceControl).self)
+    let losses = services?.losses(without: name, afterDrain: isDrainedFirst && request.check == true) ?? []
+    if let loss = losses.first, request.acceptLoss != true {
+      throw Refusal(
+        .conflict, "\(name) stays a member: \(loss)",
+        advice: "keep its disk, and see afloat services for the next step; to give up those writes, add --accept-loss",
+        override: "--accept-loss")
+    }
+    return losses.map { "\($0) (a service without a leader now needs afloat resume SERVICE --from NODE --accept-loss)" }
   }
 
   /// A drain ends with its member. Pools that name the machine's address must not send it clients again.

@@ -48,6 +48,14 @@ struct CheckHook {
   }
 
   func report() throws(HookEnd) -> CopyReport {
+    var report = try serverReport()
+    report.hasOwnWrites =
+      report.role == .follower && report.history.map { $0.applied == cluster.session.ownWritesAt } == true
+    cluster.supervision.note(report)
+    return report
+  }
+
+  private func serverReport() throws(HookEnd) -> CopyReport {
     if cluster.dataCopy.isTorn {
       return CopyReport(role: .none, isFit: false, reason: "pg_rewind was interrupted, so the replica must be rebuilt")
     }
@@ -75,11 +83,9 @@ struct CheckHook {
 
   private func look(_ connection: Connection) throws(HookEnd) -> CopyReport {
     let state = try ServerState(connection)
-    let facts = try connection.row(
-      "select extract(epoch from pg_postmaster_start_time()), current_setting('server_version_num'), current_setting('wal_level')"
-    )
+    let facts = try connection.row("select current_setting('server_version_num'), current_setting('wal_level')")
     var report = state.isLeader ? try lead(connection, state) : try follow(connection, state)
-    (report.start, report.holdsUserData) = (facts[0], holdsUserData)
+    (report.start, report.holdsUserData) = (state.start, holdsUserData)
     if state.isLeader, !cluster.session.isInHurry, let reason = try cluster.roles.settingAgainstCopies(connection) {
       (report.commitsAlone, report.reason) = (true, reason)
     }
@@ -88,7 +94,7 @@ struct CheckHook {
       (report.isFit, report.reason) = (false, "PostgreSQL still runs on its old port \(running)")
     }
     if !state.isLeader { try cluster.process.judgeUnreplayedWAL(&report, connection) }
-    if let fault = Self.fault(version: Int(facts[1]) ?? 0, logLevel: facts[2]) {
+    if let fault = Self.fault(version: Int(facts[0]) ?? 0, logLevel: facts[1]) {
       (report.isFit, report.reason) = (false, fault)
     }
     return report

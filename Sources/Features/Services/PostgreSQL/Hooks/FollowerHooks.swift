@@ -26,7 +26,7 @@ extension RoleHooks {
     let own = try ServerState(connection)
     guard !own.isLeader else { throw .tryAgain("PostgreSQL runs as a primary here, and must be demoted first") }
     do {
-      try compare(own, with: peer)
+      try cluster.permitStream(from: peer, start: compare(own, with: peer).start)
     } catch {
       // A refused sign-in or a long replay is no reason to end a stream from that very leader.
       if error.isPassing, try ReplayState(connection).sender == peer.address { return }
@@ -37,8 +37,8 @@ extension RoleHooks {
     try change(to: peer, connection)
   }
 
-  /// Throws unless everything here is there as well.
-  private func compare(_ own: ServerState, with peer: Peer) throws(HookEnd) {
+  /// Returns the peer's state. Throws unless everything here is there as well.
+  private func compare(_ own: ServerState, with peer: Peer) throws(HookEnd) -> ServerState {
     let report = try cluster.checkHook.report()
     let replica = cluster.localReplica(report)
     let remote = try cluster.connect(to: peer)
@@ -55,6 +55,7 @@ extension RoleHooks {
     let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
     if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
     guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
+    return other
   }
 
   /// The replay waits for a conflicting query as long as max_standby_streaming_delay allows. Meanwhile the server can neither be

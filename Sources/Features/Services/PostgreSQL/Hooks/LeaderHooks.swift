@@ -103,11 +103,12 @@ struct RoleHooks {
       try cluster.process.stop(inOrder: false)
       return nil
     }
-    if cluster.postmaster != nil, let connection = try? cluster.connect(), let state = try? ServerState(connection),
-      !state.isLeader
-    {
-      try change(to: nil, connection)
-      return nil
+    if cluster.postmaster != nil, let connection = try? cluster.connect(), let state = try? ServerState(connection) {
+      guard state.isLeader else {
+        try change(to: nil, connection)
+        return nil
+      }
+      cluster.supervision.noteDemotion(of: state)
     }
     if cluster.runsAsFollower {
       // Stopped now, it would begin its replay anew, and might never get to its end.

@@ -12,12 +12,13 @@ extension DataCopy {
     try cluster.settingsFiles.prepare()
     defer { (cluster.session.streamedMarks, cluster.session.comparedSince) = (nil, Clock.monotonic) }
     var marks: SavedMarks?
+    var copiedStart: String?
     if !isSwapping {
       if try catchUp(with: peer) { return }
       // A rewind that has failed because its leader went away can work with the next one.
-      guard try isMarkedLeader(ServerState(cluster.connect(to: peer)), peer) else {
-        throw .tryAgain("\(peer.name) is no longer the leader")
-      }
+      let source = try ServerState(cluster.connect(to: peer))
+      guard isMarkedLeader(source, peer) else { throw .tryAgain("\(peer.name) is no longer the leader") }
+      copiedStart = source.start
       let places = try placesOfCopy(from: cluster.connect(to: peer))
       marks = try SavedMarks(cluster.connect(to: peer))
       // This copy must acknowledge nothing more: its replacement would lack those writes.
@@ -43,6 +44,8 @@ extension DataCopy {
     try finishSwap()
     if let marks { try cluster.saveMarks(ofNewCopy: marks) }
     try cluster.settingsFiles.setSource(peer)
+    // Without a permit the copy waits for `follow`.
+    if let copiedStart { try? cluster.permitStream(from: peer, comparedAt: copiedStart, within: Self.replayTimeout) }
     // A large copy replays for long before it answers.
     do { try cluster.process.startFollowing() } catch { if !cluster.runsAsFollower { throw error } }
   }
@@ -75,10 +78,9 @@ extension DataCopy {
     if isTorn { return false }
     var relation: LocalReplica.Relation?
     if let replica { relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer) }
-    if relation.map({ $0 == .ahead }) ?? cluster.isAhead(of: peer) {
-      throw .notHere(RoleHooks.message(for: .ahead, peer.name))
-    }
+    if !cluster.terms.isReinit { try requireNoLoss(of: replica, relation, peer, other, remote) }
     if relation == .canFollow, !cluster.terms.isReinit {
+      try cluster.permitStream(from: peer, start: other.start)
       try cluster.roles.change(to: peer, cluster.connect())
       return true
     }
@@ -88,6 +90,23 @@ extension DataCopy {
     try cluster.archive.spoolOwedSegments()
     guard relation == .diverged, !cluster.terms.isReinit, let fork, let replica else { return false }
     return rewind(replica.history, at: fork, to: peer, remote)
+  }
+
+  /// Throws if replacing the data here would destroy writes that only an operator may give up.
+  private func requireNoLoss(
+    of replica: LocalReplica?, _ relation: LocalReplica.Relation?, _ peer: Peer, _ leader: ServerState,
+    _ remote: Connection
+  ) throws(HookEnd) {
+    if relation == .ahead { throw .notHere(RoleHooks.message(for: .ahead, peer.name)) }
+    guard relation != .canFollow, cluster.checkHook.holdsUserData else { return }
+    guard let replica else {
+      throw .tryAgain("the data here cannot be compared with the leader's until PostgreSQL runs")
+    }
+    // A server that has only received WAL has nothing but what its marks say.
+    guard !replica.isLossAccepted, relation == .diverged || keepsWALForRewind else { return }
+    guard try OwnWrites(cluster, replica.history).exist(beside: leader, remote) else { return }
+    cluster.session.ownWritesAt = replica.history.applied
+    throw .notHere("this node has writes that were made outside Afloat's control, and \(peer.name) lacks them")
   }
 
   private func isMarkedLeader(_ state: ServerState, _ peer: Peer) -> Bool {

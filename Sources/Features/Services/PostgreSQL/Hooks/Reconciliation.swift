@@ -39,6 +39,7 @@ extension CheckHook {
       guard cluster.terms.isLeading, report.history?.stretches.last?.term?.node == cluster.terms.node else {
         return errors
       }
+      if !report.flushed.isEmpty { cluster.supervision.forgetLoneCommits() }
       attempt { try cluster.process.checkpointIfWALIsGone(report, connection) }
       attempt { try reconcileRole(connection) }
       attempt { try cluster.slots.inherit(connection) }
@@ -53,7 +54,8 @@ extension CheckHook {
       attempt { try cluster.process.restartIfReplayIsStuck(report, connection) }
       guard report.isStreaming, let leader = leaderFacts else { return errors }
       cluster.dataCopy.removeAbandonedCopy()
-      attempt { try replaceOwnSource(connection) }
+      cluster.supervision.forgetLoneCommits()
+      attempt { try replaceOwnSource(connection, leader) }
       attempt { try cluster.slots.dropFormerSlot(connection) }
       attempt { try cluster.slots.dropLeadersSlots(connection) }
       attempt {
@@ -176,10 +178,11 @@ extension CheckHook {
   }
 
   /// A standby from before the first start streams with its own settings until the role exists.
-  private func replaceOwnSource(_ connection: Connection) throws(HookEnd) {
+  private func replaceOwnSource(_ connection: Connection, _ facts: LeaderFacts) throws(HookEnd) {
     guard let leader = leaderPeer, try ReplayState(connection).sender == leader.address,
       try !connection.holds("current_setting('primary_conninfo') = '\(cluster.settingsFiles.source(leader))'")
     else { return }
+    try cluster.permitStream(from: leader, comparedAt: facts.start)
     try cluster.roles.change(to: leader, connection)
   }
 
@@ -200,25 +203,29 @@ extension CheckHook {
       cluster.session.streamedMarks = facts.marks
       cluster.forgetBeingAhead()
     }
-    if cluster.terms.isPaused, replay.sender == leader.address { delayReconnection(to: leader) }
-    guard !report.isStreaming else { return }
     if let relation = facts?.relation, let replica {
       report.isAhead = cluster.remember(relation, of: replica, to: leader) == .ahead
     }
-    // A paused leader may come back with older data. A receiver that reconnected by itself would overwrite newer WAL with it.
     guard cluster.terms.isPaused, cluster.runsAsFollower else { return }
-    let mayFollow = replay.isDetached && facts?.relation == .canFollow
+    if !report.isStreaming {
+      followWhilePaused(leader, facts, &report)
+    } else if replay.sender == leader.address, cluster.settings.entry("primary_conninfo")?.isAfloats == true {
+      // An older release has given the receiver a password that lasts.
+      if (try? cluster.settingsFiles.setSource(leader)) == true { cluster.settingsFiles.reload() }
+    }
+  }
+
+  /// No `follow` runs during a pause. So a replica without a stream detaches, and connects again once a probe has compared it.
+  private func followWhilePaused(_ leader: Peer, _ facts: LeaderFacts?, _ report: inout CopyReport) {
+    var mayFollow = false
+    if report.isDetached, let facts, facts.relation == .canFollow {
+      mayFollow = (try? cluster.permitStream(from: leader, comparedAt: facts.start)) != nil
+    }
     if (try? cluster.settingsFiles.setSource(mayFollow ? leader : nil)) == true {
       cluster.settingsFiles.reload()
       cluster.session.comparedSince = Clock.monotonic
     }
     if mayFollow { report.isDetached = false }
-  }
-
-  /// A snapshot can be back within a moment. The check that detaches a paused replica must come before its next attempt to connect.
-  private func delayReconnection(to leader: Peer) {
-    guard cluster.settings["primary_conninfo"] == cluster.settingsFiles.source(leader) else { return }
-    if (try? cluster.settingsFiles.setSource(leader, reconnectsLate: true)) == true { cluster.settingsFiles.reload() }
   }
 
   /// A leader probes too: nobody else would try the port of its only replica.

@@ -14,6 +14,8 @@ extension DataCopy {
   /// A rewind needs an orderly shutdown and an ordinary connection. Both are worth a wait, because a new copy may take hours.
   private static let shutdownTimeout = TimeSpan.seconds(600)
   private static let connectionTimeout = TimeSpan.seconds(60)
+  /// Rewound or copied data may replay this long before it asks the leader for WAL.
+  static let replayTimeout = TimeSpan.seconds(3600)
 
   /// Clients often use up a new leader's connections for a while.
   private func waitForOrdinaryConnection(to peer: Peer) throws(HookEnd) {
@@ -59,6 +61,8 @@ extension DataCopy {
       if let own { try cluster.write(cluster.settingsFiles.automaticFile, own, mode: 0o600, isTheirs: true) }
       cluster.archive.forgetArchiveBacklog()
       try cluster.settingsFiles.setSource(peer)
+      // The connection is the one of the comparison, so it still leads to the same process.
+      try cluster.permitStream(from: peer, start: ServerState(leader).start, within: Self.replayTimeout)
       try replay(from: leader)
       try cluster.remove([tornMark])
       // `pg_rewind` also ends well where it sees nothing to do.
@@ -135,7 +139,7 @@ extension DataCopy {
     do throws(HookEnd) { return try cluster.process.startFollowing() } catch {
       if cluster.postmaster == nil { throw error }
     }
-    let deadline = Clock.monotonic + .seconds(3600)
+    let deadline = Clock.monotonic + Self.replayTimeout
     while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
       if (try? cluster.process.waitForAnswer()) != nil { return }
     }

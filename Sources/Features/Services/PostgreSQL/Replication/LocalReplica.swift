@@ -53,7 +53,7 @@ struct LocalReplica: Sendable {
   /// Before the end of the last replayed record.
   private let sample: WALSample?
   /// An operator has given up the writes of its terms that the leader lacks.
-  private let isLossAccepted: Bool
+  let isLossAccepted: Bool
   /// It has complete records beyond the replayed ones.
   private let isDelayed: Bool
   private let wal: WALDirectory
@@ -62,15 +62,14 @@ struct LocalReplica: Sendable {
     self.history = history
     self.isDelayed = isDelayed
     self.wal = wal
-    isLossAccepted =
-      lossAccepted.map { accepted in history.stretches.compactMap(\.term).allSatisfy { $0 < accepted } } ?? false
+    isLossAccepted = lossAccepted.map(history.predates) ?? false
     sample = WALSample(before: history.applied, in: wal)
   }
 
   /// Read `other` after this replica, since a leader goes on writing.
   func relation(to peer: Peer, _ other: ServerState, _ remote: Connection) throws(HookEnd) -> Relation {
     guard history.identity == other.identity else { return .foreign }
-    let there = other.marks.history(other.identity, switches: [], end: other.end, applied: other.end)
+    let there = other.history
     guard other.isLeader else {
       // The other server's next timeline may get the number of one here, and PostgreSQL would then stream on top of other data.
       if history.stretches.last != there.stretches.last, there.isPrefix(of: history) {

@@ -2,6 +2,7 @@
 
 internal import Kernel
 internal import Primitives
+internal import Services
 
 struct Peer: Equatable, Sendable {
   var name: NodeName
@@ -47,12 +48,15 @@ struct ServerState: Sendable {
   var marks: Marks
   /// A follower's: the greater of received and replayed.
   var end: UInt64
+  /// Tells this server process from the next one.
+  var start: String
 
+  static let startQuestion = "extract(epoch from pg_postmaster_start_time())"
   private static let question = """
     select pg_is_in_recovery(), (select system_identifier from pg_control_system()),
       pg_wal_lsn_diff(case when pg_is_in_recovery()
         then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) else pg_current_wal_flush_lsn() end, '0/0'),
-      \(Marks.question)
+      \(Marks.question), \(startQuestion)
     """
 
   init(_ connection: Connection) throws(HookEnd) {
@@ -61,5 +65,9 @@ struct ServerState: Sendable {
     identity = row[1]
     end = UInt64(row[2]) ?? 0
     marks = Marks(comment: row[3], released: row[4])
+    start = row[5]
   }
+
+  /// By its marks alone.
+  var history: History { marks.history(identity, switches: [], end: end, applied: end) }
 }

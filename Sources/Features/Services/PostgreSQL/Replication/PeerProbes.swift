@@ -9,6 +9,8 @@ internal import Synchronization
 /// The facts that a replica needs from its leader.
 struct LeaderFacts: Sendable {
   var marks: Marks
+  /// See `ServerState.start`.
+  var start: String
   /// Nil if the replica was not compared.
   var relation: LocalReplica.Relation?
   /// The oldest segment that the leader has not archived.
@@ -22,7 +24,7 @@ struct LeaderFacts: Sendable {
   var physicalSlots: [PhysicalSlot]
 
   init(_ state: ServerState, _ remote: Connection, _ peer: Peer, _ replica: LocalReplica?) throws(HookEnd) {
-    marks = state.marks
+    (marks, start) = (state.marks, state.start)
     relation = try replica?.relation(to: peer, state, remote)
     let names = try remote.row(
       """

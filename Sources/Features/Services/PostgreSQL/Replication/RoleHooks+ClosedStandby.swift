@@ -125,6 +125,7 @@ extension RoleHooks {
           + "run afloat service NAME reinit \(cluster.terms.node)"
       )
     }
+    try cluster.permitStream(from: peer, start: other.start)
     try cluster.settingsFiles.setSource(peer)
     cluster.settingsFiles.reload()
   }

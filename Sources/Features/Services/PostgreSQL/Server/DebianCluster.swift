@@ -80,6 +80,7 @@ struct DebianCluster {
   var dataCopy: DataCopy { DataCopy(cluster: self) }
   var checkHook: CheckHook { CheckHook(cluster: self) }
   var roles: RoleHooks { RoleHooks(cluster: self) }
+  var supervision: Supervision { Supervision(cluster: self) }
 
   // MARK: Connections
 
@@ -133,8 +134,8 @@ struct DebianCluster {
   func connect(to peer: Peer) throws(HookEnd) -> Connection { try peer.connect() }
 
   /// A connection string for PostgreSQL's own programs, which call themselves `name` there.
-  func access(to peer: Peer, as name: String) -> String {
-    (peer.keywords + [("passfile", passwordFile), ("application_name", name), ("connect_timeout", "2")])
+  func access(to peer: Peer, as name: String, passwords: String? = nil) -> String {
+    (peer.keywords + [("passfile", passwords ?? passwordFile), ("application_name", name), ("connect_timeout", "2")])
       .map { "\($0.0)=\($0.1)" }.joined(separator: " ")
   }
 

@@ -53,6 +53,11 @@ extension RoleHooks {
     return true
   }
 
+  /// Somebody has removed or overridden the list that Afloat had set. Ask before `restoreAcknowledging`.
+  var isListLifted: Bool {
+    cluster.settings[Self.listName] ?? "" == "" && Files.exists(pinMark) && lists(in: syncFile).last != ""
+  }
+
   /// Until it exists, a list in postgresql.auto.conf is the operator's.
   private var pinMark: String { "\(cluster.configuration)/afloat.synchronous" }
 

@@ -165,16 +165,17 @@ struct SettingsFiles {
   /// The time-out holds for this connection alone, so logical consumers keep the operator's. Slot synchronisation needs the database.
   func source(_ peer: Peer?) -> String {
     peer.map {
-      cluster.access(to: $0, as: cluster.terms.node.text) + " dbname=postgres options=-cwal_sender_timeout=5s"
+      cluster.access(to: $0, as: cluster.terms.node.text, passwords: StreamPermit.File(cluster).path)
+        + " dbname=postgres options=-cwal_sender_timeout=5s"
     } ?? ""
   }
 
-  /// Nil: follow nobody. True if that is new.
+  /// Nil: follow nobody. True if that is new. The receiver also needs a `StreamPermit`.
   @discardableResult
-  func setSource(_ peer: Peer?, reconnectsLate: Bool = false) throws(HookEnd) -> Bool {
+  func setSource(_ peer: Peer?) throws(HookEnd) -> Bool {
     let slot = peer == nil ? "" : ReplicationSlots.slot(of: cluster.terms.node.text)
     // A follower of nobody looks for new files, and logs that each time.
-    let retry = peer == nil || reconnectsLate ? "5s" : "100ms"
+    let retry = peer == nil ? "5s" : "100ms"
     let lines = [
       ("primary_conninfo", source(peer)), ("primary_slot_name", slot), ("wal_retrieve_retry_interval", retry),
     ]

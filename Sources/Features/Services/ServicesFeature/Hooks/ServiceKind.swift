@@ -135,6 +135,7 @@ package struct PostgreSQLProgram: HookProgram {
     all += [
       "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",
       "AFLOAT_LOSS_ACCEPTED=\(context.lossAccepted?.description ?? "")",
+      "AFLOAT_FIRST_TERM=\(context.firstTerm?.description ?? "")",
       "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
       "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
       "AFLOAT_TLS=\(service.postgresql.requiresTLS == true ? "yes" : "no")",

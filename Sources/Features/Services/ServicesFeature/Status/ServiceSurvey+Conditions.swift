@@ -27,6 +27,9 @@ extension ServiceSurvey {
     add(
       .critical, .serviceDataLost, serviceViews.loss(in: name),
       nodes: serviceViews.registeredLeader(of: name).map { [$0.text] } ?? [])
+    for (node, message) in serviceViews.ownWrites(in: name) {
+      add(.critical, .serviceDataLost, message, nodes: [node.text])
+    }
     guard let leader = serviceViews.leader(of: name) else { return found }
     add(.critical, .serviceCommitsBlocked, stalledCommits(service), nodes: [leader.text])
     // The replicas' probes from before the leader's start are replaced within seconds.

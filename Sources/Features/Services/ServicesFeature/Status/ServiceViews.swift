@@ -64,7 +64,7 @@ package struct ServiceViews: Equatable, Sendable {
     leader(of: service) ?? node(in: .promoting, service).flatMap { self[$0, service]?.role == .leader ? $0 : nil }
   }
 
-  private func nodes(in service: String, where isMeant: (ServiceView) -> Bool) -> [NodeName] {
+  func nodes(in service: String, where isMeant: (ServiceView) -> Bool) -> [NodeName] {
     byNode.keys.filter { self[$0, service].map(isMeant) ?? false }.sorted()
   }
 
@@ -82,6 +82,17 @@ package struct ServiceViews: Equatable, Sendable {
     return "service \(service): the data on \(leader) has reverted to an older state"
       + (witnesses.isEmpty ? "" : ", and lacks writes seen by \(witnesses)")
       + " (to choose whose data to keep, run afloat resume \(service) --from NODE --accept-loss)"
+  }
+
+  /// The message for a node with writes from outside the service's terms, with the operator's choice.
+  func ownWrites(in service: String) -> [(node: NodeName, message: String)] {
+    nodes(in: service) { $0.hasOwnWrites == true }.map { node in
+      let message =
+        "service \(service): \(node) has writes that were made outside Afloat's control, and the leader lacks them "
+        + "(to discard them, run afloat service \(service) reinit \(node); to keep them and discard the leader's newer writes, "
+        + "run afloat resume \(service) --from \(node) --accept-loss)"
+      return (node, message)
+    }
   }
 
   /// The data that goes when `chosen` counts.

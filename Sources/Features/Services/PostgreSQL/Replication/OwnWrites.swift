@@ -1,0 +1,52 @@
+// Whether users wrote to the data here outside the service's terms, and the leader lacks those writes. The WAL tells.
+
+internal import Kernel
+internal import Primitives
+internal import Services
+
+struct OwnWrites {
+  /// A record's header ends with its checksum, so this much of it identifies the record.
+  private static let headerSize: UInt64 = 24
+
+  private let cluster: DebianCluster
+  private let history: History
+  private let records: WALRecords
+
+  init(_ cluster: DebianCluster, _ history: History) {
+    (self.cluster, self.history) = (cluster, history)
+    records = WALRecords(cluster.wal, programs: cluster.programs)
+  }
+
+  func exist(beside leader: ServerState, _ remote: Connection) throws(HookEnd) -> Bool {
+    func isShared(before position: UInt64) throws(HookEnd) -> Bool? {
+      try WALSample(before: position, in: cluster.wal)?.matches(remote)
+    }
+    let shared = min(history.end(sharedWith: leader.history) ?? 0, history.applied)
+    // Restored data leaves the leader's history earlier than its marks say.
+    let isConfirmed = try isShared(before: shared) == true
+    let oldest = records.oldestPosition(before: history.applied)
+    let isWhole = isConfirmed && oldest <= shared
+    let coverage = try coverage(from: isWhole ? shared : oldest, isWhole: isWhole)
+    for gap in coverage.gaps.reversed() {
+      // The removed WAL before such a gap may have had writes.
+      let beginning = !isWhole && gap.lowerBound == oldest ? oldest + WALDirectory.pageSize / 2 : nil
+      guard let write = try records.lastUserWrite(in: gap) ?? beginning else { continue }
+      if let isShared = try isShared(before: min(write + Self.headerSize, history.applied)) { return !isShared }
+      // The leader has removed that WAL, so the marks decide. They say nothing about a primary's time after its last term.
+      return write >= shared || (cluster.dataCopy.keepsWALForRewind && coverage.signsOfTerms.allSatisfy { $0 < write })
+    }
+    return false
+  }
+
+  /// - Parameter isWhole: the leader is known to have all WAL before `start`.
+  private func coverage(from start: UInt64, isWhole: Bool) throws(HookEnd) -> TermCoverage {
+    var coverage = TermCoverage(history: history, start: start, firstTerm: cluster.terms.firstTerm)
+    (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(
+      in: min(start, history.applied)..<history.applied)
+    coverage.watchedRestart = cluster.supervision.watchedRestart
+    coverage.hadLoneCommits = cluster.supervision.hadLoneCommits
+    // A long run by hand has recycled the WAL of its own start.
+    if !isWhole, coverage.signsOfTerms.allSatisfy({ $0 < start }) { coverage.stops.append(start) }
+    return coverage
+  }
+}

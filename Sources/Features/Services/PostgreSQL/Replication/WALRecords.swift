@@ -1,0 +1,87 @@
+// Finds records in a server's WAL with `pg_waldump`, along all timelines of its history.
+
+internal import Kernel
+internal import Primitives
+
+struct WALRecords {
+  private static let timeout = TimeSpan.seconds(3600)
+  /// That is enough for 10,000 restarts.
+  private static let outputLimit = 4 << 20
+
+  private let wal: WALDirectory
+  private let programs: String
+
+  init(_ wal: WALDirectory, programs: String) { (self.wal, self.programs) = (wal, programs) }
+
+  /// The position from which every segment up to `end` is there.
+  func oldestPosition(before end: UInt64) -> UInt64 {
+    let (size, history) = (wal.segmentSize, wal.history)
+    let present = wal.segments.filter {
+      history.needs($0, size: size) && wal.page(at: $0.start(size: size), in: $0, size: size) != nil
+    }
+    let starts = Set(present.map { $0.start(size: size) })
+    var oldest = (max(end, 1) - 1) / size * size
+    while oldest >= size, starts.contains(oldest - size) { oldest -= size }
+    return oldest
+  }
+
+  /// See `TermCoverage`.
+  func stopsAndHeartbeats(in range: Range<UInt64>) throws(HookEnd) -> ([UInt64], [UInt64]) {
+    let filter = """
+      /desc: CHECKPOINT_SHUTDOWN/ { print; seen = 0 }
+      !seen && /desc: MESSAGE transactional, prefix "afloat"/ { print; seen = 1 }
+      """
+    let found = try records(in: range, managers: ["XLOG", "LogicalMessage"], filter: filter)
+    return (
+      found.filter { $0.manager == "XLOG" }.map(\.position), found.filter { $0.manager != "XLOG" }.map(\.position)
+    )
+  }
+
+  /// The last change of a row. Autovacuum writes rows only into the two catalogs of statistics and their TOAST tables.
+  func lastUserWrite(in range: Range<UInt64>) throws(HookEnd) -> UInt64? {
+    let filter = #"""
+      /desc: (INSERT|MULTI_INSERT|UPDATE|HOT_UPDATE|DELETE)/ && !/rel [0-9]+\/[0-9]+\/(2619|2840|3429|3430) / { last = $0 }
+      END { print last }
+      """#
+    return try records(in: range, managers: ["Heap", "Heap2"], filter: filter).last?.position
+  }
+
+  /// - Parameter filter: a program for awk, because the lines of all records would be too many.
+  private func records(in range: Range<UInt64>, managers: [String], filter: String) throws(HookEnd)
+    -> [(manager: Substring, position: UInt64)]
+  {
+    let (size, history) = (wal.segmentSize, wal.history)
+    // A timeline's first segment begins with a copy of the WAL before the switch.
+    let bounds = [0] + history.switches.map { $0 / size * size } + [.max]
+    var found: [(Substring, UInt64)] = []
+    for (index, timeline) in (history.ancestors + [history.timeline]).enumerated() {
+      let part = range.clamped(to: bounds[index]..<max(bounds[index], bounds[index + 1]))
+      guard !part.isEmpty else { continue }
+      let dump =
+        ["\(programs)/pg_waldump", "--path=\(wal.path)", "--timeline=\(timeline)"]
+        + ["--start=\(part.lowerBound.lsn)", "--end=\(part.upperBound.lsn)"] + managers.map { "--rmgr=\($0)" }
+      for line in try output(of: dump, through: filter).split(separator: "\n") {
+        let words = line.split { $0 == " " || $0 == "," }
+        guard words.first == "rmgr:", let lsn = words.drop(while: { $0 != "lsn:" }).dropFirst().first,
+          let position = UInt64(lsn: lsn)
+        else { continue }
+        found.append((words[1], position))
+      }
+    }
+    return found
+  }
+
+  /// `pg_waldump` also exits with 1 at the end of the WAL, and if no record begins in the range.
+  private func output(of command: [String], through filter: String) throws(HookEnd) -> String {
+    let script = #""$@" | awk "$0"; exit $(( PIPESTATUS[0] > 1 || PIPESTATUS[1] ))"#
+    let arguments = ["-u", "postgres", "--", "env", "LC_ALL=C", "bash", "-c", script, filter] + command
+    let result = try? Program.run(
+      "/usr/sbin/runuser", arguments: arguments, limit: Self.outputLimit, timeout: Self.timeout)
+    guard let result, result.ending == .exited(0) else {
+      let said = String(decoding: result?.output.suffix(200) ?? [], as: UTF8.self).split(separator: "\n").last
+      throw .tryAgain(
+        "pg_waldump cannot search this node's WAL for writes that the leader lacks: \(said ?? "it did not finish")")
+    }
+    return String(decoding: result.output, as: UTF8.self)
+  }
+}
