@@ -109,16 +109,32 @@ extension ServiceSimulation {
   }
 
   func isReplicating(_ node: Int) -> Bool {
+    isReceiving(node)
+      && hosts[node].database.map { own in
+        own.source.flatMap { hosts[$0].database }.map(own.common) == own.log.count
+      } == true
+  }
+
+  private func isReceiving(_ node: Int) -> Bool {
     guard let own = hosts[node].database, own.role == .follower, !own.isCloning, let source = own.source,
       now >= own.replaysUntil, let other = hosts[source].database, other.role != .stopped, !other.isCloning,
       isConnected(node, source), isConnected(source, node)
     else { return false }
-    return own.common(with: other) == own.log.count
+    return own.comparedStart == other.start || setup.worldFault == .reconnectsUncompared
   }
 
   private mutating func replicate(_ node: Int) {
-    guard isReplicating(node), let source = hosts[node].database?.source, let log = hosts[source].database?.log else {
-      return
+    guard isReceiving(node), let own = hosts[node].database, let source = own.source, let other = hosts[source].database
+    else { return }
+    let (log, common) = (other.log, own.common(with: other))
+    guard common == own.log.count else {
+      // A receiver compares no content. It takes other entries of the same term for its own, and writes over them.
+      guard common < log.count, !log[common].isMark, !own.log[common].isMark, own.identity == other.identity else {
+        return
+      }
+      note("n\(node + 1) overwrites its log from \(common) on")
+      hosts[node].database!.log = log
+      return checkStrandedWrites()
     }
     let had = hosts[node].database!.log.count
     let has = had + Int(random.below(UInt64(log.count - had + 1)))

@@ -82,6 +82,7 @@ extension ServiceSimulation {
         role: .follower, history: history, holdsUserData: holdsUserData, isFit: history != nil,
         start: "\(database.start)", isStreaming: isReplicating(node), reason: history == nil ? "replays" : "")
       report.isDetached = database.source == nil
+      report.hasOwnWrites = database.hasOwnWrites
       return report
     }
   }
@@ -93,7 +94,7 @@ extension ServiceSimulation {
     totals.promotions += 1
     if restore?.node == node, restore?.promotedAt == 0 { restore?.promotedAt = now }
     database.role = .leader
-    database.source = nil
+    (database.source, database.hasOwnWrites) = (nil, false)
     database.partial = 0
     database.flushed = [:]
     // One that dies half way leaves a stretch that nobody has marked.
@@ -128,7 +129,7 @@ extension ServiceSimulation {
 
   private func follow(_ node: Int, _ database: inout SimulatedDatabase, _ leader: Int) -> HookOutcome {
     guard database.role == .follower else { return .retry }
-    database.source = nil
+    (database.source, database.comparedStart) = (nil, nil)
     guard let other = hosts[leader].database, !other.isCloning, other.role != .stopped, isConnected(node, leader) else {
       database.source = leader
       return .done
@@ -138,7 +139,7 @@ extension ServiceSimulation {
     guard common == database.log.count || (other.role == .follower && common == other.log.count) else {
       return .needsRebuild
     }
-    database.source = leader
+    (database.source, database.comparedStart) = (leader, other.start)
     return .done
   }
 
@@ -147,9 +148,22 @@ extension ServiceSimulation {
       return .retry
     }
     if database.identity != other.identity, database.holdsUserData { return .refused }
+    if needsConsent(database, node, beside: other) {
+      database.hasOwnWrites = true
+      return .refused
+    }
     totals.rebuilds += 1
     database = SimulatedDatabase(identity: other.identity, log: other.log, role: .stopped, start: database.start)
     database.startFollowing(leader, now: now, replay: Int64(random.below(50_000_000)))
+    database.comparedStart = other.start
     return .done
+  }
+
+  private func needsConsent(_ database: SimulatedDatabase, _ node: Int, beside leader: SimulatedDatabase) -> Bool {
+    guard let context = hosts[node].service?.hookContext, !context.isReinit,
+      !(context.lossAccepted.map(database.history.predates) ?? false),
+      setup.worldFault != .overwritesOwnWrites, setup.worldFault != .keepsRemovedRecords
+    else { return false }
+    return database.log.dropFirst(database.common(with: leader)).contains(where: \.isByHand)
   }
 }

@@ -1,4 +1,4 @@
-// The last round: all machines lose power, and one returns from a snapshot of its data and its state directory. They boot in any
+// A late round: all machines lose power, and one returns from a snapshot of its data and its state directory. They boot in any
 // order. Only writes that the restored node alone had may be gone, or those that an operator gives up.
 
 import Primitives
@@ -16,8 +16,6 @@ struct ServiceRestore {
   var wasLeader: Bool
   /// Acknowledged writes above the stored watermarks. Only a comparison with a replica protects them.
   var recent: Set<Int>
-  /// Recent writes that the leader went on without. Some replica must keep them until an operator chooses.
-  var stranded: Set<Int> = []
   /// When each agent started.
   var bootedAt: [Int64]
   /// When the restored node was promoted.
@@ -77,8 +75,7 @@ extension ServiceSimulation {
     let chosen = candidates.isEmpty ? 0 : candidates[Int(random.below(UInt64(candidates.count)))]
     note("the operator accepts the loss, from n\(chosen + 1)")
     restore?.isLossAccepted = true
-    restore?.stranded = []
-    known = []
+    (stranded, known) = ([], [])
     for node in hosts.indices { tell(node, .choose(hosts[chosen].name, acceptsLoss: true)) }
   }
 
@@ -94,15 +91,15 @@ extension ServiceSimulation {
       for other in hosts.indices where restore.bootedAt[other] + 2 * service.patience.nanoseconds < restore.promotedAt {
         excused.subtract(hosts[other].database?.log.map(\.number) ?? [])
       }
-      self.restore?.stranded.formUnion(excused)
+      stranded.formUnion(excused)
     }
     known.subtract(excused)
     return missing.subtracting(excused)
   }
 
   mutating func checkStrandedWrites() {
-    guard let stranded = restore?.stranded, !stranded.isEmpty else { return }
+    guard !stranded.isEmpty else { return }
     let gone = stranded.subtracting(hosts.flatMap { $0.database?.log.map(\.number) ?? [] })
-    if !gone.isEmpty { fail("a rebuild has destroyed the last copy of \(gone.sorted().prefix(5))") }
+    if !gone.isEmpty { fail("the last copy of \(gone.sorted().prefix(5)) is destroyed") }
   }
 }

@@ -16,6 +16,12 @@ package enum ServiceWorldFault: String, CaseIterable, Sendable {
   case believesReplay = "believes-replay"
   /// A restored dump sets the marks of the terms back.
   case marksInDumps = "marks-in-dumps"
+  /// A removed service keeps its record, and a rebuild overwrites work by hand.
+  case keepsRemovedRecords = "keeps-removed-records"
+  /// A rebuild overwrites work by hand.
+  case overwritesOwnWrites = "overwrites-own-writes"
+  /// A replica connects by itself to a leader that has restarted.
+  case reconnectsUncompared = "reconnects-uncompared"
 }
 
 package struct ServiceSimulationSetup: Sendable {
@@ -38,6 +44,8 @@ package struct ServiceTotals: Hashable, Sendable {
   package var changes = 0
   package var crashes = 0
   package var restores = 0
+  package var removals = 0
+  package var questions = 0
 
   package init() {}
 
@@ -51,11 +59,14 @@ package struct ServiceTotals: Hashable, Sendable {
     changes += other.changes
     crashes += other.crashes
     restores += other.restores
+    removals += other.removals
+    questions += other.questions
   }
 
   package var line: String {
     "histories \(histories): writes \(writes), acknowledged \(acknowledged), promotions \(promotions), gates opened "
-      + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores)"
+      + "\(openings), rebuilds \(rebuilds), changes of who acknowledges \(changes), crashes \(crashes), restores \(restores), "
+      + "removals \(removals), questions about work by hand \(questions)"
   }
 }
 
@@ -116,6 +127,9 @@ package struct ServiceSimulation {
   /// The newest term under which a gate was opened, and where.
   var newest: (term: Term, node: Int)?
   var restore: ServiceRestore?
+  /// Numbers of entries that some disk must keep until an operator gives them up.
+  var stranded: Set<Int> = []
+  var isPaused = false
   var totals = ServiceTotals()
   var violation: String?
   var log: [String] = []
@@ -174,6 +188,7 @@ package struct ServiceSimulation {
     }
     // A failback would let another node lead, and then the replicas no longer blame the restored one.
     if service.failback == nil { restoreAfterPowerCut() }
+    workByHand()
   }
 
   /// Heals, and wants a leader with every copy.
@@ -198,7 +213,7 @@ package struct ServiceSimulation {
   }
 
   /// One leads, every copy counts, and all that was written is acknowledged.
-  private var isWell: Bool {
+  var isWell: Bool {
     guard let leader = hosts.firstIndex(where: { $0.isGateOpen }), hosts.count(where: \.isGateOpen) == 1,
       case .leading(let leadership)? = hosts[leader].service?.phase, let database = hosts[leader].database
     else { return false }
@@ -227,8 +242,12 @@ package struct ServiceSimulation {
     case .act(let hook, let node, let run): act(hook, node, run)
     case .finish(let hook, let outcome, let report, let node, let run) where hosts[node].run == run:
       tell(node, .hookEnded(hook, outcome, report))
-      if restore == nil, setup.worldFault == nil, setup.faults.isEmpty, hosts[node].service?.knowsLostWrites ?? false {
-        fail("n\(node + 1) reports lost writes, and no disk was restored")
+      guard restore == nil, setup.worldFault == nil, setup.faults.isEmpty, let service = hosts[node].service else {
+        break
+      }
+      if service.knowsLostWrites { fail("n\(node + 1) reports lost writes, and no disk was restored") }
+      if service.hasOwnWrites, totals.removals + totals.questions == 0, stranded.isEmpty {
+        fail("n\(node + 1) asks for consent, and nobody has worked by hand")
       }
     case .finish: break
     case .startAgent(let node): if hosts[node].service == nil { start(node) }
@@ -253,7 +272,7 @@ package struct ServiceSimulation {
     // A watermark would turn the loss after a dump into a service without a leader.
     let faults = setup.faults.union(setup.worldFault == .marksInDumps ? .ignoresWatermark : [])
     hosts[node].service = ServiceNode(
-      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, faults: faults)
+      hosts[node].name, service, voter: disk, watermark: hosts[node].watermark, isPaused: isPaused, faults: faults)
     hosts[node].stands = false
     note("n\(node + 1) starts")
     tell(node, .tick)

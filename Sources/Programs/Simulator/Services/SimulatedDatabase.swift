@@ -14,6 +14,8 @@ struct SimulatedDatabase {
     var isMark = false
     /// A restored dump, after which the data no longer names the term of this entry.
     var erasesMark = false
+    /// A user wrote it while no agent managed the database.
+    var isByHand = false
   }
   enum Role { case leader, follower, stopped }
 
@@ -24,6 +26,10 @@ struct SimulatedDatabase {
   var start = 0
   /// The node whose log it copies.
   var source: Int?
+  /// The start of that node's database with which the log here was compared.
+  var comparedStart: Int?
+  /// A rebuild was refused for entries that were written by hand.
+  var hasOwnWrites = false
   /// Of the next entry so much has arrived.
   var partial = 0
   /// Until then it replays what it has, and nobody can tell how much that is.
@@ -85,6 +91,6 @@ struct SimulatedDatabase {
       flushed = [:]
     }
     role = .follower
-    source = node
+    (source, comparedStart) = (node, nil)
   }
 }

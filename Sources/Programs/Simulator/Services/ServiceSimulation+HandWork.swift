@@ -1,0 +1,146 @@
+// The last round: an operator takes the databases out of the agents' hands, works on one of them, and gives them back.
+// No entry that a user wrote meanwhile may vanish, unless the operator gives it up.
+
+import Primitives
+import Services
+
+extension ServiceSimulation {
+  mutating func workByHand() {
+    guard violation == nil, let leader = hosts.firstIndex(where: \.isGateOpen), let log = hosts[leader].database?.log
+    else { return }
+    (restore, stranded) = (nil, [])
+    known.formIntersection(log.map(\.number))
+    switch random.below(4) {
+    case 0: restorePausedLeader(leader)
+    case 1: promoteReplica(of: leader)
+    default: removeAndAdd(leader)
+    }
+    rest()
+  }
+
+  private mutating func pickReplica(of leader: Int) -> Int {
+    let replicas = service.databases.indices.filter { $0 != leader }
+    return replicas[Int(random.below(UInt64(replicas.count)))]
+  }
+
+  private mutating func delay(upTo longest: UInt64) -> Int64 { Int64(random.below(longest)) }
+
+  /// Starts the database as a primary that waits for no replica, and returns the numbers of the new entries.
+  private mutating func writeByHand(on node: Int) -> [Int] {
+    note("n\(node + 1) is used by hand")
+    guard var database = hosts[node].database else { return [] }
+    if database.role == .follower {
+      database.log.append(.init(term: nil, number: nextNumber, isMark: true))
+      nextNumber += 1
+    }
+    (database.role, database.source, database.partial) = (.leader, nil, 0)
+    (database.start, database.rule) = (database.start + 1, CommitRule(copies: [], acknowledgements: 0))
+    let numbers = Array(nextNumber..<(nextNumber + 1 + Int(random.below(5))))
+    nextNumber += numbers.count
+    let term = database.log.last?.term
+    database.log += numbers.map { .init(term: term, number: $0, isByHand: true) }
+    hosts[node].database = database
+    return numbers
+  }
+
+  // MARK: Removing and adding
+
+  /// A minority may miss the removal. An older release notes it nowhere, and only the guard of a rebuild protects the data then.
+  private mutating func removeAndAdd(_ leader: Int) {
+    let isNoted = random.chance(2, in: 3) && setup.worldFault != .keepsRemovedRecords
+    let absent = random.chance(1, in: 2) ? Int(random.below(UInt64(hosts.count))) : nil
+    note("--- the service is removed\(isNoted ? "" : " by an older release")")
+    totals.removals += 1
+    let addedAt = hosts.map { _ in now + 1_000_000_000 + delay(upTo: 3_000_000_000) }
+    for node in hosts.indices {
+      if isNoted, node != absent { tell(node, .removed) }
+      stopAgent(node, until: addedAt[node])
+    }
+    go(for: 500_000_000)
+    let user = random.chance(1, in: 4) ? pickReplica(of: leader) : leader
+    if user != leader {
+      hosts[user].database!.log = hosts[leader].database!.log
+      hosts[leader].database!.stop()
+    }
+    for node in service.databases.indices where node != user && random.chance(1, in: 2) { hosts[node].database!.stop() }
+    let written = writeByHand(on: user)
+    if random.chance(1, in: 3) { hosts[user].database!.stop() }
+    stranded = Set(written)
+    guard isNoted, !service.neverLeading.contains(hosts[user].name) else { return answerQuestion(about: user) }
+    // The first start must find the data by itself.
+    known.formUnion(written)
+    go(for: 3_600_000_000)
+  }
+
+  // MARK: A promotion by hand
+
+  private mutating func promoteReplica(of leader: Int) {
+    let node = pickReplica(of: leader)
+    stopAgent(node, until: now + 200_000_000 + delay(upTo: 1_000_000_000))
+    go(for: 150_000_000)
+    stranded = Set(writeByHand(on: node))
+    answerQuestion(about: node)
+  }
+
+  /// Waits until the service is well or asks, and then keeps or discards the writes of this node.
+  private mutating func answerQuestion(about node: Int) {
+    var isAsking: Bool { hosts[node].service?.hasOwnWrites == true && hosts.contains(where: \.isGateOpen) }
+    for _ in 0..<40 where violation == nil && !isAsking && !(isWell && hosts.allSatisfy { $0.service != nil }) {
+      go(for: 250_000_000)
+    }
+    go(for: 200_000_000)
+    let mayLead = !service.neverLeading.contains(hosts[node].name)
+    guard violation == nil else { return }
+    guard isAsking else {
+      // The data cannot lead where it is, so the operator gives it up.
+      if !isWell, !mayLead { acceptLoss(from: 0) }
+      return
+    }
+    totals.questions += 1
+    if mayLead, random.chance(1, in: 2) {
+      acceptLoss(from: node, keeping: stranded)
+    } else {
+      note("the operator discards the writes of n\(node + 1)")
+      stranded = []
+      tell(node, .command(.reinit))
+    }
+  }
+
+  /// The former leader serves until the choice has taken effect, and those writes are given up too.
+  private mutating func acceptLoss(from node: Int, keeping kept: Set<Int> = []) {
+    note("the operator accepts the loss, from n\(node + 1)")
+    restore = ServiceRestore(node: node, wasLeader: false, recent: [], bootedAt: [], isLossAccepted: true)
+    (stranded, known) = (kept, [])
+    for one in hosts.indices { tell(one, .choose(hosts[node].name, acceptsLoss: true)) }
+  }
+
+  // MARK: A restore during a pause
+
+  /// The leader's data is set back and started by hand, while the agent of a replica is stopped.
+  private mutating func restorePausedLeader(_ leader: Int) {
+    let replica = pickReplica(of: leader)
+    let older = hosts[leader].database!.log
+    go(for: 100_000_000 + delay(upTo: 300_000_000))
+    guard hosts[leader].isGateOpen else { return }
+    note("--- the service is paused, and n\(leader + 1) is restored")
+    setPaused(true)
+    stopAgent(replica, until: now + 1_000_000_000)
+    hosts[leader].database!.stop()
+    tell(leader, .databaseEnded)
+    stranded = known.intersection(hosts[replica].database!.log.map(\.number))
+    restore = ServiceRestore(node: leader, wasLeader: false, recent: known, bootedAt: [])
+    go(for: 100_000_000)
+    hosts[leader].database!.log = older
+    _ = writeByHand(on: leader)
+    go(for: 1_500_000_000)
+    checkStrandedWrites()
+    let chosen = random.chance(1, in: 2) && !service.neverLeading.contains(hosts[replica].name) ? replica : leader
+    acceptLoss(from: chosen)
+    setPaused(false)
+  }
+
+  private mutating func setPaused(_ isPaused: Bool) {
+    self.isPaused = isPaused
+    for node in hosts.indices { tell(node, .paused(isPaused)) }
+  }
+}
