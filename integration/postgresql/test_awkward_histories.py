@@ -61,7 +61,7 @@ def test_servers_that_start_inside_a_batch_job_follow_and_lead(stage):
     system.wait_for_rows(35)
 
 
-def test_a_replica_that_was_promoted_by_hand_is_replaced(stage):
+def test_a_replica_that_was_promoted_by_hand_keeps_its_rows(stage):
     system = Operated(stage)
     leader = system.ready_for_work()
     # Configuration management often leaves the directory to root.
@@ -71,10 +71,13 @@ def test_a_replica_that_was_promoted_by_hand_is_replaced(stage):
     system.sql(promoted, "select pg_promote()")
     system.sql(promoted, "set synchronous_commit = local; insert into judged select generate_series(1, 5000)")
     leader.run("afloat", "resume", "db")
+    # The election may choose that replica. Otherwise the operator does.
+    system.wait(lambda: system.holder() is promoted or f"--from {promoted.name}" in system.status(other), "a leader or a question")
+    if system.holder() is not promoted:
+        other.run("afloat", "resume", "db", "--from", promoted.name, "--accept-loss")
+        system.wait(lambda: system.holder() is promoted, "the chosen leader")
     leader = system.wait_until_ok()
-    # Nobody has acknowledged those rows, so they may reach every node or none.
-    kept = system.rows(leader)
-    assert kept in (0, 5000)
+    kept = 5000
     system.write(10)
     system.wait_for_rows(kept + 10)
 

@@ -1,22 +1,33 @@
 """Snapshots and dumps never make older data replace newer data, unless an operator accepts the loss."""
 
+import json
+
 from lab import wait_until
 from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
 SAVE = f"tar -C / -cf /root/snapshot.tar var/lib/afloat {DATA[1:]} || [ $? = 1 ]"
 
 
+def members(machine):
+    return json.loads(machine.run("afloat", "services", "--json").stdout)[0]["members"]
+
+
 def set_back(system, leader):
-    """Starts the leader's old data by hand, on the same timeline, while the service is paused."""
+    """Starts the leader's old data by hand, on the same timeline, while the service is paused and one replica has no agent."""
     leader.run("afloat", "pause", "db")
-    for replica in system.others(leader):
-        system.wait(lambda: system.sql(replica, "show wal_retrieve_retry_interval") == "5s", "a replica that reconnects late")
+    unwatched = system.others(leader)[0]
+    unwatched.run("systemctl", "stop", "afloat")
     system.shell(leader, f"systemctl stop {UNIT}; rm -r {DATA}; tar -C / -xf /root/snapshot.tar {DATA[1:]}")
     system.wait_for_status(leader, "^CRITICAL")
     code = leader.run("curl", "-so", "/dev/null", "-w", "%{http_code}", "--unix-socket", "/run/afloat/afloat.sock", "http://a/v1/leader/db")
     assert code.stdout == "503"
     system.shell(leader, f"systemctl start {UNIT}")
     system.wait_for_status(leader, "has reverted to an older state")
+    log = unwatched.path("/var/log/postgresql/postgresql-15-main.log")
+    system.wait(lambda: "no password supplied" in log.read_text().splitlines()[-1], "a receiver that cannot log in")
+    assert system.sql(leader, "select count(*) from pg_stat_replication where state <> 'startup'") == "0"
+    unwatched.run("systemctl", "start", "afloat")
+    system.wait(lambda: all(one.get("fit") for one in members(leader) if one["name"] == unwatched.name), "the replica's report")
     assert system.holder() is None
     assert "--accept-loss" in leader.run("afloat", "resume", "db", check=False).stderr
 

@@ -21,6 +21,7 @@ from support.postgresql.database_archive import REPOSITORY, SEGMENT_MEGABYTES, A
 MEMBERS = 3
 ETC = "/etc/postgresql/15/main"
 UNIT = "postgresql@15-main"
+FILE = "/etc/afloat/afloat.yaml"
 WAL = "/srv/wal/main"
 TABLESPACE = "/srv/space/main"
 # Disks beside the one for the data, with their sizes.
@@ -35,8 +36,11 @@ cluster:
   interface: eth0
   key: file:cluster.key
   profile: {profile}
-  members: {members}
-vips:
+  apply: yes
+  members:
+{members}
+"""
+SERVICE = """vips:
   db: {{addresses: [{vip}/24]}}
 services:
   db: {service}
@@ -84,7 +88,6 @@ class LivedIn(Afloat):
         self.machines, self.spares = self.machines[:MEMBERS], self.machines[MEMBERS:]
         # `postgresql.settings` of the configuration file.
         self.settings: dict[str, str] = {}
-        self._key = ""
 
     def start(self) -> None:
         self.boot()
@@ -95,8 +98,12 @@ class LivedIn(Afloat):
     def install(self) -> None:
         at_once(self.equip, self.machines)
         self._give_a_past(self.machines[0])
+        keys = {name: self.machines[0].run("afloat", "keygen").stdout for name in ("cluster.key", "apply.key")}
+        members = "\n".join(f"    {one.name}: {one.host.address}" for one in self.machines)
         for machine in self.machines:
-            self.configure(machine)
+            for name, key in keys.items():
+                machine.run("sh", "-c", f"umask 077; cat > /etc/afloat/{name}", stdin=key)
+            machine.path(FILE).write_text(CONFIGURATION.format(profile=self.profile, members=members) + self._service())
 
     def equip(self, machine: Machine) -> None:
         """The package and an empty cluster, on a machine that has booted."""
@@ -128,19 +135,15 @@ class LivedIn(Afloat):
     def wait_for_end_of_recovery(self, machine: Machine) -> None:
         wait_until(lambda: self.sql(machine, "select pg_is_in_recovery()", check=False) == "f", 180, "the end of the restore", every=0.2)
 
-    def configure(self, machine: Machine) -> None:
-        """Writes the key, and the file with the present members and settings."""
-        self._key = self._key or machine.run("afloat", "keygen").stdout
-        machine.run("sh", "-c", "umask 077; cat > /etc/afloat/cluster.key", stdin=self._key)
+    def _service(self) -> str:
         service = {"kind": "postgresql", "vip": "db", **({"postgresql": {"settings": self.settings}} if self.settings else {})}
-        members = {one.name: one.host.address for one in self.machines}
-        machine.path("/etc/afloat/afloat.yaml").write_text(
-            CONFIGURATION.format(profile=self.profile, members=json.dumps(members), vip=VIP, service=json.dumps(service)))
+        return SERVICE.format(vip=VIP, service=json.dumps(service))
 
-    def reconfigure(self, machines: list[Machine]) -> None:
-        for machine in machines:
-            self.configure(machine)
-            machine.run("afloat", "reload")
+    def apply(self, machine: Machine, has_service: bool = True) -> None:
+        """Applies the present settings from this member, or removes the service with its VIP."""
+        cluster = machine.path(FILE).read_text().split("vips:")[0]
+        machine.path("/root/next.yaml").write_text(cluster + (self._service() if has_service else ""))
+        machine.run("afloat", "apply", "--watch", "0", *([] if has_service else ["--force"]), "/root/next.yaml", timeout=120)
 
     def replace_access(self, machine: Machine) -> None:
         machine.path(f"{ETC}/pg_hba.conf").write_text(ACCESS)

@@ -19,7 +19,7 @@ from lab.database import DATA, at_once
 from support.postgresql.database_archive import pgbackrest
 from support.postgresql.database_faults import FAULTS, cut_power
 from support.postgresql.database_ledger import Ledger
-from support.postgresql.database_lived_in import MEMBERS, SLOT, UNIT, LivedIn
+from support.postgresql.database_lived_in import FILE, MEMBERS, SLOT, UNIT, LivedIn
 from support.postgresql.database_snapshot import Snapshot
 
 AS_POSTGRES = ("runuser", "-u", "postgres", "--")
@@ -40,6 +40,8 @@ class Operator:
     # Recovery refuses WAL that was written with a higher max_connections than the present one. A restored snapshot brings its
     # value back until the next restart, so the highest value of the whole run counts.
     highest_limit: int = 100
+    # Rows that were written while Afloat did not manage the database.
+    rows_by_hand: int = 0
 
     def fault(self, name: str, leader: Machine) -> str:
         with self.ledger.second_client(self.system.lan.clients[1]) if name == "partition" else contextlib.nullcontext():
@@ -84,7 +86,7 @@ class Operator:
         before = system.sql(leader, "show max_connections")
         after = random.choice([value for value in ("100", "120", "140") if value != before])
         system.settings = {"max_connections": after, "work_mem": random.choice(["2MB", "8MB"])}
-        system.reconfigure(system.machines)
+        system.apply(random.choice(system.machines))
         random.choice(system.machines).run("afloat", "service", "db", "restart", timeout=240)
         found = {one.name: system.sql(one, "show max_connections; show work_mem", check=False).split() for one in system.machines}
         assert all(values == list(system.settings.values()) for values in found.values()), f"{system.settings} became {found}"
@@ -111,28 +113,49 @@ class Operator:
         pgbackrest(leader, "--type=full", "backup")
         return ""
 
-    def join(self, _: Machine, __: Random) -> str:
+    def join(self, _: Machine, random: Random) -> str:
         """As docs/guides/members.md describes it. The machine has no data and no state, also if it was a member before."""
         system = self.system
         new = system.spares.pop().boot()
         new.run("find", "/var/lib/afloat", DATA, "-mindepth", "1", "-delete")
         system.equip(new)
+        invitation = random.choice(system.machines).run("afloat", "invite", "--member").stdout
+        new.run(*invitation.split(), "--wait", "1m", timeout=120)
         system.machines.append(new)
-        system.reconfigure(system.others(new))
-        system.configure(new)
-        new.run("systemctl", "enable", "--now", "afloat")
         return new.name
 
-    def leave(self, _: Machine, __: Random) -> str:
+    def leave(self, _: Machine, random: Random) -> str:
         system = self.system
-        old = system.machines[-1]
-        old.run("afloat", "drain", old.name, timeout=120)
-        old.run("systemctl", "disable", "--now", "afloat")
+        old = random.choice(system.machines)
+        random.choice(system.others(old)).run("afloat", "members", "remove", old.name, timeout=180)
+        wait_until(lambda: not old.path(FILE).exists(), 30, f"{old.name} to discard its configuration", every=0.2)
         old.power_off()
-        system.spares.append(system.machines.pop())
+        system.machines.remove(old)
+        system.spares.append(old)
         self.snapshots.pop(old.name, None)
-        system.reconfigure(system.machines)
         return old.name
+
+    def rotate_key(self, _: Machine, random: Random) -> str:
+        machine = random.choice(self.system.machines)
+        machine.run("afloat", "key", "rotate", timeout=180)
+        return f"on {machine.name}"
+
+    def add_again(self, leader: Machine, random: Random) -> str:
+        """Removes the service, writes to the primary behind the backs of some replicas, and adds the service again."""
+        system = self.system
+        system.apply(random.choice(system.machines), has_service=False)
+        stopped = random.sample(system.others(leader), random.randint(0, len(system.machines) - 1))
+        for machine in stopped:
+            machine.run("systemctl", "stop", UNIT)
+        system.sql(leader, "set synchronous_commit = local; create table if not exists by_hand (); insert into by_hand default values")
+        self.rows_by_hand += 1
+        action = random.choice(["reload", "restart", "stop"])
+        leader.run("systemctl", action, UNIT)
+        system.apply(random.choice(system.machines))
+        successor = wait_until(system.calm, 120, "a leader after the first start", every=0.3)
+        found = system.sql(successor, "select count(*) from by_hand")
+        assert found == str(self.rows_by_hand), f"{found} of {self.rows_by_hand} rows that were written by hand are left"
+        return f"with {len(stopped)} stopped replicas and a {action} of the primary"
 
     def take_snapshot(self, leader: Machine, random: Random) -> str:
         machine = random.choice([leader, *self.system.machines])
@@ -237,6 +260,8 @@ STEPS = {
     "backup": Step(Operator.back_up, 2, keeps_slot=True),
     "join": Step(Operator.join, 2, keeps_slot=True, is_possible=lambda operator: bool(operator.system.spares)),
     "leave": Step(Operator.leave, 6, keeps_slot=True, may_move=True, is_possible=lambda one: len(one.system.machines) > MEMBERS),
+    "rotate": Step(Operator.rotate_key, 3, keeps_slot=True),
+    "add-again": Step(Operator.add_again, 4),
     "snapshot": Step(Operator.take_snapshot, 7),
     "restore": Step(Operator.restore_snapshot, 5, is_possible=lambda operator: bool(operator.snapshots)),
     "blackout-restore": Step(Operator.restore_snapshot_after_blackout, 5, is_possible=lambda operator: bool(operator.snapshots)),

@@ -1,0 +1,67 @@
+"""Writes that were made without Afloat survive, until an operator gives them up. Ordinary failovers ask for nothing."""
+
+from lab.database import at_once
+from support.postgresql.database_operator import ETC, UNIT, Operated
+
+FILE = "/etc/afloat/afloat.yaml"
+ALONE = "set synchronous_commit = local; insert into judged (number) select generate_series(1, {})"
+
+
+def reload(machines, text):
+    for machine in machines:
+        machine.path(FILE).write_text(text)
+    at_once(lambda machine: machine.run("afloat", "reload", "--force"), machines)
+
+
+def remove_and_add_again(system, leader):
+    """One replica misses the removal, and the primary is the last to get the service back."""
+    absent, present = system.others(leader)
+    full = leader.path(FILE).read_text()
+    absent.run("systemctl", "stop", "afloat", UNIT)
+    reload([leader, present], full[:full.index("vips:")])
+    present.run("systemctl", "stop", UNIT)
+    system.shell(leader, f"cd {ETC}; echo auto > start.conf; rm conf.d/afloat*.conf afloat.pass")
+    system.sql(leader, "alter system reset synchronous_standby_names")
+    leader.run("systemctl", "restart", UNIT)
+    system.sql(leader, "insert into judged (number) select generate_series(1, 500)")
+    absent.run("systemctl", "start", "afloat")
+    reload([present], full)
+    system.wait_for_status(present, "was removed on .* and added again")
+    reload([leader], full)
+    assert system.wait_until_ok() is leader
+
+
+def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    remove_and_add_again(system, leader)
+    system.wait_for_rows(500)
+
+    promoted, other = system.others(leader)
+    promoted.run("systemctl", "stop", "afloat")
+    system.sql(promoted, "select pg_promote()")
+    system.sql(promoted, ALONE.format(7))
+    promoted.run("systemctl", "start", "afloat")
+    system.wait_for_status(other, f"^CRITICAL.*{promoted.name} has writes that were made outside")
+    assert system.rows(promoted) == 507 and system.holder() is leader
+    assert "--accept-loss" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr
+    other.run("afloat", "service", "db", "reinit", promoted.name, timeout=120)
+    system.wait_for_rows(500)
+
+    # The former leader is started as a primary after a failover, and the operator prefers its data.
+    old = system.wait_until_ok()
+    old.run("systemctl", "disable", "afloat")
+    system.fail_over(old)
+    old.boot().run("systemctl", "start", UNIT)
+    system.sql(old, ALONE.format(9))
+    old.run("systemctl", "start", "afloat")
+    system.wait_for_status(other, f"^CRITICAL.*{old.name} has writes that were made outside")
+    other.run("afloat", "resume", "db", "--from", old.name, "--accept-loss")
+    system.wait_for_rows(509)
+
+    # A local program writes to a leader that a package update has just restarted.
+    leader = system.wait_until_ok()
+    system.shell(leader, f"""timeout 8 sh -c 'while :; do runuser -u postgres -- psql -c "create table t$$_$((n+=1)) ()" & sleep 0.1; done' \
+        >/dev/null 2>&1 & systemctl restart {UNIT} || true""")
+    system.wait(lambda: system.holder() not in (None, leader), "a failover")
+    system.wait_until_ok()
