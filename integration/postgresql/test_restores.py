@@ -24,7 +24,7 @@ def set_back(system, leader):
     system.shell(leader, f"systemctl start {UNIT}")
     system.wait_for_status(leader, "has reverted to an older state")
     log = unwatched.path("/var/log/postgresql/postgresql-15-main.log")
-    system.wait(lambda: "no password supplied" in log.read_text().splitlines()[-1], "a receiver that cannot log in")
+    system.wait(lambda: "no password supplied" in log.read_text()[-1000:], "a receiver that cannot log in")
     assert system.sql(leader, "select count(*) from pg_stat_replication where state <> 'startup'") == "0"
     unwatched.run("systemctl", "start", "afloat")
     system.wait(lambda: all(one.get("fit") for one in members(leader) if one["name"] == unwatched.name), "the replica's report")

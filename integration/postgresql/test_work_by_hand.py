@@ -1,7 +1,7 @@
 """Writes that were made without Afloat survive, until an operator gives them up. Ordinary failovers ask for nothing."""
 
 from lab.database import at_once
-from support.postgresql.database_operator import ETC, UNIT, Operated
+from support.postgresql.database_operator import DATA, ETC, UNIT, Operated
 
 FILE = "/etc/afloat/afloat.yaml"
 ALONE = "set synchronous_commit = local; insert into judged (number) select generate_series(1, {})"
@@ -43,16 +43,17 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system.sql(promoted, ALONE.format(7))
     promoted.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{promoted.name} has writes that were made outside")
-    assert system.rows(promoted) == 507 and system.holder() is leader
+    system.assert_rows(promoted, 507)
+    assert system.holder() is leader
     assert "--accept-loss" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr
     other.run("afloat", "service", "db", "reinit", promoted.name, timeout=120)
     system.wait_for_rows(500)
 
-    # The former leader is started as a primary after a failover, and the operator prefers its data.
+    # The former leader is started as a primary after a clean stop, and the operator prefers its data.
     old = system.wait_until_ok()
-    old.run("systemctl", "disable", "afloat")
-    system.fail_over(old)
-    old.boot().run("systemctl", "start", UNIT)
+    old.run("systemctl", "stop", UNIT, "afloat")
+    system.wait(lambda: system.holder() not in (None, old), "another leader")
+    system.shell(old, f"systemctl stop {UNIT}; rm -f {DATA}/standby.signal; systemctl start {UNIT}")
     system.sql(old, ALONE.format(9))
     old.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{old.name} has writes that were made outside")

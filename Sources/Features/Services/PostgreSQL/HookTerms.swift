@@ -40,6 +40,7 @@ package struct HookTerms: Sendable {
   package var lossAccepted: Term?
   package var firstTerm: Term?
   package var isReinit: Bool
+  package var mayDiscard: Bool
   package var transfer: String
   /// The ports behind the gate.
   package var ports: [String]
@@ -85,6 +86,7 @@ package struct HookTerms: Sendable {
     lossAccepted = environment["AFLOAT_LOSS_ACCEPTED"].flatMap { Term($0) }
     firstTerm = environment["AFLOAT_FIRST_TERM"].flatMap { Term($0) }
     isReinit = environment["AFLOAT_REINIT"] == "yes"
+    mayDiscard = environment["AFLOAT_DISCARD"] == "yes"
     transfer = environment["AFLOAT_TRANSFER"] ?? ""
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
     requiresTLS = environment["AFLOAT_TLS"].map { $0 == "yes" }

@@ -15,7 +15,7 @@ package enum PostgreSQLHooks {
     "AFLOAT_NODE", "AFLOAT_MEMBERS", "AFLOAT_CLUSTER", "AFLOAT_TERM", "AFLOAT_SECRET", "AFLOAT_PLANNED",
     "AFLOAT_PAUSED", "AFLOAT_LEADING", "AFLOAT_LOSS_ACCEPTED", "AFLOAT_REINIT", "AFLOAT_TRANSFER", "AFLOAT_PORTS",
     "AFLOAT_HBA", "AFLOAT_HBA_LAST", "AFLOAT_TLS",
-    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM",
+    "AFLOAT_SETTINGS", "AFLOAT_FIRST_TERM", "AFLOAT_DISCARD",
   ]
   private static let usage = """
     usage: afloat-postgresql check | promote | demote | follow LEADER | sync NUMBER REPLICA… | rebuild LEADER | restart

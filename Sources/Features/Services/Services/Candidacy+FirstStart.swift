@@ -85,7 +85,7 @@ extension Candidacy {
       let other = copies[node], let whole = other.history, whole.identity == part.identity,
       let place = whole.stretches.lastIndex(of: last)
     else { return false }
-    if other.role == .leader { return copy.isStreaming || part.applied <= whole.end }
+    if other.role == .leader { return copy.isStreaming || part.applied <= whole.end(of: place) }
     // Stopped clones that Afloat has never marked look alike, whatever they hold.
     return part.stretches.contains { $0.term != nil } && part.applied <= whole.end(of: place) && part.end <= whole.end
   }

@@ -17,6 +17,8 @@ package struct HookContext: Hashable, Sendable {
 
   /// Of `rebuild`: an operator has asked for a full copy.
   package var isReinit = false
+  /// Of `rebuild`: an operator has given up the writes that were made here outside the service's terms.
+  package var mayDiscard = false
   /// Of `promote`: the previous leader's `CopyReport.transfer`.
   package var transfer = ""
 
@@ -38,6 +40,7 @@ extension ServiceNode {
     var context = HookContext(term: knownTerm, isPlanned: isHandingOver, secret: secret)
     context.isPaused = isPaused
     context.isReinit = copy.command == .reinit
+    context.mayDiscard = copy.mayDiscard
     (context.lossAccepted, context.firstTerm) = (voter.record?.lossAccepted, voter.record?.firstTerm)
     if case .leading(let leadership) = phase {
       context.isLeading = true

@@ -17,6 +17,8 @@ package struct LocalCopy: Hashable, Sendable {
   private var deafSince: Instant?
   /// It left the history of this node, and has to be copied again if that node leads.
   var divergedFrom: NodeName?
+  /// An operator has accepted the loss of its writes. A node that was absent then may get others later, and so asks again.
+  var mayDiscard = false
   /// A candidate waits for the position.
   private(set) var owed: Term?
   /// The last that its leader told of the other copies.
@@ -179,6 +181,9 @@ extension ServiceNode {
     copy.report = report
     copy.mayRun = report.mayRun
     copy.checkAt = now + setup.every
+    if report.isStreaming, chosen.map({ report.history?.predates($0.record.term) == false }) == true {
+      copy.mayDiscard = false
+    }
     if report.role == .leader {
       (copy.flushed, copy.needsTransfer) = (report.flushed, report.needsTransfer)
       if copy.command == .reinit { copy.command = nil }

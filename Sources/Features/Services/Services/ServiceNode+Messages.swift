@@ -150,6 +150,7 @@ extension ServiceNode {
     let isNew = chosen.map { record.stamp > $0.stamp } ?? true
     let isNewTerm = isNew && record.stamp.term != chosen?.stamp.term
     if isNew { adopt(chosen: record) }
+    if isNewTerm, acceptsLoss, record.record.lossAccepted == record.record.term { copy.mayDiscard = true }
     let isLost = knowsLostWrites
     if hasDatabase || isLost, record.stamp.term.node != me {
       let answer = ServiceMessage.standby(

@@ -18,7 +18,7 @@ extension ServiceNode {
   /// Users wrote to the data here outside the service's terms, and the leader lacks that. It stays until an operator chooses.
   package var hasOwnWrites: Bool {
     guard let record = chosen?.record, record.leader != me, let report = copy.report, !report.isStreaming,
-      let history = report.history, !(record.lossAccepted.map(history.predates) ?? false)
+      let history = report.history, !copy.mayDiscard
     else { return false }
     if let said = report.hasOwnWrites { return said }
     // Without the hook's word, all diverged data counts that no leader of this record has written.
@@ -35,6 +35,12 @@ extension ServiceNode {
     if copy.report?.isRolledBack == true { return true }
     guard let watermark, record.honours(watermark) else { return history.identity != record.history.identity }
     return !history.contains(watermark)
+  }
+
+  /// This replica has acknowledged writes that it no longer has.
+  package var lacksOwnAcknowledgements: Bool {
+    guard let watermark, watermark.term == voter.record?.term, let history = copy.report?.history else { return false }
+    return watermark.holders?.contains(me) == true && !history.contains(watermark)
   }
 
   /// A restored primary soon writes past the watermark, so the finding holds for as long as its process runs in that term.

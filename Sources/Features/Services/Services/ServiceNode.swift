@@ -275,7 +275,7 @@ package struct ServiceNode: Sendable {
       if !leadership.isPromoted { copy.checkAt = now + setup.every }
     }
     (shortage, comparesSince, sites.restartsUntil) = (nil, nil, nil)
-    (firstLeader, acceptsLoss) = (nil, false)
+    (firstLeader, acceptsLoss, copy.mayDiscard) = (nil, false, false)
     phase = .leading(leadership)
     standsUntil = now + setup.patience
     propose(now)

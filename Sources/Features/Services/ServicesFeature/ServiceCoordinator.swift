@@ -17,8 +17,8 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     var closedSince: [String: Instant] = [:]
     /// The last leader of each service, on an observer.
     var leaders: [String: NodeName] = [:]
-    /// By node: the services for which its last report named writes that the leader lacks.
-    var ownWrites: [NodeName: [String]] = [:]
+    /// By service: the nodes that have reported writes which the leader lacks. They may be switched off before their removal.
+    var ahead: [String: Set<NodeName>] = [:]
   }
 
   /// Within this time the leader's own probes find a replica that is closed too.
@@ -85,6 +85,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     {
       throw outage
     }
+    for service in reload.before.services where service.kind == .postgresql {
+      guard !reload.configuration.services.contains(where: { $0.kind == .postgresql && $0.cluster == service.cluster })
+      else { continue }
+      reload.warnings.append(
+        "without service \(service.name), PostgreSQL's replicas do not reconnect, and commits wait for them "
+          + "(to go on without Afloat, see \"Return to a plain PostgreSQL\" in the guide)")
+    }
     return nil
   }
 
@@ -118,8 +125,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let views = views
     leaveIfClosed(views, step.now)
     noteLeaders(views, step.now)
-    let reported = views.byNode.mapValues { $0.filter { $0.hasOwnWrites == true }.map(\.name) }
-    seen.withLock { $0.ownWrites.merge(reported) { $1 } }
+    noteNodesAhead(views)
     probeLeaders(views, step.now)
     let voting = Set(plan.cluster.members.filter { $0.role != .observer }.map(\.name))
     let unheard = members.filter { $0.alive && voting.contains($0.name) && views.byNode[$0.name] == nil }.map(\.name)
@@ -187,6 +193,17 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     }
   }
 
+  private func noteNodesAhead(_ views: ServiceViews) {
+    let (services, members) = (plan.services.map(\.name), plan.cluster.members.map(\.name))
+    seen.withLock { seen in
+      seen.ahead = services.reduce(into: [:]) { ahead, name in
+        let found = views.nodes(in: name) { $0.hasOwnWrites == true || $0.knowsLostWrites == true }
+        let settled = views.nodes(in: name) { $0.isStreaming || $0.phase == .leading }
+        ahead[name] = seen.ahead[name, default: []].subtracting(settled).union(found).intersection(members)
+      }
+    }
+  }
+
   /// PostgreSQL is left out: the checks of its replicas probe the leader.
   private func probeLeaders(_ views: ServiceViews, _ now: Instant) {
     let plan = plan
@@ -240,9 +257,9 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func losses(without member: NodeName, afterDrain: Bool) -> [String] {
     guard plan.cluster.members.contains(where: { $0.name == member && $0.role == .voter }) else { return [] }
-    let (views, remembered) = (views, seen.withLock { $0.ownWrites[member] ?? [] })
+    let (views, ahead) = (views, seen.withLock { $0.ahead })
     return plan.services.filter { $0.hasCopies && !(afterDrain && views.leader(of: $0.name) == member) }.compactMap {
-      views.loss(without: member, in: $0.name, hadOwnWrites: remembered.contains($0.name))
+      views.loss(without: member, in: $0.name, hadMore: ahead[$0.name]?.contains(member) ?? false)
     }
   }
 

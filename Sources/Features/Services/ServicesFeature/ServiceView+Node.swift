@@ -54,7 +54,7 @@ extension ServiceView {
     // No check runs during a rebuild, so the report is from before it.
     if case .rebuild = node.copy.running { (isFit, isStreaming) = (false, false) }
     (knowsLostWrites, hasOwnWrites, holdsUserData) = (node.knowsLostWrites, node.hasOwnWrites, report?.holdsUserData)
-    isRolledBack = node.isRolledBack || node.shortage == .restored
+    isRolledBack = node.isRolledBack || node.shortage == .restored || node.lacksOwnAcknowledgements
     if node.shortage?.isStale == true { isStale = true }
     isDelayed = report?.isDelayed
     unreplayed = report?.history.map { $0.end - $0.applied }

@@ -161,7 +161,7 @@ extension ServiceSimulation {
 
   private func needsConsent(_ database: SimulatedDatabase, _ node: Int, beside leader: SimulatedDatabase) -> Bool {
     guard let context = hosts[node].service?.hookContext, !context.isReinit,
-      !(context.lossAccepted.map(database.history.predates) ?? false),
+      !context.mayDiscard,
       setup.worldFault != .overwritesOwnWrites, setup.worldFault != .keepsRemovedRecords
     else { return false }
     return database.log.dropFirst(database.common(with: leader)).contains(where: \.isByHand)

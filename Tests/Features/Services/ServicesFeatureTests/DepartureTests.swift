@@ -44,6 +44,10 @@ import Testing
       loss(without: "n3", present: ["n1", "n2"], copies: ["n1"], leading: true) { $0.knowsLostWrites = true } != nil)
   }
 
+  @Test func `loses the writes of a second primary`() {
+    #expect(loss(without: "n2", present: ["n1", "n2"], copies: ["n1"], leading: true) { $0.role = .leader } != nil)
+  }
+
   @Test func `may lose anything before the first start, unless the member has no data`() {
     #expect(loss(without: "n1", present: ["n2", "n3"], copies: ["n1"]) { $0.term = nil } != nil)
     #expect(

@@ -94,6 +94,7 @@ import Testing
     #expect(stage.hook == nil && stage.node.hasOwnWrites)
 
     var accepting = stage
+    accepting.tell(.choose(node("n1"), acceptsLoss: true))
     (first.term, first.lossAccepted) = (term("10.n1"), term("10.n1"))
     accepting.tell(.message(.chosen(StampedRecord(Stamp(first.term), first)), from: node("n1")))
     stage.tell(.command(.reinit))

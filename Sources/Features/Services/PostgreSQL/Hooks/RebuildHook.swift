@@ -103,7 +103,7 @@ extension DataCopy {
       throw .tryAgain("the data here cannot be compared with the leader's until PostgreSQL runs")
     }
     // A server that has only received WAL has nothing but what its marks say.
-    guard !replica.isLossAccepted, relation == .diverged || keepsWALForRewind else { return }
+    guard !cluster.terms.mayDiscard, relation == .diverged || keepsWALForRewind else { return }
     guard try OwnWrites(cluster, replica.history).exist(beside: leader, remote) else { return }
     cluster.session.ownWritesAt = replica.history.applied
     throw .notHere("this node has writes that were made outside Afloat's control, and \(peer.name) lacks them")

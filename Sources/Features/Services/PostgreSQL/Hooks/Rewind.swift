@@ -61,9 +61,7 @@ extension DataCopy {
       if let own { try cluster.write(cluster.settingsFiles.automaticFile, own, mode: 0o600, isTheirs: true) }
       cluster.archive.forgetArchiveBacklog()
       try cluster.settingsFiles.setSource(peer)
-      // The connection is the one of the comparison, so it still leads to the same process.
-      try cluster.permitStream(from: peer, start: ServerState(leader).start, within: Self.replayTimeout)
-      try replay(from: leader)
+      try replay(from: leader, of: peer)
       try cluster.remove([tornMark])
       // `pg_rewind` also ends well where it sees nothing to do.
       guard try ServerState(cluster.connect()).marks.stretches.last != here.stretches.last else {
@@ -135,12 +133,18 @@ extension DataCopy {
   }
 
   /// The server answers once it has replayed up to the end of the rewind. It may take long, as long as it is on its way there.
-  private func replay(from leader: Connection) throws(HookEnd) {
+  private func replay(from leader: Connection, of peer: Peer) throws(HookEnd) {
+    // The connection is the one of the comparison, so it still leads to the same process. No `follow` renews a permit meanwhile.
+    func permitStream() throws(HookEnd) {
+      try cluster.permitStream(from: peer, start: ServerState(leader).start, within: Self.replayTimeout)
+    }
+    try permitStream()
     do throws(HookEnd) { return try cluster.process.startFollowing() } catch {
       if cluster.postmaster == nil { throw error }
     }
     let deadline = Clock.monotonic + Self.replayTimeout
     while cluster.postmaster != nil, Clock.monotonic < deadline, try leader.holds("not pg_is_in_recovery()") {
+      try permitStream()
       if (try? cluster.process.waitForAnswer()) != nil { return }
     }
     throw .tryAgain("the replica did not start after pg_rewind: see /var/log/postgresql")

@@ -53,7 +53,7 @@ struct LocalReplica: Sendable {
   /// Before the end of the last replayed record.
   private let sample: WALSample?
   /// An operator has given up the writes of its terms that the leader lacks.
-  let isLossAccepted: Bool
+  private let isLossAccepted: Bool
   /// It has complete records beyond the replayed ones.
   private let isDelayed: Bool
   private let wal: WALDirectory

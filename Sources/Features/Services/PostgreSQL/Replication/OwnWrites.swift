@@ -26,7 +26,7 @@ struct OwnWrites {
     let isConfirmed = try isShared(before: shared) == true
     let oldest = records.oldestPosition(before: history.applied)
     let isWhole = isConfirmed && oldest <= shared
-    let coverage = try coverage(from: isWhole ? shared : oldest, isWhole: isWhole)
+    let coverage = try coverage(from: isWhole ? shared : oldest, oldest: oldest, isWhole: isWhole)
     for gap in coverage.gaps.reversed() {
       // The removed WAL before such a gap may have had writes.
       let beginning = !isWhole && gap.lowerBound == oldest ? oldest + WALDirectory.pageSize / 2 : nil
@@ -39,10 +39,11 @@ struct OwnWrites {
   }
 
   /// - Parameter isWhole: the leader is known to have all WAL before `start`.
-  private func coverage(from start: UInt64, isWhole: Bool) throws(HookEnd) -> TermCoverage {
+  private func coverage(from start: UInt64, oldest: UInt64, isWhole: Bool) throws(HookEnd) -> TermCoverage {
     var coverage = TermCoverage(history: history, start: start, firstTerm: cluster.terms.firstTerm)
-    (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(
-      in: min(start, history.applied)..<history.applied)
+    // A leader's last record before a clean stop reaches its replicas, and its next start writes none.
+    let first = isWhole ? max(oldest, start - min(start, WALDirectory.pageSize)) : start
+    (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(in: first..<max(first, history.applied))
     coverage.watchedRestart = cluster.supervision.watchedRestart
     coverage.hadLoneCommits = cluster.supervision.hadLoneCommits
     // A long run by hand has recycled the WAL of its own start.

@@ -130,7 +130,10 @@ package struct PostgreSQLProgram: HookProgram {
   }
 
   package func variables(_ context: HookContext) -> [String] {
-    let flags = [("PAUSED", context.isPaused), ("LEADING", context.isLeading), ("REINIT", context.isReinit)]
+    let flags = [
+      ("PAUSED", context.isPaused), ("LEADING", context.isLeading), ("REINIT", context.isReinit),
+      ("DISCARD", context.mayDiscard),
+    ]
     var all = flags.map { "AFLOAT_\($0)=\($1 ? "yes" : "no")" }
     all += [
       "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",

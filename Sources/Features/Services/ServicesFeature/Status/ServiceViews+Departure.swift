@@ -2,17 +2,21 @@
 
 internal import APIModel
 package import Primitives
+internal import Services
 
 extension ServiceViews {
   /// The reason why `node` may have the only copy of a write. Nil if the other nodes are known to have every write.
-  /// - Parameter hadOwnWrites: its last report said so, also if that is too old for these views.
-  package func loss(without node: NodeName, in service: String, hadOwnWrites: Bool = false) -> String? {
+  /// - Parameter hadMore: it has reported writes that the leader lacks, and has not followed a leader since.
+  package func loss(without node: NodeName, in service: String, hadMore: Bool = false) -> String? {
     let own = self[node, service]
-    if hadOwnWrites || own?.hasOwnWrites == true || own?.knowsLostWrites == true {
+    if hadMore || own?.hasOwnWrites == true || own?.knowsLostWrites == true {
       return "\(node) has writes that the leader of \(service) lacks"
     }
     if own == nil, loss(in: service) != nil {
       return "the leader of \(service) has lost writes, and \(node) may have them"
+    }
+    if let own, own.role == .leader, own.leader ?? node != node, own.holdsUserData != false {
+      return "\(node) runs as a primary beside the leader of \(service), and may have writes of its own"
     }
     var others = self
     others.byNode[node] = nil
