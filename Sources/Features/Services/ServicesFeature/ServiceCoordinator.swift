@@ -7,6 +7,7 @@ internal import Intents
 internal import Kernel
 internal import Primitives
 internal import Quorum
+internal import Settings
 internal import Synchronization
 
 final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
