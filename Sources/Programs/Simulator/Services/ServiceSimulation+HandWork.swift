@@ -133,10 +133,14 @@ extension ServiceSimulation {
     hosts[leader].database!.log = older
     _ = writeByHand(on: leader)
     go(for: 1_500_000_000)
-    checkStrandedWrites()
-    let chosen = random.chance(1, in: 2) && !service.neverLeading.contains(hosts[replica].name) ? replica : leader
-    acceptLoss(from: chosen)
     setPaused(false)
+    go(for: 3_000_000_000)
+    checkStrandedWrites()
+    guard
+      hosts.contains(where: { $0.service.map { $0.knowsLostWrites || $0.hasOwnWrites } ?? false })
+        || !hosts.contains(where: \.isGateOpen)
+    else { return }
+    acceptLoss(from: random.chance(1, in: 2) && !service.neverLeading.contains(hosts[replica].name) ? replica : leader)
   }
 
   private mutating func setPaused(_ isPaused: Bool) {

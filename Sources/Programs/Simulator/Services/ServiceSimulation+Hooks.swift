@@ -83,6 +83,7 @@ extension ServiceSimulation {
         start: "\(database.start)", isStreaming: isReplicating(node), reason: history == nil ? "replays" : "")
       report.isDetached = database.source == nil
       report.hasOwnWrites = database.hasOwnWrites
+      report.isAhead = !report.isStreaming && isAhead(database, node)
       return report
     }
   }
@@ -148,6 +149,7 @@ extension ServiceSimulation {
       return .retry
     }
     if database.identity != other.identity, database.holdsUserData { return .refused }
+    if isAhead(database, node), hosts[node].service?.hookContext.isReinit != true { return .refused }
     if needsConsent(database, node, beside: other) {
       database.hasOwnWrites = true
       return .refused
@@ -157,6 +159,16 @@ extension ServiceSimulation {
     database.startFollowing(leader, now: now, replay: Int64(random.below(50_000_000)))
     database.comparedStart = other.start
     return .done
+  }
+
+  /// The marks say that the leader has all entries here, and their content says otherwise.
+  private func isAhead(_ database: SimulatedDatabase, _ node: Int) -> Bool {
+    guard let context = hosts[node].service?.hookContext, let name = context.term?.node,
+      database.log.last?.term?.node == name, let leader = hosts.first(where: { $0.name == name })?.database,
+      leader.role == .leader, database.common(with: leader) < database.log.count
+    else { return false }
+    let history = database.history
+    return history.isPrefix(of: leader.history) && !(context.lossAccepted.map(history.predates) ?? false)
   }
 
   private func needsConsent(_ database: SimulatedDatabase, _ node: Int, beside leader: SimulatedDatabase) -> Bool {

@@ -25,11 +25,14 @@ struct RoleHooks {
     let wasClosed = isClosedStandby
     if wasClosed { try promoteWhileClosed() }
     let state = try ServerState(cluster.connect())
+    let isFirstStart = cluster.terms.firstTerm == term
     if state.isLeader {
       if wasClosed, state.marks.stretches.last?.term?.node != cluster.terms.node {
         try cluster.slots.dropLeadersSlots(cluster.connect())
       }
-      if state.marks.areInherited, !cluster.terms.isPaused, try needsRestart(cluster.connect()) { try restart() }
+      if state.marks.areInherited || isFirstStart, !cluster.terms.isPaused, try needsRestart(cluster.connect()) {
+        try restart()
+      }
     } else {
       if state.marks.stretches.last?.term?.node != cluster.terms.node {
         try cluster.slots.dropLeadersSlots(cluster.connect())
@@ -46,7 +49,9 @@ struct RoleHooks {
       }
       try endRecovery(cluster.connect())
       // At the first start no client and no replica is there yet, so a lowered limit can come into force.
-      if hadTemporary, state.marks.stretches.isEmpty, try needsRestart(cluster.connect()) { try restart() }
+      if hadTemporary, state.marks.stretches.isEmpty || isFirstStart, try needsRestart(cluster.connect()) {
+        try restart()
+      }
     }
     if try !cluster.connect().holds("current_database() = 'postgres'") {
       try cluster.checkHook.restoreDatabase(cluster.connect())
