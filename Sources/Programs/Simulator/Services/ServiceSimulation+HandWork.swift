@@ -88,7 +88,9 @@ extension ServiceSimulation {
     for _ in 0..<40 where violation == nil && !isAsking && !(isWell && hosts.allSatisfy { $0.service != nil }) {
       go(for: 250_000_000)
     }
+    // The leader has to hear of the question, and a node without a report shows none for a moment.
     go(for: 200_000_000)
+    for _ in 0..<20 where !isAsking { go(for: 5_000_000) }
     let mayLead = !service.neverLeading.contains(hosts[node].name)
     guard violation == nil else { return }
     guard isAsking else {
