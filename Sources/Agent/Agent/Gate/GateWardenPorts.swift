@@ -118,3 +118,14 @@ struct GuardedPorts {
 
   func guards(_ service: LeasedService) -> Bool { service.ports.isEmpty || isAttached && fault == nil }
 }
+
+extension GuardedParts {
+  func clients(of name: String, slots: [String: Int]) -> ServiceClients? {
+    services.first { $0.name == name }.map { service in
+      let vip = vips.first { $0.name == service.vip }
+      return ServiceClients(
+        ports: service.ports, addresses: vip?.addresses.map(\.address) ?? [], members: members,
+        slot: slots[service.slotName], isVIPGuarded: vip.map { slots[$0.name] != nil } ?? false)
+    }
+  }
+}

@@ -1,12 +1,11 @@
 // Keeps the gate on every further interface that can deliver a VIP with a quorum. A failure here is reported, and excludes no node:
 // one odd interface on each member would otherwise leave the VIP without a holder.
 
-internal import Gate
-internal import Kernel
+package import Kernel
 
-struct FurtherInterfaces {
+package struct FurtherInterfaces: Sendable {
   /// Each check takes the kernel's rtnl lock, and a host may have hundreds of interfaces. The rest waits for the next polls.
-  static let checksPerPoll = 32
+  private static let checksPerPoll = 32
 
   private struct Entry {
     var link: NetworkLink
@@ -19,10 +18,12 @@ struct FurtherInterfaces {
   private var entries: [UInt32: Entry] = [:]
   private var polls = 0
 
-  /// Some interfaces have never been checked, so the next poll should follow at once.
-  var hasBacklog: Bool { entries.values.contains { $0.checkedIn == 0 } }
+  package init() {}
 
-  var problem: String? {
+  /// Some interfaces have never been checked, so the next poll should follow at once.
+  package var hasBacklog: Bool { entries.values.contains { $0.checkedIn == 0 } }
+
+  package var problem: String? {
     let errors = entries.sorted { $0.key < $1.key }.compactMap(\.value.error)
     return errors.first.map { first in
       let others = errors.count > 1 ? ", and likewise for \(errors.count - 1) more" : ""
@@ -32,13 +33,13 @@ struct FurtherInterfaces {
   }
 
   /// A new interface counts once it is up. By then, a container's interface has usually become the port of a bridge.
-  func includes(_ link: NetworkLink) -> Bool {
+  package func includes(_ link: NetworkLink) -> Bool {
     link.deliversPackets && link.name != SteeringTunnel.device && (link.isUp || entries[link.index] != nil)
   }
 
   /// Attaches the gate to `wanted`, and detaches it from former further interfaces among `ungated`. Returns messages about filters
   /// that another program had removed.
-  mutating func poll(wanted: [NetworkLink], ungated: [NetworkLink], _ gate: borrowing KernelGate) -> [String] {
+  package mutating func poll(wanted: [NetworkLink], ungated: [NetworkLink], _ gate: borrowing KernelGate) -> [String] {
     var former = exchange(&entries, with: [:])
     for link in wanted {
       entries[link.index] = former.removeValue(forKey: link.index) ?? Entry(link: link)
@@ -68,5 +69,5 @@ struct FurtherInterfaces {
     return news
   }
 
-  func contains(_ link: NetworkLink) -> Bool { entries[link.index] != nil }
+  package func contains(_ link: NetworkLink) -> Bool { entries[link.index] != nil }
 }

@@ -1,10 +1,9 @@
 // Ends the connections of a service's clients. Behind a shut gate they would wait for a response until their own keepalive ends.
 
-internal import Control
-internal import Kernel
-internal import Primitives
+package import Kernel
+package import Primitives
 
-struct ServiceClients: Sendable {
+package struct ServiceClients: Sendable {
   var ports: [UInt16]
   /// The addresses of its VIP.
   var addresses: [IPAddress]
@@ -18,8 +17,13 @@ struct ServiceClients: Sendable {
   private static let shutTimeout = TimeSpan.seconds(2)
   private static let loopback: UInt32 = 1
 
+  package init(ports: [UInt16], addresses: [IPAddress], members: Set<IPAddress>, slot: Int?, isVIPGuarded: Bool) {
+    (self.ports, self.addresses, self.members) = (ports, addresses, members)
+    (self.slot, self.isVIPGuarded) = (slot, isVIPGuarded)
+  }
+
   /// On a node that no longer serves. Does nothing while the gate is open.
-  func reset(behind deadlines: GateDeadlines) throws(SystemError) {
+  package func reset(behind deadlines: GateDeadlines) throws(SystemError) {
     guard let slot, !ports.isEmpty else { return }
     let limit = Clock.monotonic + Self.shutTimeout
     while Clock.boot < deadlines.deadline(of: slot) {
@@ -49,20 +53,11 @@ struct ServiceClients: Sendable {
   }
 
   /// On every member when the leader has changed: its programs and its balancer would wait for a leader that lost power.
-  func resetOutgoing() throws(SystemError) { _ = try ConnectionReset.reset(ends(at: addresses, isRemote: true)) }
+  package func resetOutgoing() throws(SystemError) {
+    _ = try ConnectionReset.reset(ends(at: addresses, isRemote: true))
+  }
 
   private func ends(at addresses: [IPAddress], isRemote: Bool = false) -> [ConnectionReset.End] {
     addresses.flatMap { address in ports.map { ConnectionReset.End(address, port: $0, isRemote: isRemote) } }
-  }
-}
-
-extension GuardedParts {
-  func clients(of name: String, slots: [String: Int]) -> ServiceClients? {
-    services.first { $0.name == name }.map { service in
-      let vip = vips.first { $0.name == service.vip }
-      return ServiceClients(
-        ports: service.ports, addresses: vip?.addresses.map(\.address) ?? [], members: members,
-        slot: slots[service.slotName], isVIPGuarded: vip.map { slots[$0.name] != nil } ?? false)
-    }
   }
 }
