@@ -42,7 +42,9 @@ struct OwnWrites {
   private func coverage(from start: UInt64, oldest: UInt64, isWhole: Bool) throws(HookEnd) -> TermCoverage {
     var coverage = TermCoverage(history: history, start: start, firstTerm: cluster.terms.firstTerm)
     // A leader's last record before a clean stop reaches its replicas, and its next start writes none.
-    let first = isWhole ? max(oldest, start - min(start, WALDirectory.pageSize)) : start
+    // The search begins with a segment, because a switch leaves the last pages of one empty.
+    let size = cluster.wal.segmentSize
+    let first = max(oldest, (start - min(start, WALDirectory.pageSize)) / size * size)
     (coverage.stops, coverage.heartbeats) = try records.stopsAndHeartbeats(in: first..<max(first, history.applied))
     coverage.watchedRestart = cluster.supervision.watchedRestart
     coverage.hadLoneCommits = cluster.supervision.hadLoneCommits

@@ -60,7 +60,8 @@ struct WALRecords {
       let dump =
         ["\(programs)/pg_waldump", "--path=\(wal.path)", "--timeline=\(timeline)"]
         + ["--start=\(part.lowerBound.lsn)", "--end=\(part.upperBound.lsn)"] + managers.map { "--rmgr=\($0)" }
-      for line in try output(of: dump, through: filter).split(separator: "\n") {
+      let isLast = part.upperBound == range.upperBound
+      for line in try output(of: dump, through: filter, mayFindNothing: !isLast).split(separator: "\n") {
         let words = line.split { $0 == " " || $0 == "," }
         guard words.first == "rmgr:", let lsn = words.drop(while: { $0 != "lsn:" }).dropFirst().first,
           let position = UInt64(lsn: lsn)
@@ -71,14 +72,15 @@ struct WALRecords {
     return found
   }
 
-  /// `pg_waldump` also exits with 1 at the end of the WAL, and if no record begins in the range.
-  private func output(of command: [String], through filter: String) throws(HookEnd) -> String {
-    let script = #""$@" | awk "$0"; exit $(( PIPESTATUS[0] > 1 || PIPESTATUS[1] ))"#
+  /// - Parameter mayFindNothing: `pg_waldump` also exits with 1 if no whole record lies in the range.
+  private func output(of command: [String], through filter: String, mayFindNothing: Bool) throws(HookEnd) -> String {
+    let script = #""$@" | awk "$0"; exit $(( PIPESTATUS[0] > \#(mayFindNothing ? 1 : 0) || PIPESTATUS[1] ))"#
     let arguments = ["-u", "postgres", "--", "env", "LC_ALL=C", "bash", "-c", script, filter] + command
     let result = try? Program.run(
       "/usr/sbin/runuser", arguments: arguments, limit: Self.outputLimit, timeout: Self.timeout)
     guard let result, result.ending == .exited(0) else {
-      let said = String(decoding: result?.output.suffix(200) ?? [], as: UTF8.self).split(separator: "\n").last
+      let lines = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n")
+      let said = lines.last { $0.hasPrefix("pg_waldump:") }
       throw .tryAgain(
         "pg_waldump cannot search this node's WAL for writes that the leader lacks: \(said ?? "it did not finish")")
     }
