@@ -2,13 +2,17 @@
 // one odd interface on each member would otherwise leave the VIP without a holder.
 
 package import Kernel
+internal import Primitives
 
 package struct FurtherInterfaces: Sendable {
   /// Each check takes the kernel's rtnl lock, and a host may have hundreds of interfaces. The rest waits for the next polls.
   private static let checksPerPoll = 32
+  /// A container's network plugin may still add an `ingress` qdisc to a new interface, which fails beside the gate's clsact.
+  private static let setUpTime: TimeSpan = .seconds(3)
 
   private struct Entry {
     var link: NetworkLink
+    var dueAt: Instant
     /// The number of the poll that checked it last; 0 before the first check.
     var checkedIn = 0
     var isAttached = false
@@ -21,7 +25,7 @@ package struct FurtherInterfaces: Sendable {
   package init() {}
 
   /// Some interfaces have never been checked, so the next poll should follow at once.
-  package var hasBacklog: Bool { entries.values.contains { $0.checkedIn == 0 } }
+  package var hasBacklog: Bool { entries.values.contains { $0.checkedIn == 0 && Clock.monotonic >= $0.dueAt } }
 
   package var problem: String? {
     let errors = entries.sorted { $0.key < $1.key }.compactMap(\.value.error)
@@ -41,8 +45,10 @@ package struct FurtherInterfaces: Sendable {
   /// that another program had removed.
   package mutating func poll(wanted: [NetworkLink], ungated: [NetworkLink], _ gate: borrowing KernelGate) -> [String] {
     var former = exchange(&entries, with: [:])
+    let now: Instant = Clock.monotonic
     for link in wanted {
-      entries[link.index] = former.removeValue(forKey: link.index) ?? Entry(link: link)
+      let dueAt: Instant = polls == 0 || link.isUplink ? now : now + Self.setUpTime
+      entries[link.index] = former.removeValue(forKey: link.index) ?? Entry(link: link, dueAt: dueAt)
       entries[link.index]?.link = link
     }
     for index in former.keys { gate.forgetFurther(index) }
@@ -53,7 +59,9 @@ package struct FurtherInterfaces: Sendable {
       (entry.checkedIn, entry.link.isUplink ? 0 : 1, entry.link.index)
     }
     var news: [String] = []
-    for var entry in entries.values.sorted(by: { order($0) < order($1) }).prefix(Self.checksPerPoll) {
+    for var entry in entries.values.filter({ now >= $0.dueAt }).sorted(by: { order($0) < order($1) }).prefix(
+      Self.checksPerPoll)
+    {
       entry.checkedIn = polls
       if !entry.isAttached || !gate.isAttached(toFurther: entry.link) {
         do throws(GateFault) {

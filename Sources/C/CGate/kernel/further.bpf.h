@@ -16,8 +16,9 @@ struct {
   __type(value, __u32);
 } afloat_further SEC(".maps");
 
-// A bit of `tc_index`: the packet arrived with a shut VIP as its source. Unlike `mark`, that field affects no route or firewall.
-enum { from_holder = 0x8000 };
+// A bit of `tc_index`: the packet arrived with another source than a shut VIP. Unlike `mark`, that field affects no route or
+// firewall. A later filter may overwrite it, so a packet without the bit passes.
+enum { not_from_holder = 0x8000 };
 enum { packet_other_host = 3, vlan_id = 0xfff };
 enum fence { UNFENCED, SHUT_WITH_ADDRESS, SHUT_WITHOUT_ADDRESS };
 
@@ -60,7 +61,8 @@ static __always_inline int judge_further_input(struct __sk_buff *packet) {
   struct ends ends;
   if (is_of_vlan(packet) || packet->pkt_type == packet_other_host || !read_ends(packet, &ends)) return pass();
   if (fence_of(&ends.target) == SHUT_WITH_ADDRESS) return TC_ACT_SHOT;
-  if (fence_of(&ends.source) != UNFENCED) packet->tc_index |= from_holder;
+  __u32 index = packet->tc_index & ~not_from_holder;
+  packet->tc_index = fence_of(&ends.source) == UNFENCED ? index | not_from_holder : index;
   return pass();
 }
 
@@ -68,7 +70,7 @@ static __always_inline int judge_further_input(struct __sk_buff *packet) {
 static __always_inline int is_from_holder(struct __sk_buff *packet) {
   __u32 entrance = packet->ingress_ifindex;
   if (!entrance) return !packet->sk;
-  return (packet->tc_index & from_holder) || !bpf_map_lookup_elem(&afloat_further, &entrance);
+  return !(packet->tc_index & not_from_holder) || !bpf_map_lookup_elem(&afloat_further, &entrance);
 }
 
 static __always_inline int judge_further_arp(struct __sk_buff *packet) {
