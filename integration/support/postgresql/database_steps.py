@@ -150,6 +150,8 @@ class Operator:
         system.sql(leader, "set synchronous_commit = local; create table if not exists by_hand (); insert into by_hand default values")
         self.rows_by_hand += 1
         action = random.choice(["reload", "restart", "stop"])
+        # The consumer has lost the VIP, and a shutdown would wait for it.
+        system.sql(leader, "select pg_terminate_backend(pid) from pg_stat_activity where usename = 'consumer'")
         leader.run("systemctl", action, UNIT)
         system.apply(random.choice(system.machines))
         successor = wait_until(system.calm, 120, "a leader after the first start", every=0.3)

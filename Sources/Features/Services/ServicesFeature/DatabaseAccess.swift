@@ -27,7 +27,7 @@ package struct DatabaseAccess: Sendable {
     }
     guard ofKeys.isEmpty else { return ofKeys }
     let vacancy: [AccessObstacle] = views.primary(of: service) == nil ? [AccessObstacle("it has no leader")] : []
-    return pause ?? vacancy + databases.compactMap(silence)
+    return pause ?? vacancy + databases.compactMap { silence(of: $0) ?? missingStream(of: $0) }
   }
 
   /// Empty once every database has a password that was drawn under this key, and has ended the sessions of other machines.
@@ -59,6 +59,12 @@ package struct DatabaseAccess: Sendable {
   private var pause: [AccessObstacle]? {
     databases.contains { views[$0, service]?.isPaused == true }
       ? [AccessObstacle("the service is paused", needsOperator: true)] : nil
+  }
+
+  /// A rewind or a copy logs in again and again with the password that it began with.
+  private func missingStream(of node: NodeName) -> AccessObstacle? {
+    guard let view = views[node, service], node != views.primary(of: service), !view.isStreaming else { return nil }
+    return AccessObstacle("\(node) is not streaming")
   }
 
   /// The reason why a member says nothing about the role.

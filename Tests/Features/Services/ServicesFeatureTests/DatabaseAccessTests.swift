@@ -17,7 +17,7 @@ import Testing
     details.access = .init(hasPassword: true, passwordKey: key)
     details.access?.admittedMembers = 2
     var leader = ServiceView(name: "db", phase: .leading, role: .leader, term: "1.n1")
-    var replica = ServiceView(name: "db", role: .follower, term: "1.n1")
+    var replica = ServiceView(name: "db", role: .follower, term: "1.n1", isStreaming: true)
     (leader.database, replica.database) = (details, details)
     change(&replica)
     let views = ServiceViews([nodes[0]: [leader], nodes[1]: [replica]])
@@ -30,6 +30,11 @@ import Testing
       let others = keys.merging([nodes[2]: accepted]) { $1 }
       #expect(access(key: 6).obstacles(toKey: 7, keys: others).map(\.cause) == [cause])
     }
+  }
+
+  @Test func `keeps its password while a replica is rewound`() {
+    #expect(
+      access(key: 6) { $0.isStreaming = false }.obstacles(toKey: 7, keys: keys).map(\.cause) == ["n2 is not streaming"])
   }
 
   @Test func `keeps its password beside an older release, and says so`() {

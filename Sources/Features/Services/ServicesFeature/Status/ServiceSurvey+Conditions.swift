@@ -212,7 +212,7 @@ extension ServiceSurvey {
     else { return [] }
     return [
       "pg_hba.conf differs from that of \(leader.name), so a failover may lock clients out "
-        + "(use `postgresql.hba` to set rules on all nodes)"
+        + "(use `postgresql.hba_last` to set rules on all nodes)"
     ]
   }
 }
