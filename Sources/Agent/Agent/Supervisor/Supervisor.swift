@@ -5,6 +5,7 @@
 package import APIModel
 package import AgentKit
 package import Control
+internal import Gate
 package import Kernel
 package import Logging
 package import Primitives
