@@ -88,7 +88,7 @@ def basic(user, password="pä:ss"):
 
 
 def gate(_server, wire, head, _body):
-    if head.get("cookie") != SESSION["Cookie"]:
+    if head.get("cookie") != SESSION["Cookie"] or head.get("x-forwarded-uri") == "/tools/root":
         return wire.send("HTTP/1.1 302 Found\r\nLocation: https://sso.example.org/\r\nContent-Length: 7\r\n\r\nsign in")
     user = head.get("x-account", "ann")
     wire.send(f"HTTP/1.1 200 OK\r\nRemote-User: {user}\r\nX-Inner: 1\r\nSet-Cookie: session=new\r\nTransfer-Encoding: chunked\r\n\r\n")
@@ -225,6 +225,14 @@ def test_the_auth_server_sees_an_encoded_slash_only_if_the_route_keeps_it(site, 
         assert (ask(path).status, site.gate.heads[-1].get("x-forwarded-uri")) == (302, expected)
 
 
+def test_a_lone_encoded_slash_must_pass_in_both_readings(site, ask):
+    for path, status, told in (("/tools/%2F/root", 302, ["/tools/%2F/root", "/tools/root"]),
+                               ("/tools/%2F/jobs", 200, ["/tools/%2F/jobs", "/tools/jobs"]), ("/tools/a%2Fb", 200, ["/tools/a%2Fb"])):
+        before = len(site.gate.heads)
+        assert ask(path, SESSION).status == status
+        assert [head.get("x-forwarded-uri") for head in site.gate.heads[before:]] == told
+
+
 def test_a_refusal_reaches_the_client_without_the_routes_headers(ask):
     for method, body in (("GET", b"sign in"), ("HEAD", b"")):
         response = ask("/tools", method=method)
@@ -339,6 +347,7 @@ listeners:
       - {match: {path: /basic}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path: /forward}, auth: {forward: {pool: gate, path: /}}, pool: app}
       - {match: {path: /sign-in}, pool: gate}
+      - {match: {path: /files}, auth: {forward: {pool: app, path: /}}, static: {root: $dir}}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}
   gate: {servers: {s1: $b1:8080}, check: none}

@@ -98,6 +98,7 @@ extension Worker {
     _ index: ClientIndex, _ client: Client, _ head: RequestHead, _ count: Int, _ rate: RateRecord
   ) -> Bool {
     // A request pays once: before it waits for its admission, or after it if the admission supplies the value.
+    if case .admittedAsSent? = client.pointee.exchange.layers?.pointee.auth { return false }
     let hasWaited = client.pointee.exchange.layers.map { $0.pointee.auth != .none } ?? false
     guard hasWaited == isCopied(rate.field, client) else { return false }
     let wait: Int64

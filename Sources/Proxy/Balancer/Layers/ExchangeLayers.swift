@@ -7,8 +7,10 @@ internal import Primitives
 /// Identities are those of `AuthRecord`.
 enum AuthState: Equatable {
   case none
-  /// The exchange carries the request to the authentication server.
-  case asking(UInt64)
+  /// The exchange carries the request to the authentication server. `isLast`: no other reading of the path follows.
+  case asking(UInt64, isLast: Bool)
+  /// That server has admitted the path with its "%2F", and must still admit the decoded path.
+  case admittedAsSent(UInt64)
   /// The exchange carries that server's refusal to the client.
   case turnedAway
   case hashing(UInt64, PasswordChecker.Key)

@@ -13,6 +13,8 @@ struct ListenerLayers {
   let keptForwarded: UnsafeBufferPointer<Text>?
   /// Headers that no client may send.
   let reservedHeaders: UnsafeBufferPointer<Text>
+  /// The pools of authentication servers that are not also the application.
+  let signInPools: UnsafeBufferPointer<PoolSlot>
   let compression: CompressionRule?
   /// The listener or one of its routes compresses.
   let compresses: Bool

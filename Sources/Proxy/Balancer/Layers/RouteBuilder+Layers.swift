@@ -31,10 +31,19 @@ extension RouteBuilder {
     let layers = ListenerLayers(
       clientHeader: texts(listener.forwardedClient.map { [$0] } ?? []),
       keptForwarded: listener.forwardedKeep.map { texts($0) }, reservedHeaders: texts(Array(reserved)),
+      signInPools: memory.keep(try signInPools(of: listener).map(slot)),
       compression: listener.compress.map(rule), compresses: listener.compresses,
       matchesCertificates: matchesCertificates,
       lenientMatches: memory.keep(matches))
     return memory.keep([layers]).baseAddress
+  }
+
+  /// A pool is the application's if `auth` protects it, or if it gets the requests that meet no condition.
+  private func signInPools(of listener: ListenerConfiguration) -> [String] {
+    var pools: Set<String> = []
+    for case .forward(let pool, _, _) in listener.routes.compactMap(\.auth) { pools.insert(pool) }
+    for route in listener.routes where route.auth != nil || route.match.isEmpty { pools.subtract(route.shares.pools) }
+    return Array(pools.subtracting([listener.pool]))
   }
 
   /// `redirect` is the route's target, if it has one.

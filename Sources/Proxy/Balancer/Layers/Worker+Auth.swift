@@ -30,7 +30,8 @@ extension Worker {
     buffers.give(&layers.pointee.user)
     buffers.give(&layers.pointee.copiedLines)
     buffers.give(&layers.pointee.requestLines)
-    buffers.give(&layers.pointee.responseLines)
+    // The first admission may have renewed the session.
+    if layers.pointee.auth != .admittedAsSent(auth.identity) { buffers.give(&layers.pointee.responseLines) }
     guard case .forward(let pool, let target, _) = auth.method else {
       return stoppedByPassword(index, client, request.head, count, auth)
     }
@@ -43,10 +44,9 @@ extension Worker {
   private func leadsToSignIn(_ client: Client) -> Bool {
     let own = route(of: client)
     return own?.pointee.auth != nil
-      || snapshot.listeners[Int(client.pointee.listener)].routes.contains { route in
-        guard case .forward(let pool, _, _) = route.layers?.pointee.auth?.pointee.method else { return false }
-        return pool == client.pointee.exchange.pool || own?.pointee.hasPool { $0 == pool } == true
-      }
+      || listenerLayers(client)?.pointee.signInPools.contains { pool in
+        pool == client.pointee.exchange.pool || own?.pointee.hasPool { $0 == pool } == true
+      } == true
   }
 
   /// Whether this request's host has an access rule, or its pool has `auth`. A sign-in must not change wholly public sites.
@@ -190,7 +190,7 @@ extension Worker {
     case .wrongPassword: counters.listeners[listener].layers.denied.increase()
     case .turnedAway where status < 500: counters.listeners[listener].layers.denied.increase()
     // Without a status, the client has left.
-    case .asking, .hashing, .turnedAway, .timedOut:
+    case .asking, .admittedAsSent, .hashing, .turnedAway, .timedOut:
       if status != 0 { counters.listeners[listener].layers.authFailed.increase() }
     }
   }

@@ -17,7 +17,12 @@ extension Worker {
     let head = request.head
     if head.host.isEmpty { return refuse(index, client, head, count, status: 400, "the request has no Host header") }
     var question = TextOutput(scratch, capacity: scratchByteCount)
-    let slashes = request.path.hasEncodedSlash ? keptSlashes(of: request, client) : .none
+    let isSecond = layers(of: client).pointee.auth == .admittedAsSent(identity)
+    let slashes = request.path.hasEncodedSlash && !isSecond ? keptSlashes(of: request, client) : .none
+    // RabbitMQ reads `/%2F/a` as two names and nginx as `/a`, so a path that decodes to empty segments must pass in both readings.
+    let isLast =
+      slashes == .none || request.path.hasDots
+      || request.path.unresolved(of: receiveStart, area: targetArea).text.count == request.path.text.count
     request.writeForwardAuth(target: target, isSecure: cameByHTTPS(client, head), slashes: slashes, to: &question)
     precondition(!question.hasOverflowed)
     var length = question.count
@@ -31,7 +36,7 @@ extension Worker {
     (exchange.pointee.bodyFraming, exchange.pointee.awaitsContinue, exchange.pointee.wantsUpgrade) = (
       .none, false, false
     )
-    setAside(client, head, count, as: .asking(identity))
+    setAside(client, head, count, as: .asking(identity, isLast: isLast))
     let (server, cause) = choosePoolAndServer(client, head)
     if !cause.isFull { return leadOn(index, client, server, cause) }
     if !enqueue(index, client, forCookieServer: cause == .cookieFull) { queueIsFull(index, client) }
@@ -59,7 +64,7 @@ extension Worker {
     let layers = layers(of: client)
     // For a client's HEAD, the body of the response to our GET stays unread.
     if client.pointee.exchange.method.isHead { head.flags.remove(.keepAlive) }
-    guard case .asking(let identity) = layers.pointee.auth, head.status < 300 else {
+    guard case .asking(let identity, let isLast) = layers.pointee.auth, head.status < 300 else {
       if head.status == 500 { tellFailure(of: upstream.pointee.server, .authError) }
       layers.pointee.auth = .turnedAway
       return false
@@ -80,7 +85,7 @@ extension Worker {
       !upstream.pointee.isPinned && !upstream.pointee.isOutdated && stopDeadline == nil && isPooled(upstream)
     let reuse = isClean && isShared && isDrained(upstream)
     releaseServer(index, upstream, reuse: reuse)
-    resumeAfterAuth(place, client, as: copy == nil ? .none : .admitted(identity))
+    resumeAfterAuth(place, client, as: copy == nil ? .none : isLast ? .admitted(identity) : .admittedAsSent(identity))
     return true
   }
 
