@@ -8,6 +8,8 @@ import Testing
   private static let deny = "respond: {status: 403}"
   private static let basic = "auth: {basic: file:users}, pool: app"
 
+  private static let sorry = #", sorry: {servers: {s1: "192.0.2.22:8080"}}"#
+
   private func file(_ routes: String..., listener: String = "pool: app", pool: String = "", rest: String = "") throws
     -> Configuration
   {
@@ -15,7 +17,7 @@ import Testing
     return try parse(
       """
       listeners: {web: {bind: ["*:80"], \(list)\(listener)}}
-      pools: {app: {servers: {s1: "192.0.2.21:8080"}, \(pool)}}
+      pools: {app: {servers: {s1: "192.0.2.21:8080"}, \(pool)}\(routes.contains { $0.contains("pool: sorry") } ? Self.sorry : "")}
       \(rest)
       """)
   }
@@ -32,7 +34,14 @@ import Testing
     ("path_prefix: '/u/{id}'", "'^/u/[^/]+(/|$)'"), ("path: '/u/{id:[0-9]+}'", "'^/u/([0-9]+)$'"),
     ("path: /admin/.*", "'^/admin/.*'"), ("path: '/(a|b)'", "'^/(a|b)'"), ("path: /admin$", "'^/admin$'"),
     ("path: /a /b", "write [/a, /b]"), ("path_prefix: '/a,/b'", "write [/a, /b]"), ("path_prefix: /wp-", "'^/wp-'"),
-    ("path: /a, path_prefix: /b", "one route for each"),
+    ("path: /a, path_prefix: /b", "one route for each"), ("path_prefix: /.ht", #"'^/\.ht'"#),
+    ("path: '/users/:id'", "'^/users/[^/]+$'"), ("path_prefix: '/v[12]/admin'", "'^/v[12]/admin'"),
+    ("path_regex: '^/a ^/b'", "write a list"), ("path_regex: '^~ /public'", "write path_prefix: /public)"),
+    ("path_regex: '= /health'", "write path: /health)"), ("path_regex: 'PathPrefix(`/a`)'", "write path_prefix: /a)"),
+    ("header_regex: {X-A: '-m beg a.b'}", #"'^a\.b'"#), ("header: {X-A: '-i a'}", "'(?i)^a$'"),
+    ("header: {Cookie: '*debug=1*'}", "Cookie has a literal *"),
+    ("header_regex: {Cookie: '~*debug'}", "Cookie begins with"),
+    ("query: {author: '[0-9]+'}", "each whole value"),
     ("path_regex: '~ ^/admin'", "write '^/admin'"), (#"path_regex: '~* \.php$'"#, #"write '(?i)\.php$'"#),
     ("path_regex: '-i ^/admin'", "write '(?i)^/admin'"), ("path_regex: 'PathRegexp(`^/a`)'", "write '^/a'"),
     ("path_regex: '/^/admin/i'", "write '(?i)^/admin'"), ("path_regex: '^admin'", "write ^/"),
@@ -44,7 +53,7 @@ import Testing
     ("method: '!GET'", "not: {method: [GET]}"), ("method: METH_POST", "write [POST]"),
     ("header: {User-Agent: '*bot*'}", "header_regex: {User-Agent: 'bot'}"),
     ("header: {User-Agent: '~*bot'}", "header_regex: {User-Agent: '(?i)bot'}"),
-    ("header: {User-Agent: curl|wget}", "write [curl, wget]"), ("header: {Authorization: Basic *}", "'^Basic '"),
+    ("header: {User-Agent: curl|wget}", "write [curl, wget]"), ("header: {Authorization: Basic *}", "use header_regex"),
     ("header: {Origin: 'https://*.example.org'}", #"'^https://.*\.example\.org$'"#),
     ("header: {Origin: 'https://$host'}", "has $host"), ("header: {$http_user_agent: a}", "write user-agent"),
     ("header: {'!Origin': '*'}", "under `not`"), ("header: {User_Agent: a}", "write User-Agent"),
@@ -78,13 +87,14 @@ import Testing
 
   @Test(arguments: [
     "path: [/$metadata, '/_next/[slug]/(shop)', /c++, /a b, '/admin;', /a.b]", "path_prefix: [/.git, /@scope, /~ann/]",
-    #"path_regex: ['^/a/*$', '^/*admin', '\.(png|css)$', '^/\d{4}/[a-z]{2,}', '/api/', '/a/i', '^/a%2Fb', '^/a\*$']"#,
+    "path_prefix: [/-, /_, /__debug__, '/[user-id]', '/v1/a:cancel', '/wiki/Help:a']",
+    #"path_regex: ['^/a/?$', '^/*admin', '\.(png|css)$', '^/\d{4}/[a-z]{2,}', '/api/', '/a/i', '^/a%2Fb', '^/a\*$']"#,
     #"path_regex: ['(?i)^/a', '^.*/b', '^/a(\?|$)', '\p{L}', '\\', '~$', '^/~ann', '^/\{id\}']"#,
     "path: /a/b, path_prefix: /a, path_regex: b$", "host: ['*.example.org', _acme.example.org]",
     "method: [GET, M-SEARCH]",
-    "header: {Accept: ['*/*', text/*], X-A: '*', X-Api-Key: '*k3.+j*', User-Agent: 'A/5.0 (b; +http://example.org)'}",
-    "header_regex: {User-Agent: ['^$', 'a|b', '^'], Host: '^www'}", "query: {$filter: a, discount: 50%}",
-    "cookie: {__Host-id: 'a|b', session: '^x*'}", "source: [192.0.2.7/24, '::/0', 0.0.0.0/0]",
+    "header: {Accept: ['*/*', text/*], X-A: '*', X-Api-Key: 'Bearer k3+/j$.a_=', User-Agent: 'A/5.0 (b; +http://example.org)'}",
+    "header_regex: {User-Agent: ['a|b', '^'], Host: '(?i)^www'}", "query: {$filter: a, discount: 50%}",
+    "cookie: {__Host-id: 'a|b', session: 'x*y'}", "source: [192.0.2.7/24, '::/0', 0.0.0.0/0]",
   ])
   func legitimateConditionsGetNoWarning(_ match: String) throws {
     #expect(try file("match: {\(match)}, \(Self.deny)").warnings == [])
@@ -219,11 +229,72 @@ import Testing
     "a hidden access rule is void only if the earlier route admits more",
     arguments: [
       (deny, false), ("redirect: {to: /}", false), ("auth: {basic: file:users, realm: Staff}, pool: app", false),
-      ("auth: {basic: file:everybody}, pool: app", true), ("static: {root: /srv}", true),
+      ("auth: {basic: file:everybody}, pool: app", true), ("static: {root: /srv}", false), ("pool: sorry", false),
     ])
   func hiddenBy(_ action: String, _ isVoid: Bool) throws {
     let configuration = try file("match: {path_prefix: /a}, \(action)", "match: {path: /a/b}, \(Self.basic)")
     expectOne(configuration, "never reached", isVoid: isVoid)
+  }
+
+  @Test(
+    "a condition that any client can meet voids a rule in every position",
+    arguments: [
+      "header: {X-API-Key: '${API_KEY}'}", "header: {Authorization: 'Bearer {env.TOKEN}'}",
+      "query: {token: '{$TOKEN}'}",
+      "header: {X-Access: '${ACCESS}'}", "header_regex: {X-Token: '{env.TOKEN}'}", "header: {X-Real-IP: 192.0.2.7}",
+    ])
+  func chosenByTheClient(_ match: String) throws {
+    let words = match.contains("X-Real-IP") ? "write `source`" : "stays literal text"
+    expectOne(try file("match: {not: {\(match)}}, \(Self.deny)"), words, isVoid: true)
+    expectOne(try file("match: {\(match)}, \(Self.deny)"), words, isVoid: true)
+    expectOne(try file("match: {\(match)}, pool: app", Self.deny), words, isVoid: true)
+  }
+
+  @Test(arguments: [
+    "header: {X-Key: 'HUNTER*'}", "header: {X-Key: 'a$HUNTER!'}", "header: {X-Key: HUNTER|b}",
+    "query: {token: HUNTER%20}",
+    "header_regex: {Cookie: '~*HUNTER'}", "cookie: {session: '^HUNTER'}",
+  ])
+  func noWarningShowsACredential(_ match: String) throws {
+    let configuration = try file("match: {not: {\(match)}}, \(Self.deny)")
+    expectOne(configuration, "match.not.", isVoid: false)
+    #expect(!configuration.warnings.joined().contains("HUNTER"))
+  }
+
+  @Test func headersAreNoSubstituteForHostAndSource() throws {
+    for match in ["header: {Host: a.example}", "header_regex: {Host: ^admin}", "header_regex: {Host: '(?i)example$'}"] {
+      expectOne(try file("match: {\(match)}, \(Self.basic)"), "with `host`", isVoid: true)
+      #expect(try file("match: {\(match)}, pool: app").warnings == [])
+    }
+    expectOne(try file("match: {header: {Host: '*.example.org'}}, pool: app"), "with `host`", isVoid: false)
+    func office(_ header: String, _ forwarded: String) throws -> Configuration {
+      try file(
+        "match: {not: {header: {\(header): 192.0.2.7}}}, \(Self.deny)", listener: "pool: app, forwarded: {\(forwarded)}"
+      )
+    }
+    expectOne(try office("X-Forwarded-For", "trust: [0.0.0.0/0]"), "write `source`", isVoid: true)
+    expectOne(try office("X-Real-IP", "trust: [198.51.100.0/24]"), "write `source`", isVoid: false)
+    #expect(try office("X-Real-IP", "trust: [198.51.100.0/24], client: {header: X-Real-IP}").warnings == [])
+  }
+
+  @Test func aRuleIsNotVoidUnlessSomebodySurelyGetsPast() throws {
+    for (match, words) in [
+      ("path_prefix: [/admin, '/admin/*']", "literal *"), ("header: {X-Forwarded-Host: '*'}", "is removed"),
+      ("path_regex: '^/admin/*$'", "'^/admin(/|$)'"), ("header_regex: {User-Agent: '^$'}", "only an empty header"),
+    ] {
+      expectOne(try file("match: {\(match)}, \(Self.deny)"), words, isVoid: false)
+    }
+    let (wild, all) = ("match: {path: /admin/*}, ", "match: {path_prefix: /}, pool: ")
+    expectOne(try file(wild + Self.basic, Self.basic), "literal *", isVoid: false)
+    expectOne(try file(wild + Self.deny, listener: "compress: no"), "literal *", isVoid: false)
+    expectOne(try file(all + "app", "respond: {status: 404}"), "never reached", isVoid: false)
+    expectOne(try file(all + "sorry", "match: {path: /a}, \(Self.deny)"), "never reached", isVoid: false)
+    expectOne(try file(all + "app", "match: {path: /a}, \(Self.deny)"), "never reached", isVoid: true)
+    let proxied = "forwarded: {trust: [198.51.100.0/24]"
+    let blocklist = "match: {source: 203.0.113.0/24}, \(Self.deny)"
+    expectOne(try file(blocklist, listener: "pool: app, \(proxied)}"), "set forwarded.client", isVoid: false)
+    let (office, rest) = ("match: {source: 192.0.2.0/24}, pool: app", "match: {source: 0.0.0.0/0}, \(Self.deny)")
+    #expect(try file(office, rest, listener: "\(proxied), client: x-forwarded-for}").warnings == [])
   }
 
   @Test func voidRulesSurviveTheLimitOfFindings() throws {

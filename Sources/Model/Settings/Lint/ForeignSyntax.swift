@@ -14,6 +14,10 @@ struct ForeignSyntax {
   private static let traefikMatcher = #"^!?[A-Z][A-Za-z]+\((?:`[^`]*`, *)*`([^`]*)`\)"#
   /// Traefik's wildcard for one segment, such as {id} or {id:[0-9]+}.
   private static let segmentVariable = #"(\{[A-Za-z_][\w.]*(?::(?:[^{}]|\{[^{}]*\})*)?\})"#
+  /// The parameter of Express or Rails, such as :id.
+  private static let segmentParameter = #"(?<=/):[a-z]\w*(?=/|$)"#
+  /// A class of characters that is no name in brackets.
+  private static let characterClass = #"\[(?:\d+|(?:\d-\d|a-z|A-Z)+|[A-Z][a-z])\]"#
 
   let probe: PatternProbe
 
@@ -21,13 +25,20 @@ struct ForeignSyntax {
 
   /// For `path` and `path_prefix`.
   func path(_ text: String, isPrefix: Bool) -> Misreading? {
+    var found = literalPath(text, isPrefix: isPrefix)
+    found?.directory = probe.group(#"^((?:/[\w.-]+)*/)[^ ,|]*$"#, in: text)
+    return found
+  }
+
+  private func literalPath(_ text: String, isPrefix: Bool) -> Misreading? {
     if probe.finds(#"(?: |, ?|\|)/"#, in: text), !text.contains("(") {
       let items = text.split { " ,|".contains($0) }.joined(separator: ", ")
       return .missing(text, "is one path, not a list", "write [\(items.abbreviated)]")
     }
     // "/.*" alone is Caddy's spelling for hidden files.
-    let hasVariable = probe.finds(Self.segmentVariable, in: text)
-    if !hasVariable, text != "/.*", !text.contains("/*"), text.hasSuffix("$") || probe.finds(Self.regexSigns, in: text)
+    let hasVariable = probe.finds(Self.segmentVariable + "|" + Self.segmentParameter, in: text)
+    if !hasVariable, text != "/.*", !text.contains("/*"),
+      probe.finds(#"\$$|"# + Self.regexSigns + "|" + Self.characterClass, in: text)
     {
       return .missing(text, "is not read as a regular expression", "write path_regex: '^\(text.abbreviated)'")
     }
@@ -38,15 +49,26 @@ struct ForeignSyntax {
         isSubtree
         ? "path_prefix: \(stem == "/" ? "/" : String(stem.dropLast()).abbreviated)"
         : "path_regex: '\(regex(ofGlob: text, end: isPrefix ? "(/|$)" : "$", isPath: true).abbreviated)'"
-      return .missing(text, "has \(hasVariable ? "literal braces" : "a literal *"), not a wildcard", "write \(remedy)")
+      return .missing(text, "has a literal \(hasVariable ? "name" : "*"), not a wildcard", "write \(remedy)")
     }
-    guard isPrefix, probe.finds(#"[-_.]$"#, in: text) else { return nil }
+    // `/wp-` and `/.ht` begin a name, but `/-` and `/__debug__` are whole names.
+    guard isPrefix, probe.finds(#"/[A-Za-z0-9][^/]*(?<![-_.])[-_.]$|/\.ht$"#, in: text) else { return nil }
     return .missing(text, "matches only whole segments", "write path_regex: '^\(escaped(text).abbreviated)'")
   }
 
   /// For `path_regex`.
   func pathPattern(_ text: String) -> Misreading? {
-    if let general = pattern(text) { return general }
+    if var general = pattern(text) {
+      for (key, start) in [("path_prefix", #"\^~ |-m beg |PathPrefix\(`"#), ("path", #"= |-m str |Path\(`"#)] {
+        guard let path = probe.group("^(?:" + start + ")(/[^ `{*]*)(?:`\\))?$", in: text) else { continue }
+        general.remedy = "write \(key): \(path.abbreviated)"
+      }
+      return general
+    }
+    if let stem = probe.group(#"^(\^[\w./-]*\w)/\*\$$"#, in: text)?.abbreviated {
+      let remedy = "write '\(stem)(/|$)' for the paths below it, or '\(stem)/?$' for an optional slash"
+      return Misreading.missing(text, "ends with any number of slashes, not a wildcard", remedy).with(.harmless)
+    }
     if probe.finds(#"^\^?/(?:[\w./-]|/\*)*$"#, in: text), probe.finds(#"/\*(?:$|[/.])"#, in: text) {
       let isAnchored = text.hasPrefix("^")
       let glob = String(text.dropFirst(isAnchored ? 1 : 0))
@@ -77,13 +99,17 @@ struct ForeignSyntax {
   /// For every key that takes a regular expression.
   func pattern(_ text: String) -> Misreading? {
     if let (_, prefix, rest) = probe.split(text, at: Self.operators) {
-      let flag = prefix.contains("~*") || prefix.contains("-i") ? "(?i)" : ""
       let remedy =
-        prefix.contains("!") ? "remove it; a route negates with `not`" : "write '\((flag + rest).abbreviated)'"
+        prefix.contains("!") ? "remove it; a route negates with `not`" : "write '\(regex(of: rest, after: prefix))'"
       return .missing(text, "begins with an operator, which is read as a part of the expression", remedy)
     }
     if let inner = probe.group(Self.traefikMatcher, in: text) {
-      return .missing(text, "is a rule of Traefik, not a regular expression", "write '\(inner.abbreviated)'")
+      let method = text.contains("Regexp(") ? "~ " : text.contains("Prefix(") ? "^~ " : "= "
+      return .missing(
+        text, "is a rule of Traefik, not a regular expression", "write '\(regex(of: inner, after: method))'")
+    }
+    if probe.finds(#"^\^[^\[|]*[^\\(|] \^"#, in: text) {
+      return .missing(text, "is one expression, not a list", "write a list, or separate the alternatives with |")
     }
     if let inner = probe.group(#"^/(\^.*|.*\$|[^/]*\|[^/]*(?=/i$))/i?$"#, in: text) {
       let flag = text.hasSuffix("i") ? "(?i)" : ""
@@ -112,8 +138,8 @@ struct ForeignSyntax {
   /// For a value that is compared as a whole. `remedy` gets the equivalent regular expression.
   func exactValue(_ text: String, remedy: (String) -> String) -> Misreading? {
     if let (_, prefix, rest) = probe.split(text, at: Self.operators) {
-      let flag = prefix.contains("~*") || prefix.contains("-i") ? "(?i)" : ""
-      let advice = prefix.contains("!") ? "negate a condition with `not`" : remedy((flag + rest).abbreviated)
+      let method = prefix == "-i " ? "-i -m str " : prefix
+      let advice = prefix.contains("!") ? "negate a condition with `not`" : remedy(regex(of: rest, after: method))
       return .missing(text, "begins with an operator, which is compared as text", advice)
     }
     if probe.finds(Self.regexSigns, in: text), !probe.finds(#"^\d+(?:\.\d+)*\.\*$"#, in: text) {
@@ -191,13 +217,22 @@ struct ForeignSyntax {
 
   // MARK: Translation
 
+  /// The expression that matches the same texts as another proxy's operator with its pattern.
+  private func regex(of pattern: String, after operators: String) -> String {
+    let flag = operators.contains("~*") || operators.contains("-i") ? "(?i)" : ""
+    let start = probe.finds(#"\^~|=|-m (?:beg|str)"#, in: operators) ? "^" : ""
+    let end = probe.finds("=|-m (?:end|str)", in: operators) ? "$" : ""
+    let isLiteral = !(start + end).isEmpty || operators.contains("-m sub")
+    return (flag + start + (isLiteral ? escaped(pattern) : pattern) + end).abbreviated
+  }
+
   /// In a path, a star that is a whole inner segment stands for one segment, as in Caddy.
   private func regex(ofGlob glob: String, end: String, isPath: Bool) -> String {
     var (result, rest) = ("^", glob)
-    let wildcard = isPath ? #"(\*+|"# + Self.segmentVariable + ")" : #"(\*+)"#
+    let wildcard = isPath ? #"(\*+|"# + Self.segmentVariable + "|" + Self.segmentParameter + ")" : #"(\*+)"#
     while let (before, token, after) = probe.split(rest, at: wildcard) {
       let own = probe.group(#"^\{[\w.]+:(.+)\}$"#, in: token)
-      let isSegment = token.hasPrefix("{") || isPath && token == "*" && before.hasSuffix("/") && after.hasPrefix("/")
+      let isSegment = !token.hasPrefix("*") || isPath && token == "*" && before.hasSuffix("/") && after.hasPrefix("/")
       result += escaped(before) + (own.map { "(\($0))" } ?? (isSegment ? "[^/]+" : ".*"))
       rest = after
     }

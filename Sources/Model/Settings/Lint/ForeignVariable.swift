@@ -104,6 +104,9 @@ struct ForeignVariable {
     return Misreading(.harmless, fact, context == .template ? "write \"\(shown)\"" : "write {template: \"\(shown)\"}")
   }
 
+  /// Whether the text is one possible variable, at most behind a scheme such as "Bearer".
+  func isWhole(_ text: String) -> Bool { probe.finds("^(?:[A-Za-z]+ )?" + Self.candidate + "$", in: text) }
+
   /// Nil for ordinary text; `.some(nil)` for a variable without an equivalent.
   private func translation(_ token: String) -> String?? {
     func braced(_ name: String?) -> String? { name.map { "{\($0)}" } }

@@ -5,10 +5,10 @@ import Control
 import Primitives
 
 extension Lint {
-  private typealias Match = RouteConfiguration.Match
+  typealias Match = RouteConfiguration.Match
 
   /// A network with this prefix length or a shorter one holds visitors, not only proxies.
-  private static let lengthOfEverybody = 3
+  static let lengthOfEverybody = 3
 
   mutating func review(_ listener: ListenerConfiguration) {
     reviewTrust(of: listener)
@@ -29,7 +29,7 @@ extension Lint {
   private mutating func reviewTrust(of listener: ListenerConfiguration) {
     let owner = "listener \(listener.name)"
     for prefix in listener.forwardedTrust { add(owner, "forwarded.trust", syntax.network(prefix)) }
-    guard let header = listener.forwardedClient else { return }
+    guard let header = listener.forwardedClient else { return reviewBlocklists(behindProxiesOf: listener) }
     add(owner, "forwarded.client.header", syntax.name(header))
     guard let wide = listener.forwardedTrust.first(where: { $0.length <= Self.lengthOfEverybody }) else { return }
     // A CDN overwrites a header of its own, so it is enough to refuse all other peers.
@@ -48,6 +48,21 @@ extension Lint {
         + "(list only the networks of your proxies)", exposing: decidesAccess ? listener : nil)
   }
 
+  /// Only a warning, because the rule may be meant for clients that connect directly.
+  private mutating func reviewBlocklists(behindProxiesOf listener: ListenerConfiguration) {
+    let trust = listener.forwardedTrust
+    guard !trust.isEmpty, listener.proxyBinds.isEmpty else { return }
+    for route in listener.routes where route.protects {
+      let missesProxies = route.match.sources.contains { source in
+        source.length > 0 && !trust.contains { source.contains($0.address) || $0.contains(source.address) }
+      }
+      guard missesProxies else { continue }
+      add(
+        "route \(route.name): match.source sees the proxy's address for clients behind forwarded.trust "
+          + "(set forwarded.client, or write `peer`)")
+    }
+  }
+
   // MARK: Conditions
 
   /// Whether the route admits requests that the listener might otherwise refuse.
@@ -58,24 +73,53 @@ extension Lint {
     return later.contains { route.admitsMore(than: $0) && coverage.sharesHost(route.match, $0.match) }
   }
 
+  /// Whether the requests that this route misses can reach content which the route would have refused them.
+  private func guardsContent(at place: Int, of listener: ListenerConfiguration) -> Bool {
+    let rule = listener.routes[place]
+    guard rule.protects else { return false }
+    for route in listener.routes[(place + 1)...] {
+      if route.admitsMore(than: rule) { return true }
+      if case .respond(..<300, _, _) = route.action, route.auth == nil { return true }
+      if route.match.isEmpty && route.exception.isEmpty { return false }
+    }
+    return !listener.pool.isEmpty
+  }
+
+  /// Whether another alternative of the rule, or an earlier rule, takes all paths that a misread path can have meant.
+  private func isRedundant(_ found: Misreading, at place: Int, of listener: ListenerConfiguration) -> Bool {
+    guard let directory = found.directory, !partCoverage.isExhausted else { return false }
+    let rule = listener.routes[place]
+    var meant = rule.match
+    (meant.paths, meant.pathPrefixes) = ([], [directory])
+    return listener.routes[...place].contains {
+      !$0.admitsMore(than: rule) && partCoverage.takesAll($0, of: meant, except: rule.exception)
+    }
+  }
+
   private mutating func reviewConditions(at place: Int, of listener: ListenerConfiguration) {
     let route = listener.routes[place]
     let owner = "route \(route.name)"
+    let guards = guardsContent(at: place, of: listener)
     for (match, isNegated) in [(route.match, false), (route.exception, true)] {
-      for (key, found) in misreadings(in: match, of: listener) {
-        let takesTooLittle = found.effect == (isNegated ? .matchesTooMuch : .matchesTooLittle)
+      var all = misreadings(in: match, of: listener) + misreadHeaders(in: match, isNegated: isNegated, of: listener)
+      let chosen = headersOfClients(in: match, isNegated: isNegated, of: listener)
+      if !chosen.isEmpty, route.protects || isExemption(at: place, of: listener) { all += chosen }
+      for (key, found) in all {
+        let takesTooLittle = [.matchesOthers, isNegated ? .matchesTooMuch : .matchesTooLittle].contains(found.effect)
+        let takesTooMuch = [.matchesOthers, isNegated ? .matchesTooLittle : .matchesTooMuch].contains(found.effect)
         let isVoid =
-          found.effect != .harmless && (takesTooLittle ? route.protects : isExemption(at: place, of: listener))
+          takesTooLittle && guards && !isRedundant(found, at: place, of: listener)
+          || takesTooMuch && isExemption(at: place, of: listener)
         add(owner, "match.\(isNegated ? "not." : "")\(key)", found, exposing: isVoid ? listener : nil)
       }
     }
     if !route.exception.isEmpty, coverage.covers(route.exception, route.match) {
       add(
         "\(owner) matches nothing: match.not excludes all of its requests (narrow the conditions under `not`)",
-        exposing: route.protects ? listener : nil)
+        exposing: guards ? listener : nil)
     }
     let servesIPv6 = listener.forwardedClient != nil || listener.bind.contains { $0.address.family == .v6 }
-    if route.protects, servesIPv6, route.match.sources.contains(where: { $0.length == 0 }),
+    if guards, servesIPv6, route.match.sources.contains(where: { $0.length == 0 }),
       !listener.routes.contains(where: { $0.protects && $0.match.sources.contains { $0.address.family == .v6 } })
     {
       add("\(owner): match.source 0.0.0.0/0 misses all IPv6 clients (add \"::/0\")", exposing: listener)
@@ -101,16 +145,12 @@ extension Lint {
     test("source", match.sources, syntax.network)
     test("peer", match.peers, syntax.network)
     test("client_certificate", match.clientCertificate, commonName)
-    test("header", match.fields) { matchedHeader($0.name, of: listener) }
-    test("header_regex", match.fieldPatterns) { matchedHeader($0.name, of: listener) }
-    for field in match.fields { test("header.\(field.name)", field.values) { headerValue($0, named: field.name) } }
-    for field in match.fieldPatterns ?? [] where !isSecret(field.name) {
-      test("header_regex.\(field.name)", field.values, syntax.pattern)
-    }
     for (key, fields) in [("query", match.query), ("cookie", match.cookies)] {
       test(key, fields) { syntax.name($0.name) }
-      for field in fields ?? [] where !isSecret(field.name) {
-        test("\(key).\(field.name.abbreviated)", field.values) { parameter($0, isOfQuery: key == "query") }
+      for field in fields ?? [] {
+        test("\(key).\(field.name.abbreviated)", field.values) {
+          parameter($0, named: field.name, isOfQuery: key == "query")
+        }
       }
     }
     return all
@@ -124,62 +164,6 @@ extension Lint {
     return text.hasPrefix("*.") ? nil : syntax.exactValue(text) { _ in "list each common name, or write yes for all" }
   }
 
-  /// Also for the rules of `on_response`, which have no `header_regex`.
-  func headerValue(_ text: String, named name: String, hasRegexKey: Bool = true) -> Misreading? {
-    if isSecret(name), !probe.finds(#"^[A-Za-z]+ \.?\*$"#, in: text) { return nil }
-    // Clients do send "*/*" and "text/*" there.
-    if name.lowercased().hasPrefix("accept"), probe.finds(#"/\*$"#, in: text) { return nil }
-    if probe.finds(#"^[A-Za-z][\w-]*(?:\|[A-Za-z][\w-]*)+$"#, in: text) {
-      return .missing(text, "is one value, not a list", "write [\(text.replacing("|", with: ", ").abbreviated)]")
-    }
-    return syntax.exactValue(text) { hasRegexKey ? "write header_regex: {\(name): '\($0)'}" : "list each whole value" }
-      ?? variable(in: text)
-  }
-
-  private func parameter(_ text: String, isOfQuery: Bool) -> Misreading? {
-    if isOfQuery, probe.finds("%[2-7][0-9A-Fa-f]", in: text) {
-      return .missing(text, "is percent-encoded, but values are decoded before matching", "write the character itself")
-    }
-    return syntax.exactValue(text) { _ in "list each whole value, or write \"*\" for any" } ?? variable(in: text)
-  }
-
-  private func variable(in text: String) -> Misreading? {
-    variables.misreading(of: text, in: .fixed, hasGroups: false).map {
-      Misreading(.matchesTooLittle, $0.fact, $0.remedy)
-    }
-  }
-
-  private func matchedHeader(_ name: String, of listener: ListenerConfiguration) -> Misreading? {
-    let lower = name.lowercased()
-    let isCopied = listener.routes.contains {
-      if case .forward(_, _, let copy) = $0.auth { copy.contains(lower) } else { false }
-    }
-    guard isCopied, lower != "authorization" else { return requestHeader(name, of: listener) }
-    return .missing(
-      name, "never matches, because routes are chosen before `auth` supplies this header",
-      "let the authentication server decide")
-  }
-
-  /// For the name of a header that the balancer may remove before anything reads it.
-  func requestHeader(_ name: String, of listener: ListenerConfiguration) -> Misreading? {
-    if let found = syntax.name(name) { return found }
-    let lower = name.lowercased()
-    let remedy: String
-    if name.contains("_"), listener.forwardedUnderscores != true {
-      let hyphenated = name.trimmingPrefix("http_").replacing("_", with: "-")
-      remedy = "write \(hyphenated), or set forwarded.underscores: yes"
-    } else if HTTPWords.needsTrust(lower), listener.forwardedTrust.isEmpty {
-      remedy = "list your proxies in forwarded.trust; the client's own address is `source`"
-    } else if HTTPWords.needsTrust(lower), listener.forwardedKeep?.contains(lower) == false {
-      remedy = "add it to forwarded.keep"
-    } else if ["keep-alive", "proxy-connection", "proxy-authorization"].contains(lower) {
-      remedy = "use a header that reaches the servers"
-    } else {
-      return nil
-    }
-    return .missing(name, "is removed from every request before it is read", remedy)
-  }
-
   // MARK: The order of routes
 
   private mutating func reviewOrder(at place: Int, of listener: ListenerConfiguration) {
@@ -190,7 +174,8 @@ extension Lint {
     if let other = taker(of: route.match, by: coverage) {
       return add(
         "route \(route.name) is never reached: the earlier route \(other.name) matches all of its requests "
-          + "(move \(route.name) above \(other.name))", exposing: other.admitsMore(than: route) ? listener : nil)
+          + "(move \(route.name) above \(other.name))",
+        exposing: exposes(at: place, to: other, of: listener) ? listener : nil)
     }
     guard earlier.contains(where: { $0.admitsMore(than: route) }) else { return }
     let lists: [(key: String, path: WritableKeyPath<Match, [String]>)] = [
@@ -204,13 +189,37 @@ extension Lint {
         guard let other = taker(of: part, by: partCoverage), other.admitsMore(than: route) else { continue }
         return add(
           "route \(route.name) is never reached for \(key) \(value.abbreviated): the earlier route \(other.name) "
-            + "matches those requests (move \(route.name) above \(other.name))", exposing: listener)
+            + "matches those requests (move \(route.name) above \(other.name))",
+          exposing: exposes(at: place, to: other, of: listener) ? listener : nil)
       }
     }
+  }
+
+  /// Whether an earlier route that takes a rule's requests surely serves the content behind that rule.
+  private func exposes(at place: Int, to other: RouteConfiguration, of listener: ListenerConfiguration) -> Bool {
+    let rule = listener.routes[place]
+    guard other.admitsMore(than: rule) else { return false }
+    if rule.servesContent { return !other.content.isDisjoint(with: rule.content) }
+    // A refusal without conditions is a default, and names no content.
+    if rule.auth == nil, rule.match.isEmpty, rule.exception.isEmpty { return false }
+    // A route that diverts everything, as for maintenance, leaves the usual content unreachable.
+    var usual = Set(listener.routes[place...].flatMap(\.content))
+    if !listener.pool.isEmpty { usual.insert(.pool(listener.pool)) }
+    return usual.isEmpty || !usual.isDisjoint(with: other.content) || !coverage.covers(other.match, Match())
   }
 }
 
 extension RouteConfiguration {
+  fileprivate enum Content: Hashable {
+    case pool(String)
+    /// Directories may contain each other, so all count as one.
+    case files
+  }
+
+  fileprivate var content: Set<Content> {
+    if case .files = action { [.files] } else { Set(shares.map { Content.pool($0.pool) }) }
+  }
+
   fileprivate var servesContent: Bool {
     switch action {
     case .pool, .files: true

@@ -59,7 +59,7 @@ struct Lint {
     add("\(owner): \(key) \(found.fact) (\(found.remedy))", exposing: listener)
   }
 
-  /// Whether values under this name are credentials, which are random text and must not appear in a message.
+  /// Whether values under this name are credentials, which must not appear in a message.
   func isSecret(_ name: String) -> Bool {
     probe.finds("(?i)auth|token|secret|key|pass|sess|sig|verif|cookie", in: name)
   }
