@@ -62,7 +62,7 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
 
     # A local program writes to a leader that a package update has just restarted.
     leader = system.wait_until_ok()
-    system.shell(leader, f"""timeout 8 sh -c 'while :; do runuser -u postgres -- psql -c "create table t$$_$((n+=1)) ()" & sleep 0.1; done' \
-        >/dev/null 2>&1 & systemctl restart {UNIT} || true""")
+    program = 'for n in $(seq 60); do runuser -u postgres -- psql -c "create table t$n ()" & sleep 0.1; done'
+    system.shell(leader, f"timeout 8 sh -c '{program}' >/dev/null 2>&1 & systemctl restart {UNIT} || true")
     system.wait(lambda: system.holder() not in (None, leader), "a failover")
     system.wait_until_ok()

@@ -34,18 +34,15 @@ package enum MemberCommand: String, Hashable, Codable, Sendable {
   case restart, reinit
 }
 
-extension ServiceNode {
-  /// For the hook that has just been started.
-  package var hookContext: HookContext {
-    var context = HookContext(term: knownTerm, isPlanned: isHandingOver, secret: secret)
-    context.isPaused = isPaused
-    context.isReinit = copy.command == .reinit
-    context.mayDiscard = copy.mayDiscard
-    (context.lossAccepted, context.firstTerm) = (voter.record?.lossAccepted, voter.record?.firstTerm)
-    if case .leading(let leadership) = phase {
-      context.isLeading = true
-      if !leadership.isPromoted { context.transfer = transfer?.payload ?? "" }
+extension HookContext {
+  /// For the hook that the node has just started.
+  package init(of node: ServiceNode) {
+    self.init(term: node.knownTerm, isPlanned: node.isHandingOver, secret: node.secret)
+    (isPaused, isReinit, mayDiscard) = (node.isPaused, node.copy.command == .reinit, node.copy.mayDiscard)
+    (lossAccepted, firstTerm) = (node.voter.record?.lossAccepted, node.voter.record?.firstTerm)
+    if case .leading(let leadership) = node.phase {
+      isLeading = true
+      if !leadership.isPromoted { transfer = node.transfer?.payload ?? "" }
     }
-    return context
   }
 }

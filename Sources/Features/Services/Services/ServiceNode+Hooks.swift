@@ -104,7 +104,9 @@ extension ServiceNode {
   }
 
   /// A rebuild could destroy writes that only `reinit` or `--accept-loss` may give up.
-  private var needsConsent: Bool { (knowsLostWrites || hasOwnWrites) && !faults.contains(.overwritesNewer) }
+  private var needsConsent: Bool {
+    (evidence.knowsLostWrites || evidence.hasOwnWrites) && !faults.contains(.overwritesNewer)
+  }
 
   private func nextHook(_ leadership: Leadership, _ report: CopyReport, _ isDue: Bool) -> Hook? {
     if !leadership.isPromoted {

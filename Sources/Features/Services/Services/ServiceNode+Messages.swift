@@ -151,11 +151,11 @@ extension ServiceNode {
     let isNewTerm = isNew && record.stamp.term != chosen?.stamp.term
     if isNew { adopt(chosen: record) }
     if isNewTerm, acceptsLoss, record.record.lossAccepted == record.record.term { copy.mayDiscard = true }
-    let isLost = knowsLostWrites
+    let isLost = evidence.knowsLostWrites
     if hasDatabase || isLost, record.stamp.term.node != me {
       let answer = ServiceMessage.standby(
         record.stamp.term, isReady: isReady, knowsLostWrites: isLost ? true : nil,
-        hasOwnWrites: hasOwnWrites ? true : nil)
+        hasOwnWrites: evidence.hasOwnWrites ? true : nil)
       effects.append(.send(answer, to: record.stamp.term.node))
     }
     guard isNew else { return }

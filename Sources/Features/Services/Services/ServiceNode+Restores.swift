@@ -6,47 +6,12 @@ extension ServiceNode {
   /// The leader sends the watermark after this many checks.
   private static let checksPerWatermark: Int64 = 3
 
-  /// This node knows of writes that the present leader has lost. Its replica stays untouched until an operator chooses.
-  package var knowsLostWrites: Bool {
-    guard let chosen, chosen.record.leader != me else { return false }
-    if let watermark, chosen.lacks(watermark) { return true }
-    guard let report = copy.report, !report.isStreaming else { return false }
-    return report.isAhead
-      || (copy.divergedFrom == chosen.record.leader && report.history.map(chosen.record.hasLostEntries) ?? false)
-  }
-
-  /// Users wrote to the data here outside the service's terms, and the leader lacks that. It stays until an operator chooses.
-  package var hasOwnWrites: Bool {
-    guard let record = chosen?.record, record.leader != me, let report = copy.report, !report.isStreaming,
-      let history = report.history, !copy.mayDiscard
-    else { return false }
-    if let said = report.hasOwnWrites { return said }
-    // Without the hook's word, all diverged data counts that no leader of this record has written.
-    return copy.divergedFrom == record.leader && report.holdsUserData && history.applied > 0
-      && record.firstTerm.map(history.predates) ?? false
-  }
-
-  /// This node led last, and its data is older than writes that it acknowledged.
-  package var isRolledBack: Bool {
-    if case .leading(let leadership) = phase, leadership.isOpen { return false }
-    guard let record = voter.record, record.leader == me, let history = copy.report?.history else {
-      return false
-    }
-    if copy.report?.isRolledBack == true { return true }
-    guard let watermark, record.honours(watermark) else { return history.identity != record.history.identity }
-    return !history.contains(watermark)
-  }
-
-  /// This replica has acknowledged writes that it no longer has.
-  package var lacksOwnAcknowledgements: Bool {
-    guard let watermark, watermark.term == voter.record?.term, let history = copy.report?.history else { return false }
-    return watermark.holders?.contains(me) == true && !history.contains(watermark)
-  }
+  package var evidence: LossEvidence { LossEvidence(of: self) }
 
   /// A restored primary soon writes past the watermark, so the finding holds for as long as its process runs in that term.
   mutating func latchRollback() {
     guard let report = copy.report, report.role == .leader, let term = voter.record?.term else { return }
-    if isRolledBack { rolledBack = (report.start, term) }
+    if evidence.isRolledBack { rolledBack = (report.start, term) }
     copy.report?.isRolledBack = rolledBack.map { $0 == (report.start, term) } ?? false
   }
 

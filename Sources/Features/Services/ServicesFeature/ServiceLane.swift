@@ -279,7 +279,7 @@ final class ServiceLane: @unchecked Sendable {
   }
 
   private func run(_ hook: Hook) {
-    let context = node.hookContext
+    let context = HookContext(of: node)
     // The server's own farewell would not pass the gate, and a closed socket can no longer be reset.
     if hook == .demote || hook == .restart { resetClients() }
     let hooks = hooks

@@ -26,7 +26,7 @@ extension ServiceView {
     var shortage =
       node.shortage == .copies([node.me], missing: 1)
       ? "it is waiting for the health check of its own replica" : node.shortage?.words
-    if node.isRolledBack { shortage = Shortage.restored.words }
+    if node.evidence.isRolledBack { shortage = Shortage.restored.words }
     if phase == .promoting, role == .leader, report?.flushed.count ?? 0 < record?.acknowledgements ?? 0 {
       shortage = "it is waiting for a synchronous replica"
     }
@@ -42,8 +42,8 @@ extension ServiceView {
           + "(to make that node a replica, stop its agent and move the service's data directory aside)"
       )
     }
-    if node.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
-    if node.hasOwnWrites { reasons = ["it has writes that the leader lacks, so Afloat does not overwrite it"] }
+    if node.evidence.knowsLostWrites { reasons.append("it reports that the leader has lost writes") }
+    if node.evidence.hasOwnWrites { reasons = ["it has writes that the leader lacks, so Afloat does not overwrite it"] }
     if reasons.isEmpty, !checkError.isEmpty { reasons = [checkError] }
     self.init(
       name: name, phase: phase, role: role, term: record?.term.description, leader: record?.leader,
@@ -53,8 +53,10 @@ extension ServiceView {
       isPaused: node.isPaused, reason: reasons.joined(separator: "; "), hook: node.copy.running?.words)
     // No check runs during a rebuild, so the report is from before it.
     if case .rebuild = node.copy.running { (isFit, isStreaming) = (false, false) }
-    (knowsLostWrites, hasOwnWrites, holdsUserData) = (node.knowsLostWrites, node.hasOwnWrites, report?.holdsUserData)
-    isRolledBack = node.isRolledBack || node.shortage == .restored || node.lacksOwnAcknowledgements
+    (knowsLostWrites, hasOwnWrites, holdsUserData) = (
+      node.evidence.knowsLostWrites, node.evidence.hasOwnWrites, report?.holdsUserData
+    )
+    isRolledBack = node.evidence.isRolledBack || node.shortage == .restored || node.evidence.lacksOwnAcknowledgements
     if node.shortage?.isStale == true { isStale = true }
     isDelayed = report?.isDelayed
     unreplayed = report?.history.map { $0.end - $0.applied }

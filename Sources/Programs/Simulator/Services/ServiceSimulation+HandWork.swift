@@ -84,7 +84,7 @@ extension ServiceSimulation {
 
   /// Waits until the service is well or asks, and then keeps or discards the writes of this node.
   private mutating func answerQuestion(about node: Int) {
-    var isAsking: Bool { hosts[node].service?.hasOwnWrites == true && hosts.contains(where: \.isGateOpen) }
+    var isAsking: Bool { hosts[node].service?.evidence.hasOwnWrites == true && hosts.contains(where: \.isGateOpen) }
     for _ in 0..<40 where violation == nil && !isAsking && !(isWell && hosts.allSatisfy { $0.service != nil }) {
       go(for: 250_000_000)
     }
@@ -139,7 +139,7 @@ extension ServiceSimulation {
     go(for: 3_000_000_000)
     checkStrandedWrites()
     guard
-      hosts.contains(where: { $0.service.map { $0.knowsLostWrites || $0.hasOwnWrites } ?? false })
+      hosts.contains(where: { $0.service.map { $0.evidence.knowsLostWrites || $0.evidence.hasOwnWrites } ?? false })
         || !hosts.contains(where: \.isGateOpen)
     else { return }
     acceptLoss(from: random.chance(1, in: 2) && !service.neverLeading.contains(hosts[replica].name) ? replica : leader)

@@ -149,7 +149,7 @@ extension ServiceSimulation {
       return .retry
     }
     if database.identity != other.identity, database.holdsUserData { return .refused }
-    if isAhead(database, node), hosts[node].service?.hookContext.isReinit != true { return .refused }
+    if isAhead(database, node), hosts[node].service.map(HookContext.init(of:))?.isReinit != true { return .refused }
     if needsConsent(database, node, beside: other) {
       database.hasOwnWrites = true
       return .refused
@@ -163,7 +163,7 @@ extension ServiceSimulation {
 
   /// The marks say that the leader has all entries here, and their content says otherwise.
   private func isAhead(_ database: SimulatedDatabase, _ node: Int) -> Bool {
-    guard let context = hosts[node].service?.hookContext, let name = context.term?.node,
+    guard let context = hosts[node].service.map(HookContext.init(of:)), let name = context.term?.node,
       database.log.last?.term?.node == name, let leader = hosts.first(where: { $0.name == name })?.database,
       leader.role == .leader, database.common(with: leader) < database.log.count
     else { return false }
@@ -172,7 +172,7 @@ extension ServiceSimulation {
   }
 
   private func needsConsent(_ database: SimulatedDatabase, _ node: Int, beside leader: SimulatedDatabase) -> Bool {
-    guard let context = hosts[node].service?.hookContext, !context.isReinit,
+    guard let context = hosts[node].service.map(HookContext.init(of:)), !context.isReinit,
       !context.mayDiscard,
       setup.worldFault != .overwritesOwnWrites, setup.worldFault != .keepsRemovedRecords
     else { return false }

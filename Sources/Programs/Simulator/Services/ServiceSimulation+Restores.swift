@@ -64,7 +64,7 @@ extension ServiceSimulation {
 
   /// The operator steps in only where the status asks for it.
   private mutating func chooseAsOperator() {
-    let isReported = hosts.contains { $0.service?.knowsLostWrites ?? false }
+    let isReported = hosts.contains { $0.service?.evidence.knowsLostWrites ?? false }
     let wasAlone =
       !hosts.contains(where: \.isGateOpen) && hosts.contains { $0.disk.accepted?.record.acknowledgements == 0 }
     guard violation == nil, isReported || wasAlone else { return }

@@ -245,8 +245,8 @@ package struct ServiceSimulation {
       guard restore == nil, setup.worldFault == nil, setup.faults.isEmpty, let service = hosts[node].service else {
         break
       }
-      if service.knowsLostWrites { fail("n\(node + 1) reports lost writes, and no disk was restored") }
-      if service.hasOwnWrites, totals.removals + totals.questions == 0, stranded.isEmpty {
+      if service.evidence.knowsLostWrites { fail("n\(node + 1) reports lost writes, and no disk was restored") }
+      if service.evidence.hasOwnWrites, totals.removals + totals.questions == 0, stranded.isEmpty {
         fail("n\(node + 1) asks for consent, and nobody has worked by hand")
       }
     case .finish: break

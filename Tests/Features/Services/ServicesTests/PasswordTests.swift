@@ -43,9 +43,9 @@ import Testing
     let new = password(key: 7)
     stage.tell(.replaceSecret(new))
     stage.work(report)
-    #expect(stage.node.voter.accepted?.record.secret == new && stage.node.hookContext.secret == old)
+    #expect(stage.node.voter.accepted?.record.secret == new && HookContext(of: stage.node).secret == old)
     stage.write("n3")
-    #expect(stage.node.hookContext.secret == new && stage.node.view == .leading)
+    #expect(HookContext(of: stage.node).secret == new && stage.node.view == .leading)
     #expect(stage.node.chosen?.record.commitRule == voter.accepted?.record.commitRule)
     stage.tell(.replaceSecret(password(key: 7)))
     #expect(stage.node.voter.accepted?.record.secret == new)
@@ -67,7 +67,7 @@ import Testing
     let chosen = try #require(stage.node.chosen)
     var away = Stage("n2", setup, voter: voter)
     away.tell(.message(.chosen(chosen), from: node("n1")))
-    #expect(away.node.hookContext.secret == new)
+    #expect(HookContext(of: away.node).secret == new)
 
     var successor = Stage("n2", setup, voter: voter)
     let own = follower("1.n1@0 5.n1@100", end: 200)
@@ -75,6 +75,6 @@ import Testing
     successor.tell(.leaseGained)
     successor.work(own)
     successor.answer("n3", record: chosen, own)
-    #expect(successor.hook == .promote(term("6.n2")) && successor.node.hookContext.secret == new)
+    #expect(successor.hook == .promote(term("6.n2")) && HookContext(of: successor.node).secret == new)
   }
 }

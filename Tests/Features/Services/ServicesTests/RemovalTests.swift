@@ -91,7 +91,7 @@ import Testing
     stage.tell(.message(.chosen(StampedRecord(Stamp(first.term), first)), from: node("n1")))
     stage.end(.needsRebuild)
     stage.look(report)
-    #expect(stage.hook == nil && stage.node.hasOwnWrites)
+    #expect(stage.hook == nil && stage.node.evidence.hasOwnWrites)
 
     var accepting = stage
     accepting.tell(.choose(node("n1"), acceptsLoss: true))

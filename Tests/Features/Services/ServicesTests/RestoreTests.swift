@@ -79,7 +79,7 @@ import Testing
     #expect(stage.hook == .follow(node("n1")))
     stage.end(.needsRebuild)
     stage.look(follower(marks, end: 600))
-    #expect(stage.hook == nil && stage.node.knowsLostWrites)
+    #expect(stage.hook == nil && stage.node.evidence.knowsLostWrites)
 
     var chosen = ServiceRecord(
       leader: node("n1"), term: term("10.n1"), history: history(marks + " 9.n1@500", end: 700), copies: [node("n1")],
