@@ -84,7 +84,11 @@ extension ServiceSimulation {
 
   /// Waits until the service is well or asks, and then keeps or discards the writes of this node.
   private mutating func answerQuestion(about node: Int) {
-    var isAsking: Bool { hosts[node].service?.evidence.hasOwnWrites == true && hosts.contains(where: \.isGateOpen) }
+    // In strict mode the leader's gate stays shut without this replica.
+    var isAsking: Bool {
+      hosts[node].service?.evidence.hasOwnWrites == true
+        && hosts.contains { if case .leading? = $0.service?.phase { true } else { false } }
+    }
     for _ in 0..<40 where violation == nil && !isAsking && !(isWell && hosts.allSatisfy { $0.service != nil }) {
       go(for: 250_000_000)
     }
