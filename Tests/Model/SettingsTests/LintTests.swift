@@ -286,7 +286,8 @@ import Testing
     }
     let (wild, all) = ("match: {path: /admin/*}, ", "match: {path_prefix: /}, pool: ")
     expectOne(try file(wild + Self.basic, Self.basic), "literal *", isVoid: false)
-    expectOne(try file(wild + Self.deny, listener: "compress: no"), "literal *", isVoid: false)
+    let open = "match: {path: /a}, pool: app"
+    expectOne(try file(open, wild + Self.deny, listener: "compress: no"), "literal *", isVoid: false)
     expectOne(try file(all + "app", "respond: {status: 404}"), "never reached", isVoid: false)
     expectOne(try file(all + "sorry", "match: {path: /a}, \(Self.deny)"), "never reached", isVoid: false)
     expectOne(try file(all + "app", "match: {path: /a}, \(Self.deny)"), "never reached", isVoid: true)
