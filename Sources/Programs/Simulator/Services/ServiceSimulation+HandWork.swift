@@ -99,8 +99,9 @@ extension ServiceSimulation {
     guard violation == nil else { return }
     guard isAsking else {
       // The data cannot lead where it is, so the operator gives it up.
-      if !isWell, !mayLead { acceptLoss(from: 0) }
-      return
+      guard !isWell, !mayLead else { return }
+      acceptLoss(from: 0)
+      return discardFurtherWrites()
     }
     totals.questions += 1
     if mayLead, random.chance(1, in: 2) {
@@ -109,6 +110,18 @@ extension ServiceSimulation {
       note("the operator discards the writes of n\(node + 1)")
       stranded = []
       tell(node, .command(.reinit))
+    }
+    discardFurtherWrites()
+  }
+
+  /// Other nodes may have received the same writes, and each of them asks.
+  private mutating func discardFurtherWrites() {
+    for _ in 0..<40 where violation == nil {
+      go(for: 1_000_000_000)
+      if isWell, hosts.allSatisfy({ $0.service != nil }) { return }
+      for node in hosts.indices where hosts[node].service?.evidence.hasOwnWrites == true {
+        tell(node, .command(.reinit))
+      }
     }
   }
 
