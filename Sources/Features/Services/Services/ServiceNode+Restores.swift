@@ -57,6 +57,5 @@ extension ServiceNode {
     self.acceptsLoss = acceptsLoss
     choiceEnds = now + Self.choiceLifetime
     if node == me { restsUntil = min(restsUntil, now) }
-    if acceptsLoss, case .leading = phase, standbys.needChoice(now) { stand(now) }
   }
 }

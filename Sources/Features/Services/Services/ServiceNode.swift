@@ -142,6 +142,8 @@ package struct ServiceNode: Sendable {
   private mutating func proceed(_ now: Instant) {
     if now >= choiceEnds { (firstLeader, acceptsLoss) = (nil, false) }
     if now >= copy.commandEnds, copy.running == nil { copy.command = nil }
+    // A replica's objection may arrive after the operator's choice.
+    if acceptsLoss, case .leading = phase, standbys.needChoice(now) { stand(now) }
     if now >= sendAt { sendAgain(now) }
     if case .standing(let candidacy) = phase { judge(candidacy, now) }
     leaveIfNeeded(now)

@@ -167,8 +167,9 @@ extension ServiceSimulation {
       database.log.last?.term?.node == name, let leader = hosts.first(where: { $0.name == name })?.database,
       leader.role == .leader, database.common(with: leader) < database.log.count
     else { return false }
-    let history = database.history
-    return history.isPrefix(of: leader.history) && !(context.lossAccepted.map(history.predates) ?? false)
+    let (history, other) = (database.history, leader.history)
+    return (history.isPrefix(of: other) || history.stretches.last == other.stretches.last)
+      && !(context.lossAccepted.map(history.predates) ?? false)
   }
 
   private func needsConsent(_ database: SimulatedDatabase, _ node: Int, beside leader: SimulatedDatabase) -> Bool {
