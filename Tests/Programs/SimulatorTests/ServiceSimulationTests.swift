@@ -13,9 +13,11 @@ import Testing
       totals.add(outcome.totals)
     }
     #expect(totals.acknowledged > 200 && totals.promotions > 16 && totals.rebuilds > 8 && totals.crashes > 40)
+    #expect(totals.removals > 0 && totals.questions > 0)
   }
 
-  @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598]) func `pass the histories that once broke a promise`(
+  @Test(arguments: [UInt64(15), 430, 851, 1127, 1577, 1598, 2927, 3500])
+  func `pass the histories that once broke a promise`(
     seed: UInt64
   ) {
     #expect(ServiceSimulation.run(ServiceSimulationSetup(seed: seed)).violation == nil)
@@ -23,10 +25,11 @@ import Testing
 
   /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
-    ("hears-too-few", 20), ("resumes-deposed", 34), ("forgets-records", 1), ("opens-early", 21),
-    ("believes-replay", 106), ("overwrites-newer", 37), ("trusts-restored-disks", 27), ("marks-in-dumps", 43),
-    ("skips-comparison", 1055), ("reads-before-fence", 271), ("compares-positions", 899), ("opens-unregistered", 306),
-    ("relaxes-early", 2358), ("counts-unfinished-copies", 506), ("forgets-promises", 4959),
+    ("hears-too-few", 32), ("resumes-deposed", 76), ("forgets-records", 13), ("opens-early", 21),
+    ("believes-replay", 325), ("overwrites-newer", 5), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
+    ("skips-comparison", 873), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 246),
+    ("relaxes-early", 407), ("counts-unfinished-copies", 68), ("forgets-promises", 5447),
+    ("keeps-removed-records", 1), ("overwrites-own-writes", 3), ("reconnects-uncompared", 1),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {

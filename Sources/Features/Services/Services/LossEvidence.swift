@@ -20,8 +20,11 @@ package struct LossEvidence {
     guard let chosen, chosen.record.leader != me else { return false }
     if let watermark, chosen.lacks(watermark) { return true }
     guard let report = copy.report, !report.isStreaming else { return false }
-    return report.isAhead
-      || (copy.divergedFrom == chosen.record.leader && report.history.map(chosen.record.hasLostEntries) ?? false)
+    if report.isAhead { return true }
+    // Data with a later mark has diverged for that reason, and this record is outdated.
+    guard copy.divergedFrom == chosen.record.leader, let history = report.history, history.predates(chosen.stamp.term)
+    else { return false }
+    return chosen.record.hasLostEntries(of: history)
   }
 
   /// Users wrote to the data here outside the service's terms, and the leader lacks that. It stays until an operator chooses.
