@@ -230,7 +230,8 @@ import Testing
     func server(_ path: String) -> RegisteredServer {
       let pool = Self.configuration(HealthCheckConfiguration(kind: .script(path: path)), count: 1).pools[0]
       return RegisteredServer(
-        pool: pool, configuration: pool.servers[0], health: HealthState(uncheckedSince: Instant(nanoseconds: 0)),
+        sharedPool: SharedPool(pool), configuration: pool.servers[0],
+        health: HealthState(uncheckedSince: Instant(nanoseconds: 0)),
         probe: HealthProbe(pool.servers[0], pool, scripts: scripts, sockets: CheckSockets()))
     }
     let now = Clock.monotonic
@@ -238,10 +239,10 @@ import Testing
     var known = server("/bin/false")
     let next = server("/bin/true")
     known.probe.killed = (hanging, now)
-    known.adopt(next.configuration, next.pool, nil, scripts, CheckSockets(), now: now)
+    known.adopt(next.configuration, next.sharedPool, nil, scripts, CheckSockets(), now: now)
     #expect(known.probe.start(now: now) == .notMade(nil))
     known.probe.killed = (hanging, now - .seconds(10))
-    known.adopt(known.configuration, server("/bin/false").pool, nil, scripts, CheckSockets(), now: now)
+    known.adopt(known.configuration, server("/bin/false").sharedPool, nil, scripts, CheckSockets(), now: now)
     #expect(
       known.probe.start(now: now)
         == .failure("script /bin/false was killed but has not exited: it hangs in the kernel"))

@@ -6,8 +6,15 @@ internal import Health
 internal import Kernel
 internal import Primitives
 
+/// A pool's settings take hundreds of bytes, so its servers share one copy.
+final class SharedPool {
+  let configuration: PoolConfiguration
+
+  init(_ configuration: PoolConfiguration) { self.configuration = configuration }
+}
+
 struct RegisteredServer {
-  var pool: PoolConfiguration
+  var sharedPool: SharedPool
   var configuration: ServerConfiguration
   var health: HealthState
   var probe: HealthProbe
@@ -37,6 +44,8 @@ struct RegisteredServer {
   var succession = ""
   /// It has come with many others: that its first check succeeds is not told.
   var isOneOfMany = false
+
+  var pool: PoolConfiguration { sharedPool.configuration }
 
   /// When its check starts, or is over time.
   var due: Instant {
@@ -146,16 +155,17 @@ extension RegisteredServer {
   /// A new configuration of the same server: what is known of it stays. With other checks, or another host that they name,
   /// the next one is due at once.
   mutating func adopt(
-    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ pattern: BodyPattern?, _ scripts: ScriptRuns,
+    _ server: ServerConfiguration, _ sharedPool: SharedPool, _ pattern: BodyPattern?, _ scripts: ScriptRuns,
     _ sockets: CheckSockets, now: Instant
   ) {
+    let pool: PoolConfiguration = sharedPool.configuration
     let isNamedOtherwise = server != configuration || pool.discovery?.name != self.pool.discovery?.name
     let isSame = pool.check == self.pool.check
     let next =
       isSame && !isNamedOtherwise ? probe : HealthProbe(server, pool, pattern, scripts: scripts, sockets: sockets)
     if pool.passive != self.pool.passive { passive = PassiveHealth(pool.passive) }
     let earlierName = dnsName
-    self.pool = pool
+    self.sharedPool = sharedPool
     configuration = server
     if dnsName != earlierName { (hasBorrowedAddress, lookUpFailure) = (dnsName != nil, "") }
     if isSame && next.asks(as: probe) { return }

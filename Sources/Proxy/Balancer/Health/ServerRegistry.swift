@@ -78,17 +78,18 @@ struct ServerRegistry {
       if let text = expected.bodyPattern, patterns[text] == nil { patterns[text] = BodyPattern(text) }
     }
     for (place, (pool, slots)) in zip(configuration.pools, layout.servers).enumerated() {
+      let shared = SharedPool(pool)
       for (server, slot) in zip(pool.servers, slots) {
         defer { next[slot]?.poolPlace = place }
         guard slot < servers.count, var known = servers[slot] else {
-          next[slot] = newcomer(server, pool, spread, now)
+          next[slot] = newcomer(server, shared, spread, now)
           next[slot]?.failuresSeen = failures(slot)
           continue
         }
         servers[slot] = nil
         let (before, stateBefore) = (known.availability, known.state)
         if known.passive == nil { known.failuresSeen = failures(slot) }
-        known.adopt(server, pool, pattern(of: pool), scripts, sockets, now: now)
+        known.adopt(server, shared, pattern(of: pool), scripts, sockets, now: now)
         next[slot] = known
         if known.availability != before {
           // An ejected or unchecked one may have become the last resort, or have ceased to be.
@@ -136,8 +137,9 @@ struct ServerRegistry {
   }
 
   mutating func newcomer(
-    _ server: ServerConfiguration, _ pool: PoolConfiguration, _ spread: TimeSpan, _ now: Instant
+    _ server: ServerConfiguration, _ shared: SharedPool, _ spread: TimeSpan, _ now: Instant
   ) -> RegisteredServer {
+    let pool: PoolConfiguration = shared.configuration
     let health =
       pool.check.kind.isNone
       ? HealthState(uncheckedSince: now)
@@ -145,7 +147,7 @@ struct ServerRegistry {
         ?? HealthState(
           settings: HealthSettings(pool.check), now: now, seed: random.next(), first: min(spread, pool.check.every))
     var registered = RegisteredServer(
-      pool: pool, configuration: server, health: health,
+      sharedPool: shared, configuration: server, health: health,
       probe: HealthProbe(server, pool, pattern(of: pool), scripts: scripts, sockets: sockets),
       passive: PassiveHealth(pool.passive))
     if !pool.check.kind.isNone, health.verdict == .up { registered.passedAt = health.since }

@@ -48,11 +48,11 @@ extension ServerRegistry {
       if let before, before.server.configuration.endpoint == trial.server.endpoint {
         var known = before
         known.slot = trial.slot
-        known.server.adopt(trial.server, trial.pool, pattern(of: trial.pool), scripts, sockets, now: now)
+        known.server.adopt(trial.server, SharedPool(trial.pool), pattern(of: trial.pool), scripts, sockets, now: now)
         next[trial.key] = known
         trials[trial.key] = nil
       } else {
-        let begun = newcomer(trial.server, trial.pool, .zero, now)
+        let begun = newcomer(trial.server, SharedPool(trial.pool), .zero, now)
         next[trial.key] = RunningTrial(slot: trial.slot, server: begun, since: before?.since ?? now)
       }
     }
