@@ -9,6 +9,8 @@ package struct FurtherInterfaces: Sendable {
   private static let checksPerPoll = 32
   /// A container's network plugin may still add an `ingress` qdisc to a new interface, which fails beside the gate's clsact.
   private static let setUpTime: TimeSpan = .seconds(3)
+  /// A refused attachment reads all qdiscs of the host.
+  private static let retryInterval: TimeSpan = .seconds(3)
 
   private struct Entry {
     var link: NetworkLink
@@ -20,6 +22,8 @@ package struct FurtherInterfaces: Sendable {
   }
   /// By index, which survives a rename.
   private var entries: [UInt32: Entry] = [:]
+  /// The end of each interface's `setUpTime`. It counts without quorum VIPs too, so the reload that adds one fences at once.
+  private var setUpEnds: [UInt32: Instant] = [:]
   private var polls = 0
 
   package init() {}
@@ -44,10 +48,14 @@ package struct FurtherInterfaces: Sendable {
   /// Attaches the gate to `wanted`, and detaches it from former further interfaces among `ungated`. Returns messages about filters
   /// that another program had removed.
   package mutating func poll(wanted: [NetworkLink], ungated: [NetworkLink], _ gate: borrowing KernelGate) -> [String] {
-    var former = exchange(&entries, with: [:])
     let now: Instant = Clock.monotonic
+    let known: [UInt32: Instant] = exchange(&setUpEnds, with: [:])
+    for link in ungated where includes(link) {
+      setUpEnds[link.index] = known[link.index] ?? (polls == 0 || link.isUplink ? now : now + Self.setUpTime)
+    }
+    var former = exchange(&entries, with: [:])
     for link in wanted {
-      let dueAt: Instant = polls == 0 || link.isUplink ? now : now + Self.setUpTime
+      let dueAt: Instant = setUpEnds[link.index] ?? now
       entries[link.index] = former.removeValue(forKey: link.index) ?? Entry(link: link, dueAt: dueAt)
       entries[link.index]?.link = link
     }
@@ -70,7 +78,7 @@ package struct FurtherInterfaces: Sendable {
             news.append("the kernel gate was removed from \(entry.link.name) by another program")
           }
           (entry.isAttached, entry.error) = (true, nil)
-        } catch { (entry.isAttached, entry.error) = (false, "\(error)") }
+        } catch { (entry.isAttached, entry.error, entry.dueAt) = (false, "\(error)", now + Self.retryInterval) }
       }
       entries[entry.link.index] = entry
     }

@@ -11,15 +11,17 @@ package struct ServiceClients: Sendable {
   var members: Set<IPAddress>
   var slot: Int?
   /// Only a VIP behind the gate may be borrowed.
-  var isVIPGuarded: Bool
+  var vipSlot: Int?
 
   /// The elector needs a moment to shut the gate and to remove the VIP.
   private static let shutTimeout = TimeSpan.seconds(2)
+  /// If the agent freezes, the kernel removes a borrowed address well within this time.
+  private static let longestLoan = TimeSpan.seconds(5)
   private static let loopback: UInt32 = 1
 
-  package init(ports: [UInt16], addresses: [IPAddress], members: Set<IPAddress>, slot: Int?, isVIPGuarded: Bool) {
+  package init(ports: [UInt16], addresses: [IPAddress], members: Set<IPAddress>, slot: Int?, vipSlot: Int?) {
     (self.ports, self.addresses, self.members) = (ports, addresses, members)
-    (self.slot, self.isVIPGuarded) = (slot, isVIPGuarded)
+    (self.slot, self.vipSlot) = (slot, vipSlot)
   }
 
   /// On a node that no longer serves. Does nothing while the gate is open.
@@ -30,21 +32,25 @@ package struct ServiceClients: Sendable {
       guard Clock.monotonic < limit else { return }
       Threads.sleep(.milliseconds(1))
     }
-    try resetAtVIP()
+    try resetAtVIP(behind: deadlines)
     let own = Set(NetlinkConnection.ownAddresses()).subtracting(addresses).filter { !$0.isLoopback }
     _ = try ConnectionReset.reset(ends(at: own.sorted()), sparing: members.union(own).sorted())
   }
 
   /// The VIP has left, so every socket with it as its own address is dead: the server's, and those of clients on this host.
-  private func resetAtVIP() throws(SystemError) {
-    guard isVIPGuarded, try ConnectionTable.open(addresses: Set(addresses)).count > 0 else { return }
+  private func resetAtVIP(behind deadlines: GateDeadlines) throws(SystemError) {
+    guard let vipSlot, try ConnectionTable.open(addresses: Set(addresses)).count > 0 else { return }
     let ends = addresses.map { ConnectionReset.End($0) }
     // The kernel sends nothing from an IPv4 address that it does not have. The shut gate keeps the borrowed one silent.
     let netlink = try NetlinkConnection()
     let borrowed = addresses.filter { $0.family == .v4 }.compactMap { AddressPrefix(address: $0, length: 32) }
       .map { InterfaceAddress(interface: Self.loopback, prefix: $0, isOurs: false, noPrefixRoute: true) }
     do {
-      defer { for address in borrowed { try? netlink.remove(address) } }
+      deadlines.borrowAddresses(vipSlot, until: Clock.boot + Self.longestLoan)
+      defer {
+        let remaining: Int = borrowed.count { (try? netlink.remove($0)) == nil }
+        if remaining == 0 { deadlines.borrowAddresses(vipSlot, until: Instant(nanoseconds: 0)) }
+      }
       for address in borrowed { try netlink.add(address, lifetime: .seconds(1)) }
       _ = try ConnectionReset.reset(ends)
     }

@@ -24,10 +24,10 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
-  package static let wordCount = 14 * slotCount
+  package static let wordCount = 15 * slotCount
   enum Kind: Int {
     case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node, quorum,
-      absent
+      absent, borrowed
   }
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
@@ -70,6 +70,9 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// While the host has none of the slot's addresses, it may forward their packets on further interfaces.
   package func setAddressesAbsent(_ areAbsent: Bool, _ slot: Int) { store(areAbsent ? 1 : 0, .absent, slot) }
+
+  /// Until `deadline`, the host may have the slot's addresses although the elector calls them absent.
+  package func borrowAddresses(_ slot: Int, until deadline: Instant) { store(deadline, .borrowed, slot) }
 
   /// Everything, connections included.
   package func shutAll() {

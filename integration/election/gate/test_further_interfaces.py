@@ -16,6 +16,8 @@ import pytest
 from lab import wait_until
 from lab.lan import _ip, enter
 from lab.routed import frozen, processes
+from support.steering.frames import Flow, ethernet
+from support.steering.programs import DROP, EXPIRED, FOREVER, PASS, loaded
 
 VIP, VIP6, ORDINARY = "192.0.2.100", "2001:db8::100", "192.0.2.101"
 GUEST, VPN_CLIENT = "203.0.113.2", "198.51.100.2"
@@ -191,3 +193,16 @@ def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     holder.write(cluster.configuration(vip_options={"addresses": QUORUM["addresses"]}))
     assert holder.afloat("reload").returncode == 0
     wait_until(lambda: not programs(host, "guests"), 10, "the gate to leave with the last quorum VIP")
+
+    holder.write(cluster.configuration())
+    assert holder.afloat("reload").returncode == 0
+    assert programs(host, "guests"), "only a new interface gets time for its set-up"
+
+
+def test_an_address_that_the_agent_has_borrowed_is_not_delivered():
+    frame = ethernet(Flow(GUEST, VIP).udp())
+    with loaded() as gate:
+        gate.guard(VIP)
+        for deadline, verdict in ((0, PASS), (FOREVER, DROP), (EXPIRED, PASS)):
+            gate.set(quorum=1, absent=1, borrowed=deadline)
+            assert gate.run("further_input", frame).verdict == verdict

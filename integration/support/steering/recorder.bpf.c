@@ -40,6 +40,8 @@ static __noinline long set_sender(struct __sk_buff *frame) {
 #define bpf_redirect record_redirect
 #define bpf_redirect_neigh record_neighbour
 #define bpf_skb_set_tunnel_key record_key
+#include "further.bpf.h"
 #include "steering.bpf.c"
 
+SEC("tc") int further_input(struct __sk_buff *frame) { return judge_further_input(frame); }
 SEC("tc") int from_sender(struct __sk_buff *frame) { return set_sender(frame) ? TC_ACT_TRAP : receive(frame); }

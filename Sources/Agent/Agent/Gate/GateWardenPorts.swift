@@ -125,7 +125,7 @@ extension GuardedParts {
       let vip = vips.first { $0.name == service.vip }
       return ServiceClients(
         ports: service.ports, addresses: vip?.addresses.map(\.address) ?? [], members: members,
-        slot: slots[service.slotName], isVIPGuarded: vip.map { slots[$0.name] != nil } ?? false)
+        slot: slots[service.slotName], vipSlot: vip.flatMap { slots[$0.name] })
     }
   }
 }

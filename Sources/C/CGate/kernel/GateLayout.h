@@ -34,7 +34,9 @@
 #define AFLOAT_GATE_QUORUM 12
 // Not 0 while this host is known to have none of that VIP's addresses.
 #define AFLOAT_GATE_ABSENT 13
-#define AFLOAT_GATE_WORDS (14 * AFLOAT_GATE_SLOTS)
+// Until when the agent may have put that VIP's addresses on `lo`, to reset connections. It overrules the word above.
+#define AFLOAT_GATE_BORROWED 14
+#define AFLOAT_GATE_WORDS (15 * AFLOAT_GATE_SLOTS)
 // Any more are reported as not fenced.
 #define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.

@@ -51,7 +51,8 @@ static __always_inline enum fence fence_of(const struct address *address) {
   if (!found) return UNFENCED;
   __u32 slot = *found;
   if (!word(slot, AFLOAT_GATE_QUORUM) || is_before(word(slot, AFLOAT_GATE_OPEN))) return UNFENCED;
-  return word(slot, AFLOAT_GATE_ABSENT) ? SHUT_WITHOUT_ADDRESS : SHUT_WITH_ADDRESS;
+  int is_absent = word(slot, AFLOAT_GATE_ABSENT) && !is_before(word(slot, AFLOAT_GATE_BORROWED));
+  return is_absent ? SHUT_WITHOUT_ADDRESS : SHUT_WITH_ADDRESS;
 }
 
 // A tagged frame is judged on its VLAN's interface.
