@@ -154,6 +154,31 @@ def test_a_frozen_holder_serves_on_no_interface_and_forwards_as_a_standby(scene)
     assert not programs(host, "guests")
 
 
+@pytest.mark.parametrize("how", ["move", "stop"])
+def test_only_the_flows_of_a_vip_that_has_left_lose_their_way_to_a_container(scene, how):
+    cluster, holder, guest = scene
+    host, successor = holder.host, next(one for one in cluster.agents if one is not holder)
+    published = f"udp dport {PORT} dnat"
+    host.run("nft", "-f", "-", input=f"""table inet containers {{
+        chain own {{ type nat hook output priority -100; {published} ip to {GUEST}; {published} ip6 to 2001:db8:1::2; }}
+        chain tracking {{ type filter hook input priority 0; ct state established accept; }}
+    }}""")
+    with listen(guest) as container, host.socket(socket.SOCK_DGRAM) as four, host.socket(socket.SOCK_DGRAM, socket.AF_INET6) as six:
+        four.bind((host.address, 0))
+        six.bind((host.address6, 0))
+        flows = {VIP: four, VIP6: six, host.address: four}
+
+        def translated():
+            return {target for target, flow in flows.items() if flow.sendto(b"x", (target, PORT)) and arrives(container.fileno())}
+
+        assert translated() == set(flows)
+        # Without its rule, a flow depends on its conntrack entry alone.
+        host.run("nft", "flush chain inet containers own")
+        assert translated() == set(flows)
+        assert (holder.stop() if how == "stop" else holder.afloat("move", "web", successor.name).returncode) == 0
+        wait_until(lambda: translated() == {host.address}, 10, "the end of the VIP's flows")
+
+
 def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     cluster, holder, guest = scene
     host = holder.host

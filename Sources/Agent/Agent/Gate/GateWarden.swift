@@ -39,6 +39,7 @@ package final class GateWarden: Sendable {
     var faults: [String: String] = [:]
     /// Why the interfaces could not be looked at.
     var blindness: String?
+    var translations = StaleTranslations()
     var ended = false
 
     var warnings: [String] {
@@ -359,6 +360,7 @@ package final class GateWarden: Sendable {
       let found: [String]? = state.withLock { state in
         if state.ended { return nil }
         readMail(&state, settles: true)
+        state.translations.poll(state.parts.quorumAddresses)
         return look(&state)
       }
       guard let found else { return }
@@ -375,6 +377,7 @@ package final class GateWarden: Sendable {
   package func end(keepsPorts: Bool = false) {
     state.withLock { state in
       state.ended = true
+      state.translations.poll(state.parts.quorumAddresses)
       for link in (try? NetlinkConnection().links()) ?? []
       where state.attached[link.name] != nil || state.further.contains(link) {
         KernelGate.detach(from: link)
@@ -404,7 +407,7 @@ package final class GateWarden: Sendable {
 
   private func show(_ state: borrowing State, fenced: Set<String>) {
     var view = GateView(fenced: fenced, warnings: state.warnings, steeringProblem: state.steering.problem)
-    view.unfencedInterfaces = state.further.problem
+    view.unfencedInterfaces = state.further.problem ?? state.translations.problem
     let now = Shown(view: view, slots: state.gate == nil ? nil : state.offered)
     shown.withLock { $0 = now }
   }

@@ -37,6 +37,10 @@ struct GuardedParts {
     return !versions.isEmpty && versions.allSatisfy { $0.lease != nil }
   }
 
+  var quorumAddresses: Set<IPAddress> {
+    Set(vips.filter { isVoter && $0.lease != nil && hasQuorum($0.name) }.flatMap { $0.addresses.map(\.address) })
+  }
+
   var needsFurtherInterfaces: Bool { isVoter && vips.contains { $0.lease != nil } }
 
   /// The whole gate on every interface would cut a standby's guests off from the holder.
