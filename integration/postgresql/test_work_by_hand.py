@@ -46,19 +46,26 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system.assert_rows(promoted, 507)
     assert system.holder() is leader
     assert "--accept-loss" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr
+    promoted.run("systemctl", "stop", "afloat")
+    other.run("systemctl", "restart", "afloat")
+    system.wait(lambda: "has writes that the leader" in other.run("afloat", "members", "remove", promoted.name, check=False).stderr,
+                "a refusal by the restarted agent")
+    promoted.run("systemctl", "start", "afloat")
+    system.wait_for_status(other, f"^CRITICAL.*{promoted.name} has writes that were made outside")
     other.run("afloat", "service", "db", "reinit", promoted.name, timeout=120)
     system.wait_for_rows(500)
 
-    # The former leader is started as a primary after a clean stop, and the operator prefers its data.
+    # The former leader is started as a primary after a clean stop, and the operator prefers its data. No row has changed.
     old = system.wait_until_ok()
+    system.sql(old, "create sequence numbers")
     old.run("systemctl", "stop", UNIT, "afloat")
     system.wait(lambda: system.holder() not in (None, old), "another leader")
     system.shell(old, f"systemctl stop {UNIT}; rm -f {DATA}/standby.signal; systemctl start {UNIT}")
-    system.sql(old, ALONE.format(9))
+    system.sql(old, "set synchronous_commit = local; select setval('numbers', 9)")
     old.run("systemctl", "start", "afloat")
     system.wait_for_status(other, f"^CRITICAL.*{old.name} has writes that were made outside")
     other.run("afloat", "resume", "db", "--from", old.name, "--accept-loss")
-    system.wait_for_rows(509)
+    system.wait(lambda: all(system.sql(one, "select last_value from numbers", check=False) == "9" for one in system.machines), "its data")
 
     # A local program writes to a leader that a package update has just restarted.
     leader = system.wait_until_ok()

@@ -28,6 +28,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   let cluster: Cluster
   let services: ServicesKeeper
   private let seen = Mutex(Seen())
+  private let aheadStore: BackgroundStore<[String: Set<NodeName>]>
   private let probes = LeaderProbes()
 
   init(_ cluster: Cluster, directory: String, hooks: @escaping ServicesKeeper.MakeHooks) {
@@ -39,6 +40,9 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
       changed: cluster.steps.post, resetClients: { controls.resetClients(of: $0, outgoing: $1) })
     services = ServicesKeeper(.init(cluster.plan), directory: directory, hooks: hooks, surroundings)
     self.cluster = cluster
+    aheadStore = BackgroundStore(directory: directory, name: ".ahead")
+    let ahead: [String: Set<NodeName>] = aheadStore.read() ?? [:]
+    seen.withLock { $0.ahead = ahead }
   }
 
   var views: ServiceViews {
@@ -197,11 +201,13 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
   private func noteNodesAhead(_ views: ServiceViews) {
     let (services, members) = (plan.services.map(\.name), plan.cluster.members.map(\.name))
     seen.withLock { seen in
-      seen.ahead = services.reduce(into: [:]) { ahead, name in
+      let next: [String: Set<NodeName>] = services.reduce(into: [:]) { ahead, name in
         let found = views.nodes(in: name) { $0.hasOwnWrites == true || $0.knowsLostWrites == true }
         let settled = views.nodes(in: name) { $0.isStreaming || $0.phase == .leading }
         ahead[name] = seen.ahead[name, default: []].subtracting(settled).union(found).intersection(members)
       }
+      if next != seen.ahead || aheadStore.error != nil { aheadStore.write(next) }
+      seen.ahead = next
     }
   }
 

@@ -56,7 +56,7 @@ final class ServiceLane: @unchecked Sendable {
   private let around: ServiceSurroundings
   private let send: @Sendable (ServiceMessage, NodeName) -> Void
   private let store: ServiceStore
-  private let watermarks: ServiceWatermarkStore
+  private let watermarks: BackgroundStore<Watermark>
   /// Resets of clients, one at a time.
   private let resetQueue: DispatchQueue
   /// Counts openings and closings of the gate.
@@ -102,7 +102,7 @@ final class ServiceLane: @unchecked Sendable {
     queue = previous?.queue ?? DispatchQueue(label: "service \(name)")
     hookQueue = previous?.hookQueue ?? DispatchQueue(label: "hooks of \(name)")
     store = try ServiceStore(directory: directory, service: name)
-    watermarks = ServiceWatermarkStore(directory: directory, service: name)
+    watermarks = BackgroundStore(directory: directory, name: name)
     resetQueue = previous?.resetQueue ?? DispatchQueue(label: "clients of \(name)")
     // After the last `try`: the optimiser of Swift 6.3 crashes where a failing initialiser destroys an atomic.
     handsOver = Atomic(false)

@@ -88,9 +88,12 @@ struct LocalReplica: Sendable {
     }
     if other.marks.fork(of: history) != nil { return .diverged }
     let isPresentTerm = history.stretches.last == there.stretches.last
-    let isBeyond = (isDelayed && isPresentTerm ? history.end : history.applied) > other.end
+    // A restored leader may differ only in the WAL that waits for its replay here.
+    let end: UInt64 = isDelayed && isPresentTerm ? history.end : history.applied
+    var hasMore: Bool = end > other.end
+    if !hasMore, end > history.applied { hasMore = try WALSample(before: end, in: wal)?.matches(remote) == false }
     // A standby from before the first start has no marks, so the content decides alone.
-    if try isBeyond ? false : sample?.matches(remote) ?? history.isPrefix(of: there) {
+    if try hasMore ? false : sample?.matches(remote) ?? history.isPrefix(of: there) {
       return try RemoteWAL(remote, from: history.end).serves(wal) ? .canFollow : .tooOld
     }
     // The leader itself wrote this term, the marks agree, and the data does not.

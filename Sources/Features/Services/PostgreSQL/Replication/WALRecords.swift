@@ -37,13 +37,15 @@ struct WALRecords {
     )
   }
 
-  /// The last change of a row. Autovacuum writes rows only into the two catalogs of statistics and their TOAST tables.
+  /// The last change of a row or a sequence, or the last decision on a prepared transaction.
+  /// Autovacuum writes rows only into the two catalogs of statistics and their TOAST tables.
   func lastUserWrite(in range: Range<UInt64>) throws(HookEnd) -> UInt64? {
     let filter = #"""
       /desc: (INSERT|MULTI_INSERT|UPDATE|HOT_UPDATE|DELETE)/ && !/rel [0-9]+\/[0-9]+\/(2619|2840|3429|3430) / { last = $0 }
+      /desc: (COMMIT_PREPARED|ABORT_PREPARED|LOG rel)/ { last = $0 }
       END { print last }
       """#
-    return try records(in: range, managers: ["Heap", "Heap2"], filter: filter).last?.position
+    return try records(in: range, managers: ["Heap", "Heap2", "Transaction", "Sequence"], filter: filter).last?.position
   }
 
   /// - Parameter filter: a program for awk, because the lines of all records would be too many.
