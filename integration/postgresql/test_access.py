@@ -71,7 +71,7 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     leader = system.ready_for_work()
     n1, n2, n3, n4 = system.machines
     members = [n1, n2, n3]
-    assert leader is n1 and system.clients() == ["app", "other"] and "pg_hba" not in system.status(n1)
+    assert leader is n1 and system.clients() == ["app"] and "pg_hba" not in system.status(n1)
     assert " exists" in system.shell(n1, f"afloat init --postgresql --vip {VIP}")
 
     # Without its agent, n4 does not learn of its removal, and goes on streaming.
@@ -81,18 +81,28 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "1"
 
     def remove_and_rotate():
-        assert "n4 can no longer replicate" in n1.run("afloat", "members", "remove", "n4", timeout=120).stderr
+        assert "rejects the address of n4" in n1.run("afloat", "members", "remove", "n4", timeout=120).stderr
         assert system.sql(n1, "select count(*) from pg_replication_slots where slot_name = 'afloat_n4'") == "0"
         assert system.sql(n1, "select count(*) from pg_stat_replication where application_name = 'n4'") == "0"
         assert not any(system.admits(n4, "afloat", old, one.host.address) for one in members)
         assert system.opened_by(old, members) == ["n1", "n2", "n3"]
+        # A session through a listener has a member's address too.
+        login = f"host={VIP} user=afloat password={old} dbname=postgres gssencmode=disable"
+        proxied = n2.host.start("psql", "-wX", login, "-c", "select pg_sleep(200)", log="proxied.log")
+        system.wait(lambda: system.sql(n1, "select count(*) from pg_stat_activity where query = 'select pg_sleep(200)'") == "1", "a login")
         done = n2.run("afloat", "key", "rotate", timeout=120)
+        assert proxied.wait(5) != 0
         assert "has a new password" in done.stdout and "not replaced: apply.key" in done.stderr
         assert system.opened_by(old, members) == []
         assert system.opened_by(system.password(n3), members) == ["n1", "n2", "n3"]
 
     # A commit that waits for a lost replica takes 5 s.
     assert longest_commit(system, remove_and_rotate) < 4
+
+    # Configuration management replaces the file, with a rule that would admit n4.
+    n3.path(f"{ETC}/pg_hba.conf").write_text(f"local all postgres peer\nhost replication all {NETWORK} scram-sha-256\n")
+    system.wait(lambda: f"afloat {n4.host.address}/32 reject" in n3.path(f"{ETC}/pg_hba.conf").read_text(), "the rule against n4")
+    system.wait(lambda: all(system.status(one).startswith("OK") for one in members), "status OK")
 
     # A pause holds the password back. The leader then fails just after the pause ends, and returns with the old password.
     old = system.password(n1)
@@ -103,7 +113,7 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     n1.run("afloat", "resume", "db")
     system.fail_over(n1)
     system.wait(lambda: system.ask("insert into judged (number) values (2)").returncode == 0, "a write")
-    assert system.clients() == ["app", "other"]
+    assert system.clients() == ["app"]
     n1.boot()
     system.wait(lambda: system.password(n1) != old and system.opened_by(system.password(n1), members) == ["n1", "n2", "n3"],
                 "the new password everywhere")

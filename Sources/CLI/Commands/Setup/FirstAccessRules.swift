@@ -9,6 +9,8 @@ package struct FirstAccessRules {
   package private(set) var lines: [String] = []
   /// The machine has rules that the configuration cannot repeat.
   package private(set) var isIncomplete: Bool = false
+  /// The machine admits no remote client yet, so the last line admits the VIP's network.
+  package private(set) var opensNetwork: Bool = false
 
   /// - Parameter file: the lines of this machine's pg_hba.conf.
   package init(file: [String], network: AddressPrefix) {
@@ -20,11 +22,11 @@ package struct FirstAccessRules {
     }
     let rules: [AccessRule] = AccessRule.all(in: own).filter { $0.isRemote || $0.isInclude }
     isIncomplete = rules.count >= DatabaseOptions.maximumLineCount || !rules.allSatisfy(Self.isPortable)
-    if !isIncomplete { lines = rules.map(\.text) }
-    let admitting: [AccessRule] = rules.filter { $0.isRemote && $0.admits && $0.databases != ["replication"] }
-    let requiresTLS: Bool = !admitting.isEmpty && admitting.allSatisfy { $0.type == "hostssl" }
-    let broad: String = "\(requiresTLS ? "hostssl" : "host") all all \(network) scram-sha-256"
-    if !lines.contains(broad) { lines.append(broad) }
+    guard !isIncomplete else { return }
+    lines = rules.map(\.text)
+    // A file that admits some clients rejects all others by its end.
+    opensNetwork = !rules.contains { $0.admits && $0.databases != ["replication"] }
+    if opensNetwork { lines.append("host all all \(network) scram-sha-256") }
   }
 
   /// Other members lack the files that a rule names, and everybody may read the configuration.
@@ -36,7 +38,7 @@ package struct FirstAccessRules {
   /// The setting, for the level of `postgresql`.
   var yaml: [String] {
     let items: [String] = lines.map { "  - '\($0.replacing("'", with: "''"))'" }
-    return ["hba_last:    # for the end of pg_hba.conf on every member"] + items
+    return items.isEmpty ? [] : ["hba_last:    # for the end of pg_hba.conf on every member"] + items
   }
 
   /// A repeated `init` ignores these lines, because pg_hba.conf may have changed, and earlier releases wrote `hba`.

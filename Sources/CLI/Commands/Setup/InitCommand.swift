@@ -92,11 +92,12 @@ struct InitCommand: ParsableCommand {
   private func say(_ line: String) { if !connection.json { Terminal.write(Words.printable(line) + "\n") } }
 
   private func explain(_ rules: FirstAccessRules) {
+    if rules.opensNetwork { say("`postgresql.hba_last` lets clients in the VIP's network log in with a password") }
     if rules.isIncomplete {
       connection.warn([
         "the configuration cannot repeat the rules of pg_hba.conf (copy that file to each member yourself)"
       ])
-    } else if rules.lines.count > 1 {
+    } else if rules.lines.count > (rules.opensNetwork ? 1 : 0) {
       say(
         "`postgresql.hba_last` repeats the remote rules of pg_hba.conf for all members: to delete a rule, delete it in both"
       )

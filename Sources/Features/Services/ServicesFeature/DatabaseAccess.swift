@@ -38,7 +38,15 @@ package struct DatabaseAccess: Sendable {
     }
     guard hasRole, !lacking.isEmpty else { return [] }
     let obstacles: [AccessObstacle] = obstacles(toKey: key, keys: keys)
-    return obstacles.isEmpty ? lacking.map { AccessObstacle("\($0) has not applied the new password yet") } : obstacles
+    guard obstacles.isEmpty else { return obstacles }
+    return lacking.map { node in
+      let hasPassword: Bool =
+        views[node, service]?.database?.access.map { $0.passwordKey == key && $0.hasPassword } ?? false
+      return AccessObstacle(
+        hasPassword
+          ? "\(node) has not loaded pg_hba.conf or ended the old sessions yet"
+          : "\(node) has not applied the new password yet")
+    }
   }
 
   /// Some database is known to have a password from before this key.

@@ -31,7 +31,8 @@ struct DatabaseConfirmation {
   func confirmRemoval(of member: String) async throws -> [String] {
     try await wait(Self.removalTime) { $0.openDatabases }.map { name, causes in
       causes.isEmpty
-        ? "\(member) can no longer replicate service \(name), but knows the password of the role afloat (run afloat key rotate)"
+        ? "service \(name) rejects the address of \(member), but the password that it knows still works, as through a listener "
+          + "(run afloat key rotate)"
         : "\(member) may still replicate service \(name): \(causes.shortList) (stop PostgreSQL on \(member))"
     }
   }

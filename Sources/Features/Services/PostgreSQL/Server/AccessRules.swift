@@ -42,6 +42,9 @@ struct AccessRules {
   var requiresTLS: Bool { block.starts(with: Self.plainTextRules) }
   var members: [IPAddress] { addresses(after: Self.memberRule) }
 
+  /// Former members, oldest first, and then the present ones.
+  var knownAddresses: [IPAddress] { addresses(after: Self.strangerRule) + members }
+
   /// Whether the block keeps the role out from this address.
   func rejects(_ address: IPAddress) -> Bool {
     !members.contains(address)
@@ -61,12 +64,17 @@ struct AccessRules {
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
 
   /// The file with lines for the members' addresses and the configured lines.
-  func file(members: [String], configured: [String], last: [String] = [], requiresTLS: Bool = false) -> [UInt8] {
+  /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack.
+  func file(
+    members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = [],
+    requiresTLS: Bool = false
+  ) -> [UInt8] {
     let own: [AccessRule] = AccessRule.all(in: ownLines)
     var lines = requiresTLS ? Self.plainTextRules : []
     lines += members.map { "\(Self.memberRule)\($0)/\($0.contains(":") ? 128 : 32) scram-sha-256" }
     let current: [IPAddress] = members.compactMap { IPAddress($0) }
-    let former: [IPAddress] = (addresses(after: Self.strangerRule) + self.members).filter { !current.contains($0) }
+    let known: [IPAddress] = knownAddresses
+    let former: [IPAddress] = (remembered.filter { !known.contains($0) } + known).filter { !current.contains($0) }
     lines += former.suffix(Self.maximumFormerCount).map { "\(Self.strangerRule)\($0)/\($0.bitCount) reject" }
     if !(own + AccessRule.all(in: configured + last)).contains(where: Self.mayServeMember) {
       lines.append(Self.allStrangersRule)

@@ -3,6 +3,7 @@
 internal import Control
 internal import Kernel
 internal import Primitives
+internal import Services
 
 struct RoleAccess {
   /// The part of the session that this type keeps.
@@ -11,6 +12,9 @@ struct RoleAccess {
     var compared: (password: String, verifier: String, isSame: Bool)?
     /// Sessions of other machines may have logged in with a former password.
     var hasNewPassword: Bool = false
+    /// A key rotation has replaced the password. A session through a member's listener has that member's address, so only the
+    /// members' streams may stay.
+    var hasRotated: Bool = false
     /// Until then a former member may stream as a synchronous replica.
     var sparesUntil: Instant?
   }
@@ -27,6 +31,9 @@ struct RoleAccess {
 
   let cluster: DebianCluster
 
+  /// It has the `passwordKey` from before which no session is left, so a restart in a rotation spares none.
+  private var keyFile: String { "\(cluster.configuration)/afloat.rotated" }
+  private var passwordKey: String { String(describing: RolePassword.keyID(of: cluster.terms.secret) ?? 0) }
   private var rules: AccessRules { AccessRules(cluster.read(cluster.settingsFiles.accessFile) ?? []) }
   private var members: Set<IPAddress> { Set(cluster.terms.members.values.compactMap { IPAddress($0) }) }
   private var memberSlots: [String] { cluster.terms.members.keys.map { ReplicationSlots.slot(of: $0.text) } }
@@ -41,6 +48,9 @@ struct RoleAccess {
     if isSame, let last = session.access.compared, !last.isSame || last.password != password {
       session.access.hasNewPassword = true
     }
+    if isSame, let settled = cluster.lines(of: keyFile).first, settled != passwordKey {
+      (session.access.hasNewPassword, session.access.hasRotated) = (true, true)
+    }
     session.access.compared = (password, verifier, isSame)
     session.provenSecret = isSame ? password : nil
     return isSame
@@ -49,17 +59,23 @@ struct RoleAccess {
   /// Comes after the update of pg_hba.conf, and before the slots of former members are dropped.
   func endStrangers(_ connection: Connection) throws(HookEnd) {
     let session: Session = cluster.session
+    var hasSpared: Bool = false
     for stranger in try strangers(connection) {
       if stranger.isSynchronous {
         let until: Instant = session.access.sparesUntil ?? Clock.monotonic + Self.gracePeriod
         session.access.sparesUntil = until
-        if Clock.monotonic < until { continue }
+        if Clock.monotonic < until {
+          hasSpared = true
+          continue
+        }
       }
       try connection.ask("select pg_terminate_backend(\(stranger.pid), \(stranger.hasSlot ? 200 : 0))")
-      session.notify(
-        "ended a session of the role \(DebianCluster.role) from \(stranger.address), which is not a member")
+      let cause: String = members.contains(stranger.address) ? "may have used the old password" : "is not a member"
+      session.notify("ended a session of the role \(DebianCluster.role) from \(stranger.address), which \(cause)")
     }
-    session.access.hasNewPassword = false
+    guard !hasSpared else { return }
+    (session.access.hasNewPassword, session.access.hasRotated) = (false, false)
+    if session.provenSecret == cluster.terms.secret { _ = try? cluster.write(keyFile, passwordKey + "\n", mode: 0o644) }
   }
 
   /// A member may connect from another address than its own, so its slot identifies it too.
@@ -70,9 +86,10 @@ struct RoleAccess {
         left join pg_stat_get_wal_senders() using (pid) left join pg_replication_slots on active_pid = pid
       where usename = '\(DebianCluster.role)' and client_addr is not null
       """)
-    let (members, memberSlots) = (members, memberSlots)
+    let trusted: Set<IPAddress> = cluster.session.access.hasRotated ? [] : members
+    let memberSlots: [String] = memberSlots
     let others: [Stranger] = rows.compactMap { row in
-      guard let pid = row[0], let address = row[1].flatMap({ IPAddress($0) }), !members.contains(address),
+      guard let pid = row[0], let address = row[1].flatMap({ IPAddress($0) }), !trusted.contains(address),
         !memberSlots.contains(row[2] ?? "")
       else { return nil }
       let hasSlot: Bool = row[2]?.hasPrefix(ReplicationSlots.slot(of: "")) ?? false

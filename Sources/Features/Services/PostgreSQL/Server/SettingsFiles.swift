@@ -146,13 +146,17 @@ struct SettingsFiles {
   private func writeAccess() throws(HookEnd) -> Bool {
     let path = accessFile
     let members = cluster.terms.members.sorted { $0.key < $1.key }.map(\.value)
+    let memory: String = "\(cluster.configuration)/afloat.members"
+    let remembered: [IPAddress] = cluster.lines(of: memory).compactMap { IPAddress(String($0)) }
     // A program that replaces the file in place may be half done.
     for _ in 0..<5 {
       guard let before = cluster.read(path) else { throw .notHere("\(path) cannot be read") }
       let rules = AccessRules(before)
       let wanted = rules.file(
-        members: members, configured: cluster.terms.accessRules ?? rules.configured,
+        members: members, remembered: remembered, configured: cluster.terms.accessRules ?? rules.configured,
         last: cluster.terms.lastAccessRules ?? rules.lastBlock, requiresTLS: cluster.requiresTLS)
+      let known: [IPAddress] = AccessRules(wanted).knownAddresses
+      if known != remembered { _ = try? cluster.write(memory, known.map { "\($0)\n" }.joined(), mode: 0o644) }
       if wanted == before { return false }
       Threads.sleep(.milliseconds(before.isEmpty ? 500 : 50))
       if cluster.read(path) == before { return try cluster.write(path, wanted, mode: 0o640, isTheirs: true) }
