@@ -79,8 +79,9 @@ class Afloat(System):
     def ready(self, leader: Machine) -> bool:
         said = leader.run("afloat", "services", "--json", check=False).stdout
         try:
-            (service,) = json.loads(said)
-        except ValueError:
+            # Without an agent, the command prints an error object instead of a list.
+            service = json.loads(said)[0]
+        except (ValueError, LookupError):
             return False
         others = [member for member in service["members"] if member["name"] not in (leader.name, self.witness)]
         return service.get("leader") == leader.name and all(one["counts"] and one["fit"] and one["streaming"] for one in others)
