@@ -61,6 +61,10 @@ import Testing
     ("query: {$arg_id: a}", "write id"), ("query: {q: 'a*'}", "each whole value"), ("query: {q: a%20b}", "itself"),
     ("cookie: {'wordpress_*': '*'}", "list each name"), ("cookie: {lang: '^d.'}", "each whole value"),
     ("source: '::ffff:203.0.113.0/120'", "write 203.0.113.0/24"), ("peer: 0.0.0.0/32", "write 0.0.0.0/0"),
+    ("path_regex: 'admin ^/admin'", "follows other text"), ("path_regex: '!^/public'", "negates with `not`"),
+    ("path_regex: '~/admin'", "write '/admin'"), ("path_regex: '^(admin|internal)'", "write ^/"),
+    ("path_regex: '^https?://[^/]+/(a|b)'", "write ^/"), ("path_prefix: '/{admin,login}'", "each path out"),
+    ("path: [/a, /*.sql]", "in a route of its own"), ("header: {X-A|X-B: a}", "list each name"),
   ]
 
   @Test(
@@ -95,6 +99,8 @@ import Testing
     "header: {Accept: ['*/*', text/*], X-A: '*', X-Api-Key: 'Bearer k3+/j$.a_=', User-Agent: 'A/5.0 (b; +http://example.org)'}",
     "header_regex: {User-Agent: ['a|b', '^'], Host: '(?i)^www'}", "query: {$filter: a, discount: 50%}",
     "cookie: {__Host-id: 'a|b', session: 'x*y'}", "source: [192.0.2.7/24, '::/0', 0.0.0.0/0]",
+    "path_regex: ['^ab|^/c', '^(ab|/c)', '^(en|de)?/a', 'a ^b|c']", "path_prefix: /a, path_regex: '^/(a|b)/c|^/d'",
+    "header: {Referer: 'file:///a'}",
   ])
   func legitimateConditionsGetNoWarning(_ match: String) throws {
     #expect(try file("match: {\(match)}, \(Self.deny)").warnings == [])
@@ -215,6 +221,11 @@ import Testing
       ("path: /a, not: {method: [GET, HEAD]}", "path: /a, not: {method: GET}", false),
       ("path_prefix: /admin, source: 192.0.2.0/24", "path_prefix: /admin", false),
       ("path_prefix: /admin/public", "path_prefix: /admin", false),
+      ("path_prefix: /api", "path_regex: '^/api/(a|b)'", true),
+      ("path_prefix: /api", "path_regex: '^/api/a(/|$)'", true),
+      ("path_regex: '^/api(/|$)'", "path_prefix: /api/a", true),
+      ("path_regex: '^/api(/|$)'", "path_regex: ^/api", false),
+      ("path_prefix: /api", "path_regex: '^/api/[(]|b[)]'", false),
     ])
   func hidden(_ first: String, _ second: String, _ isHidden: Bool) throws {
     let configuration = try file("match: {\(first)}, pool: app", "match: {\(second)}, \(Self.basic)")
@@ -242,6 +253,7 @@ import Testing
       "header: {X-API-Key: '${API_KEY}'}", "header: {Authorization: 'Bearer {env.TOKEN}'}",
       "query: {token: '{$TOKEN}'}",
       "header: {X-Access: '${ACCESS}'}", "header_regex: {X-Token: '{env.TOKEN}'}", "header: {X-Real-IP: 192.0.2.7}",
+      "header: {X-Key: 'file:api.key'}", #"header: {X-Key: '{{ env "KEY" }}'}"#, "header: {X-Key: $S3}",
     ])
   func chosenByTheClient(_ match: String) throws {
     let words = match.contains("X-Real-IP") ? "write `source`" : "stays literal text"
@@ -296,6 +308,49 @@ import Testing
     expectOne(try file(blocklist, listener: "pool: app, \(proxied)}"), "set forwarded.client", isVoid: false)
     let (office, rest) = ("match: {source: 192.0.2.0/24}, pool: app", "match: {source: 0.0.0.0/0}, \(Self.deny)")
     #expect(try file(office, rest, listener: "\(proxied), client: x-forwarded-for}").warnings == [])
+  }
+
+  @Test func conditionsOnThePathMustFitEachOther() throws {
+    for match in [#"path: /login, path_regex: '\.sql$'"#, "path_prefix: /admin, path_regex: ^/wp-"] {
+      expectOne(try file("match: {\(match)}, \(Self.basic)"), "one route for each", isVoid: true)
+    }
+  }
+
+  @Test func allowListsThatAdmitEverybodyAreNamed() throws {
+    let office = "match: {path_prefix: /admin, source: 192.0.2.0/24}, "
+    for action in ["pool: app", Self.basic] {
+      expectOne(try file(office + action, "match: {path: /b}, \(Self.deny)"), "refuses nobody", isVoid: false)
+      #expect(try file(office + action, "match: {path_prefix: /admin}, \(Self.deny)").warnings == [])
+    }
+    #expect(try file(office + "pool: app, log: no").warnings == [])
+    let (proxied, others) = ("pool: app, forwarded: {trust: [192.0.2.2/32]}", "match: {not: {source: 192.0.2.0/24}}, ")
+    expectOne(try file(others + Self.deny, listener: proxied), "set forwarded.client", isVoid: false)
+    expectOne(try file(office + "pool: app", Self.basic, listener: proxied), "set forwarded.client", isVoid: false)
+    #expect(try file("match: {not: {source: 192.0.2.2/32}}, \(Self.deny)", listener: proxied).warnings == [])
+    let byHeader = "match: {not: {header: {CF-Connecting-IP: 192.0.2.7}}}, \(Self.deny)"
+    expectOne(try file(byHeader), "write `source`", isVoid: false)
+    expectOne(try file("auth: {forward: {pool: app, path: /, copy: ^X-Auth-}}, pool: app"), "each name", isVoid: true)
+  }
+
+  @Test func onlyARuleForAllOfIPv6CompletesOneForAllOfIPv4() throws {
+    let cdn = "pool: app, forwarded: {trust: [198.51.100.0/24], client: x-forwarded-for}"
+    let all = "match: {path: /a, source: 0.0.0.0/0}, \(Self.deny)"
+    expectOne(try file("match: {source: '2001:db8::/48'}, \(Self.deny)", all, listener: cdn), "::/0", isVoid: true)
+    #expect(try file(all, "match: {path_prefix: /a}, \(Self.deny)", listener: cdn).warnings == [])
+  }
+
+  @Test(arguments: [("/srv/maintenance", false), ("/srv", true), ("/srv/files/", true)])
+  func aHiddenRuleForFilesIsVoidOnlyIfTheirDirectoryIsServed(_ root: String, _ isVoid: Bool) throws {
+    let rule = "match: {host: a.example}, auth: {basic: file:users}, static: {root: /srv/files}"
+    expectOne(try file("match: {path_prefix: /}, static: {root: \(root)}", rule), "never reached", isVoid: isVoid)
+  }
+
+  @Test func aLaterRuleOrAnEarlierResponseOpensNothing() throws {
+    let (wild, whole) = ("match: {path: /admin/*}, ", "match: {path_prefix: /admin}, ")
+    expectOne(try file(wild + Self.basic, whole + Self.basic), "literal *", isVoid: false)
+    let cdn = "pool: app, forwarded: {trust: [0.0.0.0/0], client: {header: CF-Connecting-IP}}"
+    let (ping, gate) = ("match: {path: /ping}, respond: {}", "match: {not: {peer: 198.51.100.0/24}}, \(Self.deny)")
+    #expect(try file(ping, gate, "match: {not: {source: 192.0.2.0/24}}, \(Self.deny)", listener: cdn).warnings == [])
   }
 
   @Test func voidRulesSurviveTheLimitOfFindings() throws {

@@ -225,9 +225,10 @@ def test_the_auth_server_sees_an_encoded_slash_only_if_the_route_keeps_it(site, 
         assert (ask(path).status, site.gate.heads[-1].get("x-forwarded-uri")) == (302, expected)
 
 
-def test_a_lone_encoded_slash_must_pass_in_both_readings(site, ask):
+def test_an_encoded_slash_must_pass_in_both_readings(site, ask):
     for path, status, told in (("/tools/%2F/root", 302, ["/tools/%2F/root", "/tools/root"]),
-                               ("/tools/%2F/jobs", 200, ["/tools/%2F/jobs", "/tools/jobs"]), ("/tools/a%2Fb", 200, ["/tools/a%2Fb"])):
+                               ("/tools/%2F/jobs", 200, ["/tools/%2F/jobs", "/tools/jobs"]),
+                               ("/tools/a%2Fb", 200, ["/tools/a%2Fb", "/tools/a/b"])):
         before = len(site.gate.heads)
         assert ask(path, SESSION).status == status
         assert [head.get("x-forwarded-uri") for head in site.gate.heads[before:]] == told
@@ -347,6 +348,7 @@ listeners:
       - {match: {path: /basic}, auth: {basic: "file:$dir/users"}, pool: app}
       - {match: {path: /forward}, auth: {forward: {pool: gate, path: /}}, pool: app}
       - {match: {path: /sign-in}, pool: gate}
+      - {match: {path: /accounts}, auth: {basic: "file:$dir/users"}, pool: gate}
       - {match: {path: /files}, auth: {forward: {pool: app, path: /}}, static: {root: $dir}}
 pools:
   app: {servers: {s1: $b1:8080}, check: none}

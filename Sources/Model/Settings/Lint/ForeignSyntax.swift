@@ -7,7 +7,7 @@ struct ForeignSyntax {
   /// Text that hardly occurs outside regular expressions. Brackets and "$" alone do occur in the paths of Next.js and OData.
   private static let regexSigns = #"\.[*+]|\\[.dsw/]|\[\^|[\])][*+]|\([^()]*\|[^()]*\)|\(\?[i:]|^\^"#
   /// The operators of nginx and the flags and match methods of HAProxy, in front of a pattern.
-  private static let operators = #"^((?:!?~\* ?|!?~ |!?~(?=[\^\\(])|\^~ |= |! |-i |-m \w+ )+)"#
+  private static let operators = #"^((?:!?~\* ?|!?~ |!?~(?=[\^\\(/])|\^~ |= |! |-i |-m \w+ )+)"#
   /// The kinds of `expect` in HAProxy's checks.
   private static let expectations = #"^(?:! )?(r?string|r?binary) "#
   /// A matcher of Traefik's rules, such as PathPrefix(`/a`). The group is its last argument.
@@ -51,6 +51,9 @@ struct ForeignSyntax {
         : "path_regex: '\(regex(ofGlob: text, end: isPrefix ? "(/|$)" : "$", isPath: true).abbreviated)'"
       return .missing(text, "has a literal \(hasVariable ? "name" : "*"), not a wildcard", "write \(remedy)")
     }
+    if probe.finds(#"\{[^{}]+\}"#, in: text) {
+      return .missing(text, "has literal braces, not a variable or a list", "write each path out")
+    }
     // `/wp-` and `/.ht` begin a name, but `/-` and `/__debug__` are whole names.
     guard isPrefix, probe.finds(#"/[A-Za-z0-9][^/]*(?<![-_.])[-_.]$|/\.ht$"#, in: text) else { return nil }
     return .missing(text, "matches only whole segments", "write path_regex: '^\(escaped(text).abbreviated)'")
@@ -83,10 +86,11 @@ struct ForeignSyntax {
       return .missing(text, "has literal braces, not a wildcard", "write [^/]+ for one segment")
     }
     // Another alternative may do the work.
-    if text.contains("|") { return nil }
-    if probe.finds(#"^\^[A-Za-z]\w"#, in: text) {
+    if probe.hasAlternatives(text) { return nil }
+    if probe.finds(#"^\^(?:[A-Za-z]\w|\((?:\?:)?(?:[A-Za-z]\w[\w-]*\|?)+\)(?![?*{]))"#, in: text) {
       return .missing(text, "never matches, because a path begins with /", "write ^/, and match a host with `host`")
     }
+    if text.contains("|") { return nil }
     if probe.finds(#"(?<!\\)\\\?(?:\w+=|\.[*+])"#, in: text) {
       return .missing(text, "looks for a query, which is no part of the path", "match parameters with `query`")
     }
@@ -115,6 +119,10 @@ struct ForeignSyntax {
       let flag = text.hasSuffix("i") ? "(?i)" : ""
       return .missing(
         text, "has delimiters, which are read as literal slashes", "write '\((flag + inner).abbreviated)'")
+    }
+    if probe.finds(#"^[\w !"'@~]+\^"#, in: text), !probe.hasAlternatives(text) {
+      let remedy = "remove the name, quote or operator in front; a route negates with `not`"
+      return .missing(text, "never matches, because ^ follows other text", remedy)
     }
     if probe.finds(#"(?<!\\)\\\\(?:\.[a-z(]|[dw][+*{])"#, in: text) {
       return .missing(text, "looks for a literal backslash", "double a backslash only inside double quotes")
@@ -197,6 +205,9 @@ struct ForeignSyntax {
     }
     if text.hasPrefix("!") {
       return .missing(text, "is a literal name, not a negation", "put the name with the value \"*\" under `not`")
+    }
+    if text.hasPrefix("^") || text.contains("|") {
+      return .missing(text, "is one literal name, not a regular expression", "list each name")
     }
     return text.contains("*") ? .missing(text, "has a literal *, not a wildcard", "list each name") : nil
   }

@@ -15,6 +15,7 @@ extension Lint {
     for (place, route) in listener.routes.enumerated() {
       reviewConditions(at: place, of: listener)
       reviewOrder(at: place, of: listener)
+      reviewNetworks(at: place, of: listener)
       reviewValues(of: route, in: listener)
     }
     let used = Set(listener.pools)
@@ -29,13 +30,12 @@ extension Lint {
   private mutating func reviewTrust(of listener: ListenerConfiguration) {
     let owner = "listener \(listener.name)"
     for prefix in listener.forwardedTrust { add(owner, "forwarded.trust", syntax.network(prefix)) }
-    guard let header = listener.forwardedClient else { return reviewBlocklists(behindProxiesOf: listener) }
+    guard let header = listener.forwardedClient else { return }
     add(owner, "forwarded.client.header", syntax.name(header))
     guard let wide = listener.forwardedTrust.first(where: { $0.length <= Self.lengthOfEverybody }) else { return }
     // A CDN overwrites a header of its own, so it is enough to refuse all other peers.
-    if header != "x-forwarded-for", let first = listener.routes.first, first.protects, first.match.isEmpty,
-      first.exception.peers != nil
-    {
+    let first: RouteConfiguration? = listener.routes.first { $0.servesContent || $0.match.isEmpty }
+    if header != "x-forwarded-for", let first, first.protects, first.match.isEmpty, first.exception.peers != nil {
       return
     }
     let decidesAccess = listener.routes.indices.contains { place in
@@ -48,25 +48,10 @@ extension Lint {
         + "(list only the networks of your proxies)", exposing: decidesAccess ? listener : nil)
   }
 
-  /// Only a warning, because the rule may be meant for clients that connect directly.
-  private mutating func reviewBlocklists(behindProxiesOf listener: ListenerConfiguration) {
-    let trust = listener.forwardedTrust
-    guard !trust.isEmpty, listener.proxyBinds.isEmpty else { return }
-    for route in listener.routes where route.protects {
-      let missesProxies = route.match.sources.contains { source in
-        source.length > 0 && !trust.contains { source.contains($0.address) || $0.contains(source.address) }
-      }
-      guard missesProxies else { continue }
-      add(
-        "route \(route.name): match.source sees the proxy's address for clients behind forwarded.trust "
-          + "(set forwarded.client, or write `peer`)")
-    }
-  }
-
   // MARK: Conditions
 
   /// Whether the route admits requests that the listener might otherwise refuse.
-  private func isExemption(at place: Int, of listener: ListenerConfiguration) -> Bool {
+  func isExemption(at place: Int, of listener: ListenerConfiguration) -> Bool {
     let (route, later) = (listener.routes[place], listener.routes[(place + 1)...])
     guard route.servesContent else { return false }
     if later.isEmpty { return listener.pool.isEmpty }
@@ -74,7 +59,7 @@ extension Lint {
   }
 
   /// Whether the requests that this route misses can reach content which the route would have refused them.
-  private func guardsContent(at place: Int, of listener: ListenerConfiguration) -> Bool {
+  func guardsContent(at place: Int, of listener: ListenerConfiguration) -> Bool {
     let rule = listener.routes[place]
     guard rule.protects else { return false }
     for route in listener.routes[(place + 1)...] {
@@ -85,13 +70,14 @@ extension Lint {
     return !listener.pool.isEmpty
   }
 
-  /// Whether another alternative of the rule, or an earlier rule, takes all paths that a misread path can have meant.
+  /// Whether another alternative of the rule, or another rule, takes all paths that a misread path can have meant.
   private func isRedundant(_ found: Misreading, at place: Int, of listener: ListenerConfiguration) -> Bool {
     guard let directory = found.directory, !partCoverage.isExhausted else { return false }
     let rule = listener.routes[place]
     var meant = rule.match
     (meant.paths, meant.pathPrefixes) = ([], [directory])
-    return listener.routes[...place].contains {
+    let end: Int = listener.routes[place...].firstIndex { $0.admitsMore(than: rule) } ?? listener.routes.endIndex
+    return listener.routes[..<max(end, place + 1)].contains {
       !$0.admitsMore(than: rule) && partCoverage.takesAll($0, of: meant, except: rule.exception)
     }
   }
@@ -102,7 +88,8 @@ extension Lint {
     let guards = guardsContent(at: place, of: listener)
     for (match, isNegated) in [(route.match, false), (route.exception, true)] {
       var all = misreadings(in: match, of: listener) + misreadHeaders(in: match, isNegated: isNegated, of: listener)
-      let chosen = headersOfClients(in: match, isNegated: isNegated, of: listener)
+      var chosen = headersOfClients(in: match, isNegated: isNegated, of: listener)
+      if all.isEmpty, let found = contradictingPattern(in: match, of: listener) { chosen.append(("path_regex", found)) }
       if !chosen.isEmpty, route.protects || isExemption(at: place, of: listener) { all += chosen }
       for (key, found) in all {
         let takesTooLittle = [.matchesOthers, isNegated ? .matchesTooMuch : .matchesTooLittle].contains(found.effect)
@@ -118,12 +105,6 @@ extension Lint {
         "\(owner) matches nothing: match.not excludes all of its requests (narrow the conditions under `not`)",
         exposing: guards ? listener : nil)
     }
-    let servesIPv6 = listener.forwardedClient != nil || listener.bind.contains { $0.address.family == .v6 }
-    if guards, servesIPv6, route.match.sources.contains(where: { $0.length == 0 }),
-      !listener.routes.contains(where: { $0.protects && $0.match.sources.contains { $0.address.family == .v6 } })
-    {
-      add("\(owner): match.source 0.0.0.0/0 misses all IPv6 clients (add \"::/0\")", exposing: listener)
-    }
   }
 
   private func misreadings(in match: Match, of listener: ListenerConfiguration) -> [(key: String, Misreading)] {
@@ -137,6 +118,11 @@ extension Lint {
     test("path", match.paths) { syntax.path($0, isPrefix: false) }
     test("path_prefix", match.pathPrefixes) { syntax.path($0, isPrefix: true) }
     test("path_regex", match.pathPatterns, syntax.pathPattern)
+    if match.paths.count + match.pathPrefixes.count + match.pathPatterns.count > 1 {
+      for index in all.indices where all[index].1.remedy.hasPrefix("write path") {
+        all[index].1.remedy += " in a route of its own"
+      }
+    }
     if all.isEmpty, coverage.hasContradictingPaths(match) {
       let fact = "never fits path_prefix, and all conditions must hold"
       all.append(("path", Misreading(.matchesTooLittle, fact, "write one route for each alternative")))
@@ -156,7 +142,20 @@ extension Lint {
     return all
   }
 
+  /// The importer crosses the paths of its rules. Such a route is harmless, and another one repeats its expressions.
+  private func contradictingPattern(in match: Match, of listener: ListenerConfiguration) -> Misreading? {
+    guard coverage.hasContradictingPatterns(match),
+      listener.routes.count(where: { [$0.match.pathPatterns, $0.exception.pathPatterns].contains(match.pathPatterns) })
+        == 1
+    else { return nil }
+    let fact = "never fits the route's other paths, and all conditions must hold"
+    return Misreading(.matchesTooLittle, fact, "write one route for each alternative")
+  }
+
   private func commonName(_ text: String) -> Misreading? {
+    if probe.finds("^(?:!|(?:NONE|SUCCESS|FAILED)$)", in: text) {
+      return .missing(text, "is read as a common name", "write yes for any valid certificate, and negate it with `not`")
+    }
     if let name = probe.group(#"(?:^|[/,] ?)CN ?= ?([^,/]+)"#, in: text) {
       return .missing(text, "is a whole subject, but only the common name is compared", "write \(name.abbreviated)")
     }
@@ -199,38 +198,12 @@ extension Lint {
   private func exposes(at place: Int, to other: RouteConfiguration, of listener: ListenerConfiguration) -> Bool {
     let rule = listener.routes[place]
     guard other.admitsMore(than: rule) else { return false }
-    if rule.servesContent { return !other.content.isDisjoint(with: rule.content) }
+    if rule.servesContent { return other.sharesContent(with: rule) }
     // A refusal without conditions is a default, and names no content.
     if rule.auth == nil, rule.match.isEmpty, rule.exception.isEmpty { return false }
     // A route that diverts everything, as for maintenance, leaves the usual content unreachable.
-    var usual = Set(listener.routes[place...].flatMap(\.content))
-    if !listener.pool.isEmpty { usual.insert(.pool(listener.pool)) }
-    return usual.isEmpty || !usual.isDisjoint(with: other.content) || !coverage.covers(other.match, Match())
-  }
-}
-
-extension RouteConfiguration {
-  fileprivate enum Content: Hashable {
-    case pool(String)
-    /// Directories may contain each other, so all count as one.
-    case files
-  }
-
-  fileprivate var content: Set<Content> {
-    if case .files = action { [.files] } else { Set(shares.map { Content.pool($0.pool) }) }
-  }
-
-  fileprivate var servesContent: Bool {
-    switch action {
-    case .pool, .files: true
-    case .redirect, .respond: false
-    }
-  }
-
-  /// Whether this route serves clients that `rule` would refuse.
-  fileprivate func admitsMore(than rule: RouteConfiguration) -> Bool {
-    guard servesContent, rule.protects else { return false }
-    guard let own = auth, let other = rule.auth else { return true }
-    return own != other && (own.passwords == nil || own.passwords != other.passwords)
+    let usual: [RouteConfiguration] = listener.routes[place...].filter(\.servesContent)
+    return usual.isEmpty && listener.pool.isEmpty || usual.contains(where: other.sharesContent)
+      || other.shares.contains { $0.pool == listener.pool } || !coverage.covers(other.match, Match())
   }
 }

@@ -4,7 +4,12 @@ import Control
 import Primitives
 
 extension Lint {
-  private static let addressHeaders = ["x-real-ip", "x-forwarded-for"]
+  /// A CDN overwrites its header, and a firewall may admit only that CDN.
+  private static let addressHeadersOfCDNs = ["cf-connecting-ip", "true-client-ip", "fastly-client-ip", "x-client-ip"]
+  private static let addressHeaders = ["x-real-ip", "x-forwarded-for"] + addressHeadersOfCDNs
+  /// A whole value that names a file or a variable, as in Afloat's other keys, Caddy, Traefik or a shell.
+  private static let reference =
+    #"^(?:[A-Za-z]+ )?(?:file:(?!//)[\w./-]+|\{\{.+\}\}|\{file\.[^{}]+\}|\$[A-Z][A-Z0-9_]+)$"#
 
   // MARK: Conditions
 
@@ -44,10 +49,11 @@ extension Lint {
         let trust = listener.forwardedTrust
         let hasProxies = !trust.isEmpty && trust.allSatisfy { $0.length > Self.lengthOfEverybody }
         // The balancer accepts this header only from the proxies, which overwrite it.
-        if hasProxies, name == "x-real-ip", listener.forwardedClient == name { continue }
+        if hasProxies, name != "x-forwarded-for", listener.forwardedClient == name { continue }
         let found = Misreading.missing(
           field.name, "can be written by the client", "write `source`, and set forwarded.client behind a proxy")
-        let isSure = !hasProxies && match.sources.isEmpty && match.peers == nil
+        let isSure =
+          !hasProxies && match.sources.isEmpty && match.peers == nil && !Self.addressHeadersOfCDNs.contains(name)
         all.append((key, found.with(isSure ? .matchesOthers : .harmless)))
       }
     }
@@ -124,7 +130,10 @@ extension Lint {
       let remedy = "for a missing one, add a route with not: {header: {\(name): \"*\"}}"
       return handlesAbsence ? nil : Misreading.missing(text, "matches only an empty header", remedy).with(.harmless)
     }
-    if variables.isWhole(text), !text.hasPrefix("$"), let found = variable(in: text, named: name) { return found }
+    if variables.isWhole(text), let found = variable(in: text, named: name) {
+      // No client can meet an expression that begins with the end.
+      return text.hasPrefix("$") ? found.with(.matchesTooLittle) : found
+    }
     return concealed(syntax.pattern(text), named: name, remedy: "write a plain expression; (?i) ignores case")
   }
 
@@ -145,6 +154,9 @@ extension Lint {
 
   /// Anybody can guess a value that is only a variable's name. A random credential may contain such a name by chance.
   private func variable(in text: String, named name: String) -> Misreading? {
+    if probe.finds(Self.reference, in: text) {
+      return Misreading(.matchesOthers, "names a file or a variable, which stays literal text", "write the value out")
+    }
     guard let found = variables.misreading(of: text, in: .fixed, hasGroups: false) else { return nil }
     let effect: Misreading.Effect =
       variables.isWhole(text) ? .matchesOthers : isSecret(name) ? .harmless : .matchesTooLittle

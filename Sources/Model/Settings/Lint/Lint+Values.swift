@@ -33,7 +33,8 @@ extension Lint {
     case .basic(_, let realm): add(owner, "auth.realm", fixed(realm))
     case .forward(_, let path, let copy):
       add(owner, "auth.forward.path", fixed(path))
-      for name in copy { add(owner, "auth.forward.copy", syntax.name(name)) }
+      // A client's own header of the intended name then reaches the application.
+      for name in copy { add(owner, "auth.forward.copy", syntax.name(name), exposing: listener) }
       copied = copy
     case nil: break
     }

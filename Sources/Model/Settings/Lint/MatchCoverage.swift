@@ -49,8 +49,25 @@ final class MatchCoverage {
       }
   }
 
-  /// Whether `path` and `path_prefix` of one match have no path in common. `path_regex` is left out, because the importer
-  /// combines it with other rules' paths, and such routes are harmless.
+  /// Whether some host and path may fit both.
+  func mayOverlap(_ first: Match, _ second: Match) -> Bool {
+    let (own, others) = (bounds(of: first), bounds(of: second))
+    return sharesHost(first, second) && own.allSatisfy { list in others.allSatisfy { mayOverlap(list, $0) } }
+  }
+
+  /// Whether `path_regex` surely misses all paths of `path` or `path_prefix` in the same match.
+  func hasContradictingPatterns(_ match: Match) -> Bool {
+    guard !match.pathPatterns.isEmpty else { return false }
+    guard match.paths.isEmpty else {
+      return !match.paths.contains { path in
+        match.pathPatterns.contains { covers(pattern: $0, .exact(path)) || isExhausted }
+      }
+    }
+    let lists: [[Paths]] = bounds(of: match)
+    return lists.count == 2 && !mayOverlap(lists[0], lists[1])
+  }
+
+  /// Whether `path` and `path_prefix` of one match have no path in common.
   func hasContradictingPaths(_ match: Match) -> Bool {
     !match.paths.isEmpty && !match.pathPrefixes.isEmpty
       && !match.paths.contains { path in
@@ -114,6 +131,19 @@ final class MatchCoverage {
     return bounds
   }
 
+  private func mayOverlap(_ first: [Paths], _ second: [Paths]) -> Bool {
+    first.contains { one in
+      second.contains { other in
+        guard spend() else { return true }
+        return switch (one, other) {
+        case (.exact(let path), .exact(let otherPath)): path == otherPath
+        case (.exact(let path), .starting(let start)), (.starting(let start), .exact(let path)): path.hasPrefix(start)
+        case (.starting(let start), .starting(let next)): start.hasPrefix(next) || next.hasPrefix(start)
+        }
+      }
+    }
+  }
+
   private static func covers(prefix: String, _ paths: Paths) -> Bool {
     switch paths {
     case .exact(prefix): true
@@ -127,14 +157,15 @@ final class MatchCoverage {
     case .exact(let path): return probe.finds(pattern, in: path)
     case .starting(let start):
       // A match survives any continuation, unless the expression looks ahead or does not backtrack.
-      let open = pattern.hasSuffix(".*$") && !pattern.hasSuffix("\\.*$") ? String(pattern.dropLast()) : pattern
+      var open = pattern.hasSuffix(".*$") && !pattern.hasSuffix("\\.*$") ? String(pattern.dropLast()) : pattern
+      if open.hasSuffix("(/|$)") { open = open.dropLast(5) + "/" }
       return probe.finds(open, in: start) && !probe.finds(#"\$|\\[bBzZRX]|\((?:\*|\?(?!i\)|:))|[*+?}]\+"#, in: open)
     }
   }
 
   /// The text with which every path of the expression begins.
   private func literalStart(of pattern: String) -> String {
-    guard !pattern.contains("|") else { return "/" }
+    guard !probe.hasAlternatives(pattern) else { return "/" }
     return probe.group(#"^\^(/[\w/-]*)(?![?*{])"#, in: pattern) ?? "/"
   }
 }

@@ -34,6 +34,11 @@ final class PatternProbe {
 
   func group(_ expression: String, in text: String) -> String? { split(text, at: expression)?.group }
 
+  /// Whether the expression has a "|" outside all groups and classes.
+  func hasAlternatives(_ expression: String) -> Bool {
+    finds(#"^(?:(\\.|\[\^?\]?(?:\\.|[^\]])*+\]|\((?:(?1)|[^)])*+\))|[^|])*+\|"#, in: expression)
+  }
+
   private func pattern(_ expression: String) -> Pattern? {
     if let known = compiled[expression] { return known }
     compiled[expression] = try? Pattern(expression, captures: true, dotMatchesAll: true)

@@ -38,12 +38,18 @@ extension RouteBuilder {
     return memory.keep([layers]).baseAddress
   }
 
-  /// A pool is the application's if `auth` protects it, or if it gets the requests that meet no condition.
+  /// A pool that authenticates only for itself or for files may be the application: `auth` protects it, or it is a default.
   private func signInPools(of listener: ListenerConfiguration) -> [String] {
     var pools: Set<String> = []
     for case .forward(let pool, _, _) in listener.routes.compactMap(\.auth) { pools.insert(pool) }
     for route in listener.routes where route.auth != nil || route.match.isEmpty { pools.subtract(route.shares.pools) }
-    return Array(pools.subtracting([listener.pool]))
+    pools.remove(listener.pool)
+    for route in listener.routes {
+      if case .forward(let pool, _, _) = route.auth, route.shares.contains(where: { $0.pool != pool }) {
+        pools.insert(pool)
+      }
+    }
+    return Array(pools)
   }
 
   /// `redirect` is the route's target, if it has one.

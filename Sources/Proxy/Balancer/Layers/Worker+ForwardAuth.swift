@@ -19,10 +19,8 @@ extension Worker {
     var question = TextOutput(scratch, capacity: scratchByteCount)
     let isSecond = layers(of: client).pointee.auth == .admittedAsSent(identity)
     let slashes = request.path.hasEncodedSlash && !isSecond ? keptSlashes(of: request, client) : .none
-    // RabbitMQ reads `/%2F/a` as two names and nginx as `/a`, so a path that decodes to empty segments must pass in both readings.
-    let isLast =
-      slashes == .none || request.path.hasDots
-      || request.path.unresolved(of: receiveStart, area: targetArea).text.count == request.path.text.count
+    // RabbitMQ reads "%2F" as a part of a name and nginx as a separator, so the path must pass in both readings.
+    let isLast = slashes == .none || request.path.hasDots
     request.writeForwardAuth(target: target, isSecure: cameByHTTPS(client, head), slashes: slashes, to: &question)
     precondition(!question.hasOverflowed)
     var length = question.count

@@ -1,0 +1,63 @@
+// The findings in allow-lists and blocklists: networks that miss the clients, and allow-lists that refuse nobody.
+
+import Control
+import Primitives
+
+extension Lint {
+  mutating func reviewNetworks(at place: Int, of listener: ListenerConfiguration) {
+    reviewIPv6(at: place, of: listener)
+    reviewProxies(at: place, of: listener)
+    reviewFallThrough(at: place, of: listener)
+  }
+
+  private mutating func reviewIPv6(at place: Int, of listener: ListenerConfiguration) {
+    let route: RouteConfiguration = listener.routes[place]
+    guard route.match.sources.contains(where: { $0.length == 0 }), guardsContent(at: place, of: listener),
+      listener.forwardedClient != nil || listener.bind.contains(where: { $0.address.family == .v6 })
+    else { return }
+    var others: Match = route.match
+    others.sources = [AddressPrefix(address: .anyV6, length: 0)].compactMap(\.self)
+    let isRefused: Bool = listener.routes.contains {
+      $0.protects && !$0.admitsMore(than: route) && coverage.covers($0.match, others)
+    }
+    guard !isRefused, !coverage.isExhausted else { return }
+    add("route \(route.name): match.source 0.0.0.0/0 misses all IPv6 clients (add \"::/0\")", exposing: listener)
+  }
+
+  /// Only a warning, because the rule may be meant for clients that connect directly.
+  private mutating func reviewProxies(at place: Int, of listener: ListenerConfiguration) {
+    let (route, trust) = (listener.routes[place], listener.forwardedTrust)
+    guard !trust.isEmpty, listener.forwardedClient == nil, listener.proxyBinds.isEmpty else { return }
+    func hasProxy(_ source: AddressPrefix) -> Bool {
+      trust.contains { source.contains($0.address) || $0.contains(source.address) }
+    }
+    // A list of the proxies alone is meant to admit them.
+    func admitsProxy(_ allowed: [AddressPrefix]) -> Bool {
+      trust.allSatisfy { $0.length > Self.lengthOfEverybody } && allowed.contains(where: hasProxy)
+        && !allowed.allSatisfy(trust.contains)
+    }
+    let isMisread: Bool =
+      route.protects && route.match.sources.contains { $0.length > 0 && !hasProxy($0) }
+      || route.protects && admitsProxy(route.exception.sources)
+      || admitsProxy(route.match.sources) && isExemption(at: place, of: listener)
+    guard isMisread else { return }
+    add(
+      "route \(route.name): match.source sees the proxy's address for clients behind forwarded.trust "
+        + "(set forwarded.client, or write `peer`)")
+  }
+
+  /// Only a warning, because the route may exist for its statistics, or ask only these clients for a password.
+  private mutating func reviewFallThrough(at place: Int, of listener: ListenerConfiguration) {
+    let route: RouteConfiguration = listener.routes[place]
+    var anyClient: Match = route.match
+    (anyClient.sources, anyClient.peers, anyClient.clientCertificate) = ([], nil, nil)
+    guard anyClient != route.match, route.auth == nil || !anyClient.isEmpty, route.onlyLeads(to: listener.pool),
+      route.match.sources.allSatisfy({ $0.length > 0 }),
+      !listener.routes[..<place].contains(where: { coverage.takesAll($0, of: route.match, except: route.exception) }),
+      !listener.routes[(place + 1)...].contains(where: { coverage.mayOverlap(route.match, $0.match) })
+    else { return }
+    add(
+      "route \(route.name) refuses nobody: other clients reach the same pool by the listener's `pool` "
+        + "(for an allow-list, add a route below it that responds to them with 403)")
+  }
+}
