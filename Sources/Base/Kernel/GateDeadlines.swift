@@ -24,10 +24,10 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// As CGate/kernel/GateLayout.h lays it out: the words of a kind, slot by slot, then those of the next.
   package static let slotCount = 256
-  package static let wordCount = 15 * slotCount
+  package static let wordCount = 16 * slotCount
   enum Kind: Int {
     case open, keep, pass, address, address6First, address6Last, serve, steer, view, link, accepted, node, quorum,
-      absent, borrowed
+      absent, borrowed, translated
   }
 
   /// Maps an array that `KernelGate` made. Whoever holds its descriptor may; no privilege is needed.
@@ -73,6 +73,9 @@ package final class GateDeadlines: @unchecked Sendable {
 
   /// Until `deadline`, the host may have the slot's addresses although the elector calls them absent.
   package func borrowAddresses(_ slot: Int, until deadline: Instant) { store(deadline, .borrowed, slot) }
+
+  /// While NAT may lead the slot's flows to a container, further interfaces are fenced as if the host had the addresses.
+  package func setTranslated(_ mayTranslate: Bool, _ slot: Int) { store(mayTranslate ? 1 : 0, .translated, slot) }
 
   /// Everything, connections included.
   package func shutAll() {

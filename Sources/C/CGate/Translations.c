@@ -1,4 +1,4 @@
-// Deletes the conntrack entries that translate a VIP to another address, such as a container's.
+// Deletes the conntrack entries that lead a VIP's flows the wrong way after the VIP has come or gone.
 #include "CGate.h"
 
 #include <arpa/inet.h>
@@ -17,7 +17,7 @@ struct sweep {
   struct nl_sock *socket;
   const uint8_t *addresses;
   size_t count;
-  int deletions, code;
+  int translated, deletions, code;
 };
 
 static struct nlattr *inner(struct nlattr *outer, int type) { return outer ? nla_find(nla_data(outer), nla_len(outer), type) : NULL; }
@@ -32,13 +32,21 @@ static int is_listed(const struct sweep *sweep, struct nlattr *tuple) {
   return 0;
 }
 
+static int is_of_kind(const struct sweep *sweep, uint32_t status, struct nlattr *tuple) {
+  if (status & IPS_DST_NAT) return sweep->translated;
+  struct nlattr *protocol = inner(inner(tuple, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
+  return !sweep->translated && protocol && nla_get_u8(protocol) == IPPROTO_UDP;
+}
+
 static int delete_if_listed(struct nl_msg *entry, void *context) {
   struct sweep *sweep = context;
   struct nlmsghdr *head = nlmsg_hdr(entry);
   struct nlattr *all[CTA_MAX + 1];
   if (nlmsg_parse(head, sizeof(struct nfgenmsg), all, CTA_MAX, NULL) < 0 || !all[CTA_STATUS]) return NL_SKIP;
   // A request without a tuple would flush the whole table. A listed entry has one.
-  if (!(ntohl(nla_get_u32(all[CTA_STATUS])) & IPS_DST_NAT) || !is_listed(sweep, all[CTA_TUPLE_ORIG])) return NL_SKIP;
+  if (!is_listed(sweep, all[CTA_TUPLE_ORIG]) || !is_of_kind(sweep, ntohl(nla_get_u32(all[CTA_STATUS])), all[CTA_TUPLE_ORIG])) {
+    return NL_SKIP;
+  }
   // The entry's own tuple, zone and ID name it.
   int code = nl_send_simple(sweep->socket, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE, NLM_F_ACK, nlmsg_data(head),
                             (size_t)nlmsg_datalen(head));
@@ -48,9 +56,9 @@ static int delete_if_listed(struct nl_msg *entry, void *context) {
   return sweep->code ? NL_STOP : NL_OK;
 }
 
-int afloat_gate_end_translations(const uint8_t *addresses, size_t count) {
+int afloat_gate_forget_flows(const uint8_t *addresses, size_t count, int translated) {
   struct nl_sock *socket = nl_socket_alloc();
-  struct sweep sweep = {.socket = nl_socket_alloc(), .addresses = addresses, .count = count};
+  struct sweep sweep = {.socket = nl_socket_alloc(), .addresses = addresses, .count = count, .translated = translated};
   struct nl_msg *request = nlmsg_alloc_simple(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
   struct nfgenmsg body = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
   int code = socket && sweep.socket && request ? nl_connect(socket, NETLINK_NETFILTER) : -NLE_NOMEM;
@@ -58,7 +66,7 @@ int afloat_gate_end_translations(const uint8_t *addresses, size_t count) {
   if (code >= 0) code = nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, delete_if_listed, &sweep);
   if (code >= 0) code = nlmsg_append(request, &body, sizeof body, NLMSG_ALIGNTO);
   // From Linux 5.15 on, the kernel lists only these.
-  if (code >= 0) code = nla_put_u32(request, CTA_STATUS, htonl(IPS_DST_NAT));
+  if (code >= 0 && translated) code = nla_put_u32(request, CTA_STATUS, htonl(IPS_DST_NAT));
   if (code >= 0) code = nl_send_auto(socket, request);
   if (code >= 0) code = nl_recvmsgs_default(socket);
   nlmsg_free(request);

@@ -179,6 +179,33 @@ def test_only_the_flows_of_a_vip_that_has_left_lose_their_way_to_a_container(sce
         wait_until(lambda: translated() == {host.address}, 10, "the end of the VIP's flows")
 
 
+def test_flows_to_a_container_outlast_a_short_loss_of_quorum(stage):
+    def member(node):
+        return node.address if node.name == "n1" else f"{{address: {node.address}, role: witness}}"
+
+    cluster = stage.cluster(clients=2, ipv6=True, heartbeat="200ms", vip_options=QUORUM, member=member)
+    lan, host, guest = cluster.lan, cluster["n1"].host, cluster.lan.clients[1]
+    plug_guest(lan, host, guest)
+    host.run("nft", "-f", "-", input=f"""table ip containers {{
+        chain outside {{ type nat hook prerouting priority -100; fib daddr type local tcp dport {PORT} dnat to {GUEST}; }}
+        chain own {{ type nat hook output priority -100; fib daddr type local udp dport {PORT} dnat to {GUEST}; }}
+    }}""")
+    with guest.socket() as door, listen(guest) as container, host.socket(socket.SOCK_DGRAM) as flow:
+        door.bind((GUEST, PORT))
+        door.listen()
+        flow.bind((host.address, 0))
+        with lan.client.connect(VIP, PORT, timeout=20) as near, door.accept()[0] as far:
+            lan.partition(*([node] for node in lan.nodes))
+            wait_until(lambda: not host.has(VIP), 10, "the release")
+            time.sleep(0.5)
+            far.send(b"row")
+            # This flow begins without NAT.
+            flow.sendto(b"x", (VIP, PORT))
+            lan.heal()
+            assert near.recv(10) == b"row"
+            wait_until(lambda: flow.sendto(b"x", (VIP, PORT)) and arrives(container.fileno()), 10, "the translation of the new flow")
+
+
 def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     cluster, holder, guest = scene
     host = holder.host
@@ -224,10 +251,12 @@ def test_an_interface_without_the_gate_is_reported_and_excludes_nobody(scene):
     assert programs(host, "guests"), "only a new interface gets time for its set-up"
 
 
-def test_an_address_that_the_agent_has_borrowed_is_not_delivered():
+def test_an_address_that_is_borrowed_or_still_translated_is_not_delivered():
     frame = ethernet(Flow(GUEST, VIP).udp())
     with loaded() as gate:
         gate.guard(VIP)
         for deadline, verdict in ((0, PASS), (FOREVER, DROP), (EXPIRED, PASS)):
             gate.set(quorum=1, absent=1, borrowed=deadline)
             assert gate.run("further_input", frame).verdict == verdict
+        gate.set(quorum=1, absent=1, translated=1)
+        assert gate.run("further_input", frame).verdict == DROP

@@ -85,6 +85,7 @@ package final class GateWarden: Sendable {
   }
   private let mail = Mutex(Mail())
   private let reportedSources = Mutex(Set<IPAddress>())
+  private let heldElsewhere = Mutex(Set<String>())
   /// Nil where eBPF cannot be had.
   package let deadlines: GateDeadlines?
   private let wakeUp: WakeUp
@@ -146,6 +147,11 @@ package final class GateWarden: Sendable {
   func acceptTunnel(from sources: Set<IPAddress>) {
     reportedSources.withLock { $0 = sources }
     wakeUp.signal()
+  }
+
+  /// Other nodes hold these VIPs. Does not block.
+  func note(heldElsewhere vips: Set<String>) {
+    if heldElsewhere.withLock({ exchange(&$0, with: vips) }) != vips { wakeUp.signal() }
   }
 
   /// This configuration is in force, or stays so after a reload that was refused: what it does not have is guarded no more.
@@ -360,7 +366,8 @@ package final class GateWarden: Sendable {
       let found: [String]? = state.withLock { state in
         if state.ended { return nil }
         readMail(&state, settles: true)
-        state.translations.poll(state.parts.quorumAddresses)
+        let left: Set<String> = heldElsewhere.withLock { $0 }
+        state.translations.poll(state.parts.quorumVIPs(slots: state.slots, left: left), deadlines)
         return look(&state)
       }
       guard let found else { return }
@@ -377,7 +384,8 @@ package final class GateWarden: Sendable {
   package func end(keepsPorts: Bool = false) {
     state.withLock { state in
       state.ended = true
-      state.translations.poll(state.parts.quorumAddresses)
+      let all: Set<String> = Set(state.parts.slotNames)
+      state.translations.poll(state.parts.quorumVIPs(slots: state.slots, left: all), deadlines)
       for link in (try? NetlinkConnection().links()) ?? []
       where state.attached[link.name] != nil || state.further.contains(link) {
         KernelGate.detach(from: link)

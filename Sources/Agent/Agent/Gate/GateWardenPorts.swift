@@ -37,8 +37,11 @@ struct GuardedParts {
     return !versions.isEmpty && versions.allSatisfy { $0.lease != nil }
   }
 
-  var quorumAddresses: Set<IPAddress> {
-    Set(vips.filter { isVoter && $0.lease != nil && hasQuorum($0.name) }.flatMap { $0.addresses.map(\.address) })
+  func quorumVIPs(slots: [String: Int], left: Set<String>) -> [StaleTranslations.VIP] {
+    vips.filter { isVoter && $0.lease != nil && hasQuorum($0.name) }.map {
+      StaleTranslations.VIP(
+        addresses: $0.addresses.map(\.address), slot: slots[$0.name], hasLeft: left.contains($0.name))
+    }
   }
 
   var needsFurtherInterfaces: Bool { isVoter && vips.contains { $0.lease != nil } }

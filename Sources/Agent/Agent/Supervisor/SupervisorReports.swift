@@ -207,6 +207,8 @@ extension SupervisorLoop {
       events.record("process_ready", subject: "elector", cause: "taking part in elections")
       publishProcesses()
     case .status(let status):
+      let others: [VIPStatus] = status.vips.filter { $0.holder != nil && $0.holder != plan.node }
+      supervisor.gate?.note(heldElsewhere: Set(others.map(\.name)))
       supervisor.board.update { $0.elector = status }
       moves.note(status, at: plan.node)
     case .event(let event): handle(event)

@@ -35,9 +35,9 @@ void afloat_gate_forget_further(const struct afloat_gate *gate, uint32_t interfa
 // Removes the filters of this or an earlier agent's gate; the qdisc stays, since others may use it by now. How many filters
 // were removed.
 int afloat_gate_detach(uint32_t interface);
-// Deletes the conntrack entries of DNAT from `count` addresses, of AFLOAT_GATE_ADDRESS_BYTES each. 0, or a negative errno:
-// -EAGAIN means that some may be left.
-int afloat_gate_end_translations(const uint8_t *addresses, size_t count);
+// Deletes conntrack entries of flows to `count` addresses, of AFLOAT_GATE_ADDRESS_BYTES each: those with DNAT if `translated` is
+// not 0, and otherwise those of UDP without it. 0, or a negative errno: -EAGAIN means that some may be left.
+int afloat_gate_forget_flows(const uint8_t *addresses, size_t count, int translated);
 
 // Runs the program on a frame that goes nowhere: 1 if it would pass, 0 if it would be dropped, or a negative errno. `result` has
 // room for as many bytes, and gets the frame as it would go on.

@@ -36,7 +36,9 @@
 #define AFLOAT_GATE_ABSENT 13
 // Until when the agent may have put that VIP's addresses on `lo`, to reset connections. It overrules the word above.
 #define AFLOAT_GATE_BORROWED 14
-#define AFLOAT_GATE_WORDS (15 * AFLOAT_GATE_SLOTS)
+// Not 0 while NAT may still translate that VIP's flows on this host. It overrules AFLOAT_GATE_ABSENT too.
+#define AFLOAT_GATE_TRANSLATED 15
+#define AFLOAT_GATE_WORDS (16 * AFLOAT_GATE_SLOTS)
 // Any more are reported as not fenced.
 #define AFLOAT_GATE_FURTHER_INTERFACES 4096
 // Addresses that are guarded, over all slots.

@@ -51,7 +51,7 @@ static __always_inline enum fence fence_of(const struct address *address) {
   if (!found) return UNFENCED;
   __u32 slot = *found;
   if (!word(slot, AFLOAT_GATE_QUORUM) || is_before(word(slot, AFLOAT_GATE_OPEN))) return UNFENCED;
-  int is_absent = word(slot, AFLOAT_GATE_ABSENT) && !is_before(word(slot, AFLOAT_GATE_BORROWED));
+  int is_absent = word(slot, AFLOAT_GATE_ABSENT) && !word(slot, AFLOAT_GATE_TRANSLATED) && !is_before(word(slot, AFLOAT_GATE_BORROWED));
   return is_absent ? SHUT_WITHOUT_ADDRESS : SHUT_WITH_ADDRESS;
 }
 
