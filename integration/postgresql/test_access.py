@@ -74,6 +74,14 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     assert leader is n1 and system.clients() == ["app"] and "pg_hba" not in system.status(n1)
     assert " exists" in system.shell(n1, f"afloat init --postgresql --vip {VIP}")
 
+    # `init` has copied the operator's rule, so deleting the original revokes nothing.
+    rules = n1.path(f"{ETC}/pg_hba.conf")
+    original = rules.read_text()
+    rules.write_text(original.replace(f"host all app {NETWORK} md5\n", ""))
+    system.wait_for_status(n1, "^DEGRADED.*removed from pg_hba.conf.*hba_last")
+    rules.write_text(original)
+    system.wait_for_status(n1, "^OK")
+
     # Without its agent, n4 does not learn of its removal, and goes on streaming.
     old = system.password(n4)
     n4.run("systemctl", "stop", "afloat")
@@ -90,8 +98,12 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
         login = f"host={VIP} user=afloat password={old} dbname=postgres gssencmode=disable"
         proxied = n2.host.start("psql", "-wX", login, "-c", "select pg_sleep(200)", log="proxied.log")
         system.wait(lambda: system.sql(n1, "select count(*) from pg_stat_activity where query = 'select pg_sleep(200)'") == "1", "a login")
+        # The slots of the members are idle on a replica.
+        stream = n2.host.start("/usr/lib/postgresql/15/bin/pg_receivewal", "-n", "-S", "afloat_n1", "-D", n2.host.directory,
+                               "-d", login.replace(VIP, n3.host.address), log="stream.log")
+        system.wait(lambda: system.sql(n3, "select active from pg_replication_slots where slot_name = 'afloat_n1'") == "t", "a stream")
         done = n2.run("afloat", "key", "rotate", timeout=120)
-        assert proxied.wait(5) != 0
+        assert proxied.wait(5) != 0 and stream.wait(5) != 0
         assert "has a new password" in done.stdout and "not replaced: apply.key" in done.stderr
         assert system.opened_by(old, members) == []
         assert system.opened_by(system.password(n3), members) == ["n1", "n2", "n3"]

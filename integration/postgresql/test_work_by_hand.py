@@ -73,3 +73,21 @@ def test_work_by_hand_is_kept_until_an_operator_gives_it_up(stage):
     system.shell(leader, f"timeout 8 sh -c '{program}' >/dev/null 2>&1 & systemctl restart {UNIT} || true")
     system.wait(lambda: system.holder() not in (None, leader), "a failover")
     system.wait_until_ok()
+
+
+def test_a_replica_that_was_started_as_a_primary_does_not_win_by_its_position(stage):
+    system = Operated(stage)
+    leader = system.ready_for_work()
+    started, other = system.others(leader)
+    system.wait(started.path(f"{DATA}/afloat_marks").exists, "the saved marks")
+    leader.run("afloat", "pause", "db")
+    started.run("systemctl", "stop", UNIT)
+    system.sql(leader, "insert into judged (number) select generate_series(1, 500)")
+    leader.cut_power()
+    system.shell(started, f"rm {DATA}/standby.signal; systemctl start {UNIT}")
+    system.sql(started, "set synchronous_commit = local; create table own as select generate_series(1, 20000)")
+    other.run("afloat", "resume", "db")
+    system.wait(lambda: system.sql(started, "select pg_is_in_recovery()", check=False) == "t" or system.holder(), "an election")
+    leader.boot()
+    system.wait_for_status(other, f"^CRITICAL.*{started.name} has writes that were made outside")
+    system.assert_rows(system.holder(), 500)

@@ -61,6 +61,8 @@ package struct ServiceView: Codable, Equatable, Sendable {
   /// Users wrote to its data outside the service's terms, and the leader lacks those writes.
   package var hasOwnWrites: Bool?
   package var holdsUserData: Bool?
+  /// The nodes that it has seen with writes that the leader lacks, and not streaming since.
+  package var nodesAhead: [NodeName]?
   /// Its data is older than acknowledged writes.
   package var isRolledBack: Bool?
   /// Of a candidate: by the majority's record it may lack acknowledged writes, so it will not lead.

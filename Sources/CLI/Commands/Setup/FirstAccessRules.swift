@@ -11,6 +11,8 @@ package struct FirstAccessRules {
   package private(set) var isIncomplete: Bool = false
   /// The machine admits no remote client yet, so the last line admits the VIP's network.
   package private(set) var opensNetwork: Bool = false
+  /// These admit clients outside the VIP's network, whom only `listen_addresses` may have kept away.
+  package private(set) var wideRules: [String] = []
 
   /// - Parameter file: the lines of this machine's pg_hba.conf.
   package init(file: [String], network: AddressPrefix) {
@@ -21,6 +23,10 @@ package struct FirstAccessRules {
       return !isAfloats
     }
     let rules: [AccessRule] = AccessRule.all(in: own).filter { $0.isRemote || $0.isInclude }
+    wideRules = rules.filter { rule in
+      rule.isRemote && rule.admits
+        && rule.network.map { $0.length < network.length || !network.contains($0.address) } ?? true
+    }.map { $0.words.dropLast(max(0, $0.authentication.count - 1)).joined(separator: " ") }
     isIncomplete = rules.count >= DatabaseOptions.maximumLineCount || !rules.allSatisfy(Self.isPortable)
     guard !isIncomplete else { return }
     lines = rules.map(\.text)

@@ -93,6 +93,11 @@ struct InitCommand: ParsableCommand {
 
   private func explain(_ rules: FirstAccessRules) {
     if rules.opensNetwork { say("`postgresql.hba_last` lets clients in the VIP's network log in with a password") }
+    if let rule = rules.wideRules.first {
+      say(
+        "Afloat sets listen_addresses to * when the third member joins, so '\(rule)' in pg_hba.conf "
+          + "will admit clients on all interfaces")
+    }
     if rules.isIncomplete {
       connection.warn([
         "the configuration cannot repeat the rules of pg_hba.conf (copy that file to each member yourself)"

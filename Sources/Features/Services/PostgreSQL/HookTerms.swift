@@ -25,6 +25,9 @@ package struct HookTerms: Sendable {
   package var node: NodeName
   /// Addresses of the members.
   package var members: [NodeName: String] = [:]
+  /// They store the role's password, but have no use for it.
+  package var witnesses: [IPAddress] = []
+  package var hasVIP: Bool = false
   /// Debian's names of the cluster: `15/main`.
   package var version = 0
   package var cluster = ""
@@ -89,6 +92,8 @@ package struct HookTerms: Sendable {
     mayDiscard = environment["AFLOAT_DISCARD"] == "yes"
     transfer = environment["AFLOAT_TRANSFER"] ?? ""
     ports = (environment["AFLOAT_PORTS"] ?? "").split(separator: ",").map(String.init)
+    witnesses = (environment["AFLOAT_WITNESSES"] ?? "").split(separator: ",").compactMap { IPAddress(String($0)) }
+    hasVIP = environment["AFLOAT_VIP"] ?? "" != ""
     requiresTLS = environment["AFLOAT_TLS"].map { $0 == "yes" }
     accessRules = environment["AFLOAT_HBA"]?.split(separator: "\n").map(String.init)
     lastAccessRules = environment["AFLOAT_HBA_LAST"]?.split(separator: "\n").map(String.init)

@@ -20,11 +20,25 @@ package struct LossEvidence {
     guard let chosen, chosen.record.leader != me else { return false }
     if let watermark, chosen.lacks(watermark) { return true }
     guard let report = copy.report, !report.isStreaming else { return false }
-    if report.isAhead { return true }
+    return report.isAhead || hasLostEntries == true
+  }
+
+  /// Only the leader's mark will show whether it has all entries of this diverged replica, which stays untouched until then.
+  var awaitsLeadersMark: Bool { hasLostEntries == nil }
+
+  private var hasLostEntries: Bool? {
     // Data with a later mark has diverged for that reason, and this record is outdated.
-    guard copy.divergedFrom == chosen.record.leader, let history = report.history, history.predates(chosen.stamp.term)
+    guard let chosen, copy.divergedFrom == chosen.record.leader, let history = copy.report?.history,
+      history.predates(chosen.stamp.term), chosen.record.hasLostEntries(of: history)
     else { return false }
-    return chosen.record.hasLostEntries(of: history)
+    // Another candidate's mark explains the divergence too, and a running leader has written on since its record.
+    guard history.stretches.last?.term?.node != chosen.record.leader, let running = copy.leaderHistory else {
+      return true
+    }
+    if running.predates(chosen.record.term) { return nil }
+    var marked: ServiceRecord = chosen.record
+    marked.history = running
+    return marked.hasLostEntries(of: history)
   }
 
   /// Users wrote to the data here outside the service's terms, and the leader lacks that. It stays until an operator chooses.

@@ -15,8 +15,8 @@ package enum ServiceMessage: Hashable, Codable, Sendable {
   case refused(promised: Term)
   case write(StampedRecord)
   case written(Stamp)
-  /// A quorum has this record.
-  case chosen(StampedRecord)
+  /// A quorum has this record. A database that runs already writes on until its mark, so `running` is its present history.
+  case chosen(StampedRecord, running: History? = nil)
   /// While voters change, see RecordTransfer of the agent: what the receiver has accepted, and the answer.
   case ask
   case known(StampedRecord?)

@@ -17,6 +17,10 @@ package struct LocalCopy: Hashable, Sendable {
   private var deafSince: Instant?
   /// It left the history of this node, and has to be copied again if that node leads.
   var divergedFrom: NodeName?
+  /// The history that the running leader of the chosen record has told last.
+  private(set) var leaderHistory: History?
+  /// Its first history as a replica, since this agent started or this node led.
+  private var firstHistory: History?
   /// An operator has accepted the loss of its writes. A node that was absent then may get others later, and so asks again.
   var mayDiscard = false
   /// A candidate waits for the position.
@@ -45,6 +49,36 @@ package struct LocalCopy: Hashable, Sendable {
       failures += 1
     case .refused: retryAt = now + setup.patience
     }
+  }
+
+  /// Takes a new report. A restored leader catches up from the first candidate, and would then look as if it had lost nothing.
+  mutating func take(_ new: CopyReport, of me: NodeName) {
+    (report, mayRun) = (new, new.mayRun)
+    if new.role == .leader { firstHistory = nil }
+    guard new.role == .follower, let history = new.history else { return }
+    let first: History = firstHistory ?? history
+    firstHistory = first
+    let ownTerm: Term? = history.stretches.compactMap(\.term).last { $0.node == me }
+    report?.isRefilled = ownTerm.map { history.hasEntries(since: $0, missingFrom: first) } ?? false
+  }
+
+  /// This node has won an election, so its data is complete.
+  mutating func forgetRestore() {
+    firstHistory = nil
+    report?.isRefilled = false
+  }
+
+  var historyAsLeader: History? { report?.role == .leader ? report?.history : nil }
+
+  /// Messages can overtake each other.
+  mutating func note(leaderHistory history: History) {
+    if history.end >= leaderHistory?.end ?? 0 { leaderHistory = history }
+  }
+
+  /// A new term of a leader has begun.
+  mutating func forgetComparison() {
+    report?.isAhead = false
+    leaderHistory = nil
   }
 
   mutating func owe(_ term: Term) {
@@ -87,7 +121,7 @@ extension ServiceNode {
       let isFenced = copy.source == lord || (faults.contains(.readsBeforeFence) && copy.owed != nil)
       if !isFenced, copy.divergedFrom != lord { return .follow(lord) }
       // Without its history, a running replica cannot tell whether it has writes that the leader lost.
-      let isKnown = report.role != .follower || report.history != nil
+      let isKnown = (report.role != .follower || report.history != nil) && !evidence.awaitsLeadersMark
       if copy.divergedFrom == lord, isKnown, !needsConsent, let leader = rebuildSource {
         return .rebuild(from: leader)
       }
@@ -180,8 +214,7 @@ extension ServiceNode {
 
   private mutating func checked(_ report: CopyReport?, _ now: Instant) {
     let report = report ?? CopyReport(role: .stopped, isFit: false, reason: "its database does not answer")
-    copy.report = report
-    copy.mayRun = report.mayRun
+    copy.take(report, of: me)
     copy.checkAt = now + setup.every
     if report.isStreaming, chosen.map({ report.history?.predates($0.record.term) == false }) == true {
       copy.mayDiscard = false

@@ -23,7 +23,7 @@ extension ServiceNode {
       if let proposal = leadership.proposal {
         tell(.write(proposal))
       } else {
-        tell(.chosen(leadership.registered))
+        tell(.chosen(leadership.registered, running: copy.historyAsLeader))
         spreadWatermark(leadership, now)
         sendAt = now + setup.every
       }
@@ -51,7 +51,7 @@ extension ServiceNode {
       guard term.node == node else { return }
       sealed(term, now)
     case .write(let record): wrote(record, from: node, now)
-    case .chosen(let record): learned(record, now)
+    case .chosen(let record, let running): learned(record, running: running, now)
     case .retired(let stamp): retire(upTo: stamp)
     case .sealed(let term, let record, let watermark, let removedAfter):
       guard case .standing(var candidacy) = phase, candidacy.term == term else { return }
@@ -137,7 +137,7 @@ extension ServiceNode {
     effects.append(.send(.written(record.stamp), to: node))
   }
 
-  private mutating func learned(_ record: StampedRecord, _ now: Instant) {
+  private mutating func learned(_ record: StampedRecord, running: History?, _ now: Instant) {
     heard(record.stamp.term, now)
     let before = voter
     if voter.accept(record) {
@@ -150,6 +150,7 @@ extension ServiceNode {
     let isNew = chosen.map { record.stamp > $0.stamp } ?? true
     let isNewTerm = isNew && record.stamp.term != chosen?.stamp.term
     if isNew { adopt(chosen: record) }
+    if let running, record.stamp == chosen?.stamp { copy.note(leaderHistory: running) }
     if isNewTerm, acceptsLoss, record.record.lossAccepted == record.record.term { copy.mayDiscard = true }
     let isLost = evidence.knowsLostWrites
     if hasDatabase || isLost, record.stamp.term.node != me {

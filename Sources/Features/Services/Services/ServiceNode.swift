@@ -288,6 +288,7 @@ package struct ServiceNode: Sendable {
     guard case .leading(var leadership) = phase, let proposal = leadership.proposal else { return }
     sendAt = now + setup.retry * Self.retriesPerLook
     guard voter.accept(proposal) else { return stand(now) }
+    copy.forgetRestore()
     effects.append(.persist(voter))
     tell(.write(proposal))
     if leadership.add(vote: proposal.stamp, of: me, setup.voters) { chose(leadership.registered) }
@@ -296,11 +297,11 @@ package struct ServiceNode: Sendable {
 
   mutating func chose(_ record: StampedRecord) {
     adopt(chosen: record)
-    tell(.chosen(record))
+    tell(.chosen(record, running: copy.historyAsLeader))
   }
 
   mutating func adopt(chosen record: StampedRecord) {
-    if record.record.term != chosen?.record.term { copy.report?.isAhead = false }
+    if record.record.term != chosen?.record.term { copy.forgetComparison() }
     if record.stamp.term != chosen?.stamp.term { sites.yieldsUntil = Instant(nanoseconds: .min) }
     chosen = record
     comparesSince = nil

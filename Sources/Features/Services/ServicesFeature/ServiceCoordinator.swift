@@ -49,10 +49,11 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let plan = plan
     if plan.services.isEmpty { return ServiceViews() }
     var byNode = freshReports.compactMapValues(\.services)
-    let probed = probes.results
+    let (probed, ahead) = (probes.results, seen.withLock { $0.ahead })
     byNode[plan.node] = services.views.map { view -> ServiceView in
       var view = view
       view.leaderPorts = probed[view.name]
+      view.nodesAhead = ahead[view.name].flatMap { $0.isEmpty ? nil : $0.sorted() }
       return view
     }
     let now = Clock.monotonic
@@ -202,7 +203,7 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
     let (services, members) = (plan.services.map(\.name), plan.cluster.members.map(\.name))
     seen.withLock { seen in
       let next: [String: Set<NodeName>] = services.reduce(into: [:]) { ahead, name in
-        let found = views.nodes(in: name) { $0.hasOwnWrites == true || $0.knowsLostWrites == true }
+        let found: [NodeName] = views.nodesAhead(in: name)
         let settled = views.nodes(in: name) { $0.isStreaming || $0.phase == .leading }
         ahead[name] = seen.ahead[name, default: []].subtracting(settled).union(found).intersection(members)
       }
@@ -264,9 +265,9 @@ final class ServiceCoordinator: AgentPart, ServiceControl, ClusterReading {
 
   func losses(without member: NodeName, afterDrain: Bool) -> [String] {
     guard plan.cluster.members.contains(where: { $0.name == member && $0.role == .voter }) else { return [] }
-    let (views, ahead) = (views, seen.withLock { $0.ahead })
+    let views: ServiceViews = views
     return plan.services.filter { $0.hasCopies && !(afterDrain && views.leader(of: $0.name) == member) }.compactMap {
-      views.loss(without: member, in: $0.name, hadMore: ahead[$0.name]?.contains(member) ?? false)
+      views.loss(without: member, in: $0.name)
     }
   }
 

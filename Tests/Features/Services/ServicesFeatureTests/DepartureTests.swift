@@ -44,6 +44,13 @@ import Testing
       loss(without: "n3", present: ["n1", "n2"], copies: ["n1"], leading: true) { $0.knowsLostWrites = true } != nil)
   }
 
+  @Test func `loses the writes that any member remembers`() {
+    #expect(
+      loss(without: "n3", present: ["n1", "n2"], copies: ["n1"], leading: true) {
+        if $0.phase == .leading { $0.nodesAhead = [NodeName("n3")!] }
+      } != nil)
+  }
+
   @Test func `loses the writes of a second primary`() {
     #expect(loss(without: "n2", present: ["n1", "n2"], copies: ["n1"], leading: true) { $0.role = .leader } != nil)
   }

@@ -89,6 +89,39 @@ import Testing
     #expect(stage.hook == .rebuild(from: node("n1")))
   }
 
+  @Test(arguments: [(600, false), (550, true)])
+  func `is judged by its mark if it ran on after its record`(markedAt: UInt64, isLost: Bool) {
+    var record = ServiceRecord(
+      leader: node("n1"), term: term("9.n1"), history: history(marks, end: 500), copies: [node("n1")],
+      acknowledgements: 0)
+    record.leadsSince = term("5.n1")
+    let (chosen, diverged) = (StampedRecord(Stamp(record.term), record), follower(marks + " 8.n3@600", end: 610))
+    var stage = Stage("n2", setup)
+    stage.look(diverged)
+    stage.tell(.message(.chosen(chosen, running: history(marks, end: 520)), from: node("n1")))
+    stage.end(.needsRebuild)
+    stage.look(diverged)
+    #expect(stage.hook == nil && !stage.node.evidence.knowsLostWrites)
+
+    stage.tell(.message(.chosen(chosen, running: history(marks + " 9.n1@\(markedAt)", end: 700)), from: node("n1")))
+    #expect(stage.node.evidence.knowsLostWrites == isLost)
+    #expect(stage.hook == (isLost ? nil : .rebuild(from: node("n1"))))
+  }
+
+  @Test func `needs enough replicas after it has caught up from one of them`() throws {
+    var stage = Stage("n1", setup)
+    stage.look(follower(marks, end: 300))
+    stage.tell(.message(.seal(term("6.n2")), from: node("n2")))
+    stage.end(.done)
+    stage.look(follower(marks, end: 600))
+    let refilled = try #require(stage.node.copy.report)
+    #expect(refilled.isRefilled)
+    let copies = ["n1": refilled, "n2": follower(marks, end: 600)]
+    #expect(verdict("n1", copies, votes: ["n1", "n2"], watermark: watermark) == .wait(.restored))
+    #expect(verdict("n1", copies.merging(["n3": follower(marks, end: 700)]) { $1 }) == .handOn(to: node("n3")))
+    #expect(isPromotion(verdict("n1", copies.merging(["n3": follower(marks, end: 600)]) { $1 })))
+  }
+
   @Test func `does not use a term again that the voters have seen`() {
     var stage = Stage("n1", setup)
     stage.look(follower(marks, end: 500))

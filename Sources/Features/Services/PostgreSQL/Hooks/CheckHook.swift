@@ -49,9 +49,10 @@ struct CheckHook {
 
   func report() throws(HookEnd) -> CopyReport {
     var report = try serverReport()
+    cluster.supervision.note(report)
+    report.history = report.history.map(cluster.supervision.corrected)
     report.hasOwnWrites =
       report.role == .follower && report.history.map { $0.applied == cluster.session.ownWritesAt } == true
-    cluster.supervision.note(report)
     return report
   }
 

@@ -45,7 +45,7 @@ extension CheckHook {
       }
       if cluster.settings.entry(name) != own {
         details.notes.append("Afloat overrides \(name) = '\(own.value)' in \(own.file) with '\(required)'")
-      } else if name == "listen_addresses" {
+      } else if name == "listen_addresses", !cluster.settingsFiles.missesVIP(listeningOn: own.value) {
         details.notes.append(
           "\(own.file) sets \(name) = '\(own.value)'; make sure that this includes the node's address and the VIP")
       } else {

@@ -45,6 +45,12 @@ struct AccessRules {
   /// Former members, oldest first, and then the present ones.
   var knownAddresses: [IPAddress] { addresses(after: Self.strangerRule) + members }
 
+  /// Those of these lines that the operator's own part of the file has too.
+  func ownRules(among lines: [String]) -> [String] {
+    let own: [AccessRule] = AccessRule.all(in: ownLines)
+    return lines.filter { AccessRule($0).map(own.contains) ?? false }
+  }
+
   /// Whether the block keeps the role out from this address.
   func rejects(_ address: IPAddress) -> Bool {
     !members.contains(address)
@@ -64,7 +70,7 @@ struct AccessRules {
   private static let plainTextRules = ["replication", "all"].map { "hostnossl \($0) \(DebianCluster.role) all reject" }
 
   /// The file with lines for the members' addresses and the configured lines.
-  /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack.
+  /// - Parameter remembered: the last `knownAddresses`, which a replaced file may lack, and those of the witnesses.
   func file(
     members: [String], remembered: [IPAddress] = [], configured: [String], last: [String] = [],
     requiresTLS: Bool = false
@@ -82,7 +88,8 @@ struct AccessRules {
     if !Self.admitsLocalSuperuser(configured + ownLines + last) { lines.append(Self.localRule) }
     var all = [Self.begin] + (lines + configured).map { Array($0.utf8) } + [Self.end] + others.map(Array.init)
     // A repeated rule has no effect, and would make this file differ from those of the other members.
-    let appended: [String] = last.filter { line in AccessRule(line).map(own.contains) != true }
+    let repeated: [String] = ownRules(among: last)
+    let appended: [String] = last.filter { !repeated.contains($0) }
     if !appended.isEmpty {
       if all.last == [] { all.removeLast() }
       all += [Self.beginOfLast] + appended.map { Array($0.utf8) } + [Self.end, []]

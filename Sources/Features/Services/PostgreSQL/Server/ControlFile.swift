@@ -7,6 +7,8 @@ struct ControlFile {
   let identity: String
   /// The server ran as a primary, and has written its shutdown checkpoint.
   let isShutDownPrimary: Bool
+  /// The server runs as a primary, or did so when it ended.
+  let isOfPrimary: Bool
   /// Seconds since 1970.
   let changedAt: Int64
   let checkpoint: UInt64
@@ -15,6 +17,7 @@ struct ControlFile {
     guard let bytes = try? Files.read("\(data)/global/pg_control"), bytes.count >= 40 else { return nil }
     identity = String(Int64(bitPattern: bytes.number(at: 0, count: 8)))
     isShutDownPrimary = bytes.number(at: 16, count: 4) == 1
+    isOfPrimary = [1, 3, 6].contains(bytes.number(at: 16, count: 4))
     changedAt = Int64(clamping: bytes.number(at: 24, count: 8))
     checkpoint = bytes.number(at: 32, count: 8)
   }

@@ -80,6 +80,8 @@ struct DebianCluster {
   var dataCopy: DataCopy { DataCopy(cluster: self) }
   var checkHook: CheckHook { CheckHook(cluster: self) }
   var roles: RoleHooks { RoleHooks(cluster: self) }
+  /// The data is from `pg_basebackup` or `pg_rewind`, and no server has started on it yet.
+  var isNewBackup: Bool { Files.exists("\(data)/backup_label") }
   var supervision: Supervision { Supervision(cluster: self) }
 
   // MARK: Connections

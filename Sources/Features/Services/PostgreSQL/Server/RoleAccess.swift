@@ -17,6 +17,8 @@ struct RoleAccess {
     var hasRotated: Bool = false
     /// Until then a former member may stream as a synchronous replica.
     var sparesUntil: Instant?
+    /// The lines of `postgresql.hba_last` that the operator's part of pg_hba.conf has had too.
+    var repeatedRules: Set<String> = []
   }
 
   private struct Stranger {
@@ -86,8 +88,11 @@ struct RoleAccess {
         left join pg_stat_get_wal_senders() using (pid) left join pg_replication_slots on active_pid = pid
       where usename = '\(DebianCluster.role)' and client_addr is not null
       """)
-    let trusted: Set<IPAddress> = cluster.session.access.hasRotated ? [] : members
-    let memberSlots: [String] = memberSlots
+    let hasRotated: Bool = cluster.session.access.hasRotated
+    let trusted: Set<IPAddress> = hasRotated ? [] : members
+    // Members stream from the leader, so anybody may have taken their idle slots on a replica.
+    var memberSlots: [String] = memberSlots
+    if hasRotated, try connection.holds("pg_is_in_recovery()") { memberSlots = [] }
     let others: [Stranger] = rows.compactMap { row in
       guard let pid = row[0], let address = row[1].flatMap({ IPAddress($0) }), !trusted.contains(address),
         !memberSlots.contains(row[2] ?? "")
@@ -107,6 +112,14 @@ struct RoleAccess {
       details.notes.append(
         "the line '\(line)' of `postgresql.hba` overrides \(hidden.map { "'\($0)'" }.shortList) in pg_hba.conf "
           + "(move the line to `postgresql.hba_last`)")
+    }
+    let last: [String] = cluster.terms.lastAccessRules ?? []
+    let repeated: Set<String> = cluster.session.access.repeatedRules.intersection(last)
+    cluster.session.access.repeatedRules = repeated.union(rules.ownRules(among: last))
+    for line in repeated.subtracting(rules.ownRules(among: last)).sorted() {
+      details.problems.append(
+        "the rule '\(line)' was removed from pg_hba.conf, but `postgresql.hba_last` keeps it in effect (delete it there too)"
+      )
     }
     details.access?.hasPassword = try hasPassword(connection)
     let hasFormerSlot: Bool = details.slots.contains {

@@ -15,6 +15,7 @@ struct ServerProcess {
     if let error = directoryErrors.first { throw .tryAgain(error) }
     try cluster.dataCopy.finishSwap()
     try cluster.forgetLaterTimelines()
+    if cluster.isNewBackup { cluster.supervision.forgetRunAsPrimary() }
     if !Files.exists("\(cluster.data)/standby.signal") {
       try cluster.slots.noteLeadersSlots()
       try cluster.dataCopy.keepWALForRewind(true)

@@ -74,6 +74,12 @@ struct SettingsFiles {
     return value.split { $0 == "," || $0 == " " }.contains { $0 == "*" || $0 == "0.0.0.0" || $0 == "::" }
   }
 
+  /// Whether a value of `listen_addresses` surely leaves out the service's VIP.
+  func missesVIP(listeningOn value: String) -> Bool {
+    let own: [String?] = [cluster.terms.members[cluster.terms.node], "localhost", "127.0.0.1", "::1"]
+    return cluster.terms.hasVIP && value.split { $0 == "," || $0 == " " }.allSatisfy { own.contains(String($0)) }
+  }
+
   private func writeOwnSettings() throws(HookEnd) -> Bool {
     var all = Self.required.map { name, value in
       let own = cluster.settings.operatorsEntry(name)?.value
@@ -153,7 +159,8 @@ struct SettingsFiles {
       guard let before = cluster.read(path) else { throw .notHere("\(path) cannot be read") }
       let rules = AccessRules(before)
       let wanted = rules.file(
-        members: members, remembered: remembered, configured: cluster.terms.accessRules ?? rules.configured,
+        members: members, remembered: remembered + cluster.terms.witnesses.filter { !remembered.contains($0) },
+        configured: cluster.terms.accessRules ?? rules.configured,
         last: cluster.terms.lastAccessRules ?? rules.lastBlock, requiresTLS: cluster.requiresTLS)
       let known: [IPAddress] = AccessRules(wanted).knownAddresses
       if known != remembered { _ = try? cluster.write(memory, known.map { "\($0)\n" }.joined(), mode: 0o644) }

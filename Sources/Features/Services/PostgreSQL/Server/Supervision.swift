@@ -1,4 +1,4 @@
-// Two facts about a primary that its WAL does not show, and that `OwnWrites` needs later. Both are files, to outlast the agent.
+// Facts about a primary that its marks do not show, and that later comparisons need. They are files, to outlast the agent.
 
 internal import Kernel
 internal import Primitives
@@ -17,12 +17,40 @@ struct Supervision {
   /// Comes before each hook, since a hook restores Afloat's settings.
   func noteChangesByHand() {
     if cluster.terms.isPaused { cluster.session.led = nil }
+    noteRunAsPrimary()
     guard cluster.roles.isListLifted, cluster.hasData, !Files.exists("\(cluster.data)/standby.signal") else { return }
     _ = try? cluster.write(loneFile, "", mode: 0o644)
   }
 
   func forgetLoneCommits() {
     if hadLoneCommits { try? Files.remove(loneFile) }
+  }
+
+  // MARK: A replica that was started as a primary
+
+  /// It has a checkpoint of this server's first run as a primary, until the data streams again or is replaced.
+  private var primaryFile: String { "\(cluster.configuration)/afloat.primary" }
+
+  private func noteRunAsPrimary() {
+    guard !Files.exists(primaryFile), let control = ControlFile(in: cluster.data), control.isOfPrimary,
+      !cluster.isNewBackup, cluster.savedMarks != nil
+    else { return }
+    _ = try? cluster.write(primaryFile, "\(control.checkpoint)\n", mode: 0o644)
+  }
+
+  func forgetRunAsPrimary() {
+    if Files.exists(primaryFile) { try? Files.remove(primaryFile) }
+  }
+
+  /// Without `standby.signal`, a replica writes on in the same timeline, and its marks credit that WAL to the last leader.
+  /// The place where it began is unknown, so nothing of that leader's term counts.
+  func corrected(_ history: History) -> History {
+    guard let last = history.stretches.last, let term = last.term, term.node != cluster.terms.node,
+      let checkpoint = cluster.lines(of: primaryFile).first.flatMap({ UInt64($0) }), checkpoint >= last.start,
+      checkpoint <= history.applied
+    else { return history }
+    let stretches: [Stretch] = history.stretches + [Stretch(term: nil, start: last.start)]
+    return History(identity: history.identity, stretches: stretches, end: history.end, applied: history.applied)
   }
 
   // MARK: Restarts of a leader
@@ -39,7 +67,11 @@ struct Supervision {
   }
 
   func note(_ report: CopyReport) {
-    if report.role == .follower { cluster.session.led = nil }
+    if report.isStreaming { forgetRunAsPrimary() }
+    // A process that has outlived its lease can only be restarted by hand.
+    let isDeposed: Bool =
+      report.role == .leader && !cluster.terms.isLeading && report.start == cluster.session.led?.start
+    if report.role == .follower || isDeposed { cluster.session.led = nil }
     guard report.role == .leader, cluster.terms.isLeading, !cluster.terms.isPaused, let end = report.history?.end else {
       return
     }

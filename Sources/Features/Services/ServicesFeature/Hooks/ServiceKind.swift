@@ -108,9 +108,11 @@ private struct PostgreSQLKind: ServiceKind {
     // Under this name the agent's own program is the hooks.
     let path = "\(context.runDirectory)/\(PostgreSQLHooks.programName)"
     try Files.link(path, to: try Files.ownExecutable())
+    let witnesses: [String] = members.filter { $0.role != .voter }.map { "\($0.address)" }
     // PostgreSQL keeps its log for each member that it knows.
     return try ProgramHooks(
-      service, PostgreSQLProgram(service, path: path), .init(members.filter { $0.role == .voter }, context))
+      service, PostgreSQLProgram(service, path: path, witnesses: witnesses),
+      .init(members.filter { $0.role == .voter }, context))
   }
 }
 
@@ -118,10 +120,12 @@ package struct PostgreSQLProgram: HookProgram {
   package let staysRunning = true
   private let service: ServiceConfiguration
   private let path: String
+  private let witnesses: [String]
 
-  package init(_ service: ServiceConfiguration, path: String) {
+  package init(_ service: ServiceConfiguration, path: String, witnesses: [String] = []) {
     self.service = service
     self.path = path
+    self.witnesses = witnesses
   }
 
   package func path(of hook: String) -> String? { path }
@@ -139,6 +143,7 @@ package struct PostgreSQLProgram: HookProgram {
       "AFLOAT_CLUSTER=\(service.cluster)", "AFLOAT_SECRET=\(context.secret)", "AFLOAT_TRANSFER=\(context.transfer)",
       "AFLOAT_LOSS_ACCEPTED=\(context.lossAccepted?.description ?? "")",
       "AFLOAT_FIRST_TERM=\(context.firstTerm?.description ?? "")",
+      "AFLOAT_WITNESSES=\(witnesses.joined(separator: ","))", "AFLOAT_VIP=\(service.vip ?? "")",
       "AFLOAT_PORTS=\(service.ports.map(String.init).joined(separator: ","))",
       "AFLOAT_SETTINGS=\(service.postgresql.settings.joined(separator: "\n"))",
       "AFLOAT_TLS=\(service.postgresql.requiresTLS == true ? "yes" : "no")",

@@ -5,18 +5,31 @@ package import Primitives
 internal import Services
 
 extension ServiceViews {
+  /// The nodes that may have writes which the leader lacks, by their present reports.
+  /// Outside a pause, a second primary is demoted and compared at once.
+  package func nodesAhead(in service: String) -> [NodeName] {
+    byNode.keys.sorted().filter { node in
+      guard let view = self[node, service] else { return false }
+      return view.hasOwnWrites == true || view.knowsLostWrites == true || view.isPaused && isSecondPrimary(node, view)
+    }
+  }
+
+  private func isSecondPrimary(_ node: NodeName, _ view: ServiceView) -> Bool {
+    view.role == .leader && view.leader ?? node != node && view.holdsUserData != false
+  }
+
   /// The reason why `node` may have the only copy of a write. Nil if the other nodes are known to have every write.
-  /// - Parameter hadMore: it has reported writes that the leader lacks, and has not followed a leader since.
-  package func loss(without node: NodeName, in service: String, hadMore: Bool = false) -> String? {
+  package func loss(without node: NodeName, in service: String) -> String? {
     let own = self[node, service]
-    if hadMore || own?.hasOwnWrites == true || own?.knowsLostWrites == true {
+    if let own, isSecondPrimary(node, own) {
+      return "\(node) runs as a primary beside the leader of \(service), and may have writes of its own"
+    }
+    let isRemembered: Bool = !nodes(in: service) { $0.nodesAhead?.contains(node) == true }.isEmpty
+    if isRemembered || nodesAhead(in: service).contains(node) {
       return "\(node) has writes that the leader of \(service) lacks"
     }
     if own == nil, loss(in: service) != nil {
       return "the leader of \(service) has lost writes, and \(node) may have them"
-    }
-    if let own, own.role == .leader, own.leader ?? node != node, own.holdsUserData != false {
-      return "\(node) runs as a primary beside the leader of \(service), and may have writes of its own"
     }
     var others = self
     others.byNode[node] = nil
