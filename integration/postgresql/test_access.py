@@ -78,9 +78,9 @@ def test_rules_stay_in_effect_and_a_removed_member_stays_out(stage):
     rules = n1.path(f"{ETC}/pg_hba.conf")
     original = rules.read_text()
     rules.write_text(original.replace(f"host all app {NETWORK} md5\n", ""))
-    system.wait_for_status(n1, "^DEGRADED.*removed from pg_hba.conf.*hba_last")
+    system.wait_for_status(n1, "removed from pg_hba.conf.*hba_last")
     rules.write_text(original)
-    system.wait_for_status(n1, "^OK")
+    system.wait(lambda: "hba_last" not in system.status(n1), "the end of the warning")
 
     # Without its agent, n4 does not learn of its removal, and goes on streaming.
     old = system.password(n4)

@@ -90,4 +90,5 @@ def test_a_replica_that_was_started_as_a_primary_does_not_win_by_its_position(st
     system.wait(lambda: system.sql(started, "select pg_is_in_recovery()", check=False) == "t" or system.holder(), "an election")
     leader.boot()
     system.wait_for_status(other, f"^CRITICAL.*{started.name} has writes that were made outside")
+    system.wait(system.holder, "a holder")
     system.assert_rows(system.holder(), 500)

@@ -229,6 +229,7 @@ package struct Candidacy: Hashable, Sendable {
 
   /// Such a replica may have acknowledged writes that it no longer has, so its position proves nothing.
   private func wasRestored(_ node: NodeName, _ record: ServiceRecord, _ faults: ServiceFaults) -> Bool {
+    if position(of: node)?.hasUnknownFork == true { return true }
     guard !faults.contains(.ignoresWatermark), let history = position(of: node),
       let newest = watermarks.filter({ $0.term == record.term }).max(by: { $0.position < $1.position })
     else { return false }

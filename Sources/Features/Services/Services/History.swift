@@ -58,6 +58,12 @@ package struct History: Hashable, Codable, Sendable {
     return nil
   }
 
+  /// An unmarked stretch replaces the whole of the last term, because nobody knows where the data left that term.
+  var hasUnknownFork: Bool {
+    guard let last = stretches.last, let before = stretches.dropLast().last else { return false }
+    return last.term == nil && before.term != nil && last.start == before.start
+  }
+
   /// Where the stretch after `index` begins, or the end.
   package func end(of index: Int) -> UInt64 { index + 1 < stretches.count ? stretches[index + 1].start : end }
 }

@@ -117,8 +117,8 @@ struct RoleAccess {
     let repeated: Set<String> = cluster.session.access.repeatedRules.intersection(last)
     cluster.session.access.repeatedRules = repeated.union(rules.ownRules(among: last))
     for line in repeated.subtracting(rules.ownRules(among: last)).sorted() {
-      details.problems.append(
-        "the rule '\(line)' was removed from pg_hba.conf, but `postgresql.hba_last` keeps it in effect (delete it there too)"
+      details.notes.append(
+        "the rule '\(line)' was removed from pg_hba.conf, but `postgresql.hba_last` keeps it in effect (to revoke it, delete it there too)"
       )
     }
     details.access?.hasPassword = try hasPassword(connection)

@@ -28,12 +28,15 @@ struct Supervision {
 
   // MARK: A replica that was started as a primary
 
-  /// It has a checkpoint of this server's first run as a primary, until the data streams again or is replaced.
+  /// It has a checkpoint that this server wrote as a primary, until the data streams again or is replaced.
   private var primaryFile: String { "\(cluster.configuration)/afloat.primary" }
 
+  private var primaryCheckpoint: UInt64? { cluster.lines(of: primaryFile).first.flatMap { UInt64($0) } }
+
+  /// The first checkpoint may be a restartpoint from an earlier term, so a later one replaces it.
   private func noteRunAsPrimary() {
-    guard !Files.exists(primaryFile), let control = ControlFile(in: cluster.data), control.isOfPrimary,
-      !cluster.isNewBackup, cluster.savedMarks != nil
+    guard let control = ControlFile(in: cluster.data), control.isOfPrimary, !cluster.isNewBackup,
+      let mark = Marks(comment: cluster.savedMarks?.comment).stretches.last, primaryCheckpoint ?? 0 <= mark.start
     else { return }
     _ = try? cluster.write(primaryFile, "\(control.checkpoint)\n", mode: 0o644)
   }
@@ -46,7 +49,7 @@ struct Supervision {
   /// The place where it began is unknown, so nothing of that leader's term counts.
   func corrected(_ history: History) -> History {
     guard let last = history.stretches.last, let term = last.term, term.node != cluster.terms.node,
-      let checkpoint = cluster.lines(of: primaryFile).first.flatMap({ UInt64($0) }), checkpoint >= last.start,
+      let checkpoint = primaryCheckpoint, checkpoint >= last.start,
       checkpoint <= history.applied
     else { return history }
     let stretches: [Stretch] = history.stretches + [Stretch(term: nil, start: last.start)]

@@ -108,7 +108,7 @@ private struct PostgreSQLKind: ServiceKind {
     // Under this name the agent's own program is the hooks.
     let path = "\(context.runDirectory)/\(PostgreSQLHooks.programName)"
     try Files.link(path, to: try Files.ownExecutable())
-    let witnesses: [String] = members.filter { $0.role != .voter }.map { "\($0.address)" }
+    let witnesses: [String] = members.filter { $0.role != .voter }.flatMap(\.addresses).map { "\($0)" }
     // PostgreSQL keeps its log for each member that it knows.
     return try ProgramHooks(
       service, PostgreSQLProgram(service, path: path, witnesses: witnesses),

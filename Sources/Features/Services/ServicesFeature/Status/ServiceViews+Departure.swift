@@ -24,7 +24,8 @@ extension ServiceViews {
     if let own, isSecondPrimary(node, own) {
       return "\(node) runs as a primary beside the leader of \(service), and may have writes of its own"
     }
-    let isRemembered: Bool = !nodes(in: service) { $0.nodesAhead?.contains(node) == true }.isEmpty
+    let isSettled: Bool = own?.isStreaming == true || own?.phase == .leading
+    let isRemembered: Bool = !isSettled && !nodes(in: service) { $0.nodesAhead?.contains(node) == true }.isEmpty
     if isRemembered || nodesAhead(in: service).contains(node) {
       return "\(node) has writes that the leader of \(service) lacks"
     }
