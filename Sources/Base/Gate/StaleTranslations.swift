@@ -21,7 +21,8 @@ package struct StaleTranslations: Sendable {
     }
   }
 
-  private var present: Set<IPAddress> = []
+  /// These addresses are here, and their untranslated entries are deleted.
+  private var settled: Set<IPAddress> = []
   /// When each address was last on this host, until its entries are deleted.
   private var lastSeen: [IPAddress: Instant] = [:]
   /// These addresses are absent, and their entries are deleted. A new agent knows of none, so it covers a killed one.
@@ -35,7 +36,7 @@ package struct StaleTranslations: Sendable {
     problem = nil
     guard let own: [InterfaceAddress] = vips.isEmpty ? [] : try? NetlinkConnection().addresses() else { return }
     let (all, now) = (Set(vips.flatMap(\.addresses)), Clock.monotonic)
-    let before: Set<IPAddress> = exchange(&present, with: all.intersection(own.map(\.prefix.address)))
+    let present: Set<IPAddress> = all.intersection(own.map(\.prefix.address))
     swept.formIntersection(all.subtracting(present))
     lastSeen = lastSeen.filter { all.contains($0.key) }
     for address in present { lastSeen[address] = now }
@@ -47,7 +48,9 @@ package struct StaleTranslations: Sendable {
     for vip in vips {
       if let slot = vip.slot { deadlines?.setTranslated(vip.addresses.contains { lastSeen[$0] != nil }, slot) }
     }
-    _ = Self.forgetFlows(to: present.subtracting(before), translated: false)
+    let held: Set<IPAddress> = present.intersection(vips.filter { !$0.hasLeft }.flatMap(\.addresses))
+    settled.formIntersection(present)
+    if Self.forgetFlows(to: held.subtracting(settled), translated: false) == 0 { settled.formUnion(held) }
   }
 
   private mutating func endTranslations(of addresses: Set<IPAddress>) {

@@ -323,6 +323,7 @@ import Testing
       #expect(try file(office + action, "match: {path_prefix: /admin}, \(Self.deny)").warnings == [])
     }
     #expect(try file(office + "pool: app, log: no").warnings == [])
+    #expect(try file("match: {not: {source: 192.0.2.0/24}}, \(Self.deny)", office + "pool: app").warnings == [])
     let (proxied, others) = ("pool: app, forwarded: {trust: [192.0.2.2/32]}", "match: {not: {source: 192.0.2.0/24}}, ")
     expectOne(try file(others + Self.deny, listener: proxied), "set forwarded.client", isVoid: false)
     expectOne(try file(office + "pool: app", Self.basic, listener: proxied), "set forwarded.client", isVoid: false)

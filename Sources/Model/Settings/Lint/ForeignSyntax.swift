@@ -51,7 +51,7 @@ struct ForeignSyntax {
         : "path_regex: '\(regex(ofGlob: text, end: isPrefix ? "(/|$)" : "$", isPath: true).abbreviated)'"
       return .missing(text, "has a literal \(hasVariable ? "name" : "*"), not a wildcard", "write \(remedy)")
     }
-    if probe.finds(#"\{[^{}]+\}"#, in: text) {
+    if probe.finds(#"\{[^{}]*[$,][^{}]*\}"#, in: text) {
       return .missing(text, "has literal braces, not a variable or a list", "write each path out")
     }
     // `/wp-` and `/.ht` begin a name, but `/-` and `/__debug__` are whole names.

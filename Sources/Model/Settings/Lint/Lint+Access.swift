@@ -34,7 +34,9 @@ extension Lint {
     add(owner, "forwarded.client.header", syntax.name(header))
     guard let wide = listener.forwardedTrust.first(where: { $0.length <= Self.lengthOfEverybody }) else { return }
     // A CDN overwrites a header of its own, so it is enough to refuse all other peers.
-    let first: RouteConfiguration? = listener.routes.first { $0.servesContent || $0.match.isEmpty }
+    let first: RouteConfiguration? = listener.routes.first {
+      $0.servesContent || $0.match.isEmpty || !$0.match.sources.isEmpty
+    }
     if header != "x-forwarded-for", let first, first.protects, first.match.isEmpty, first.exception.peers != nil {
       return
     }

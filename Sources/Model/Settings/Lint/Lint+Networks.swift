@@ -16,7 +16,7 @@ extension Lint {
       listener.forwardedClient != nil || listener.bind.contains(where: { $0.address.family == .v6 })
     else { return }
     var others: Match = route.match
-    others.sources = [AddressPrefix(address: .anyV6, length: 0)].compactMap(\.self)
+    others.sources = [AddressPrefix("2000::/3")].compactMap(\.self)
     let isRefused: Bool = listener.routes.contains {
       $0.protects && !$0.admitsMore(than: route) && coverage.covers($0.match, others)
     }
@@ -54,6 +54,7 @@ extension Lint {
     guard anyClient != route.match, route.auth == nil || !anyClient.isEmpty, route.onlyLeads(to: listener.pool),
       route.match.sources.allSatisfy({ $0.length > 0 }),
       !listener.routes[..<place].contains(where: { coverage.takesAll($0, of: route.match, except: route.exception) }),
+      !listener.routes[..<place].contains(where: { $0.protects && coverage.covers($0.match, anyClient) }),
       !listener.routes[(place + 1)...].contains(where: { coverage.mayOverlap(route.match, $0.match) })
     else { return }
     add(
