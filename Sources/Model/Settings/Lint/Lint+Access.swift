@@ -78,8 +78,10 @@ extension Lint {
     let rule = listener.routes[place]
     var meant = rule.match
     (meant.paths, meant.pathPrefixes) = ([], [directory])
-    let end: Int = listener.routes[place...].firstIndex { $0.admitsMore(than: rule) } ?? listener.routes.endIndex
-    return listener.routes[..<max(end, place + 1)].contains {
+    let later: ArraySlice<RouteConfiguration> = listener.routes[(place + 1)...].prefix {
+      $0.protects && !$0.admitsMore(than: rule)
+    }
+    return (listener.routes[...place] + later).contains {
       !$0.admitsMore(than: rule) && partCoverage.takesAll($0, of: meant, except: rule.exception)
     }
   }
