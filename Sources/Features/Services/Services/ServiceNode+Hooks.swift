@@ -62,7 +62,7 @@ package struct LocalCopy: Hashable, Sendable {
     report?.isRefilled = ownTerm.map { history.hasEntries(since: $0, missingFrom: first) } ?? false
   }
 
-  /// This node has won an election, so its data is complete.
+  /// This node has won an election, so its data is complete, and its next entries are new.
   mutating func forgetRestore() {
     firstHistory = nil
     report?.isRefilled = false
@@ -267,8 +267,8 @@ extension ServiceNode {
   }
 
   private mutating func promoted(_ term: Term, _ outcome: HookOutcome, _ now: Instant) {
-    copy.report = nil
-    copy.source = nil
+    (copy.report, copy.source) = (nil, nil)
+    copy.forgetRestore()
     guard case .leading(var leadership) = phase, leadership.record.term == term else { return }
     if outcome == .refused { return handOn(to: nil, now) }
     leadership.isPromoted = outcome == .done
