@@ -62,6 +62,9 @@ def test_a_restored_leader_gives_way_unless_the_operator_wants_its_data(stage):
     second, third = system.others(first)
     second.boot()
     system.wait_for_status(second, "lacks acknowledged writes")
+    # The third node may have more, so the restored one must not catch up and pass for complete.
+    system.wait(lambda: "waits for a leader" in first.run("afloat", "events").stdout, "a refusal to follow a candidate")
+    assert system.holder() is None and system.rows(first) == 0
     third.boot()
     leader = system.wait_until_ok()
     system.wait_for_rows(1000)

@@ -26,10 +26,10 @@ import Testing
   /// Each with a seed that shows it: `afloat-sim --service database --seeds 5000 --plant NAME` finds one.
   static let faults: [(name: String, seed: UInt64)] = [
     ("hears-too-few", 32), ("resumes-deposed", 76), ("forgets-records", 13), ("opens-early", 21),
-    ("believes-replay", 1), ("overwrites-newer", 5), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
+    ("believes-replay", 325), ("overwrites-newer", 5), ("trusts-restored-disks", 1), ("marks-in-dumps", 25),
     ("skips-comparison", 873), ("reads-before-fence", 271), ("compares-positions", 261), ("opens-unregistered", 246),
     ("relaxes-early", 407), ("counts-unfinished-copies", 68), ("forgets-promises", 5447),
-    ("keeps-removed-records", 1), ("overwrites-own-writes", 3), ("reconnects-uncompared", 13),
+    ("keeps-removed-records", 1), ("overwrites-own-writes", 3), ("reconnects-uncompared", 1),
   ]
 
   @Test(arguments: faults) func `show a planted fault`(name: String, seed: UInt64) {

@@ -185,9 +185,8 @@ package struct Candidacy: Hashable, Sendable {
     guard let history = leader.history, record.isIntact(history), reachesWatermarks(leader, record, faults) else {
       return false
     }
-    if faults.contains(.skipsComparison) { return true }
-    return !leader.isRefilled
-      && !copies.contains { node, copy in
+    return faults.contains(.skipsComparison)
+      || !copies.contains { node, copy in
         // A running leader's report is older than the positions of the replicas that stream from it.
         guard node != record.leader, leader.role != .leader || !copy.isStreaming else { return false }
         return copy.isAhead

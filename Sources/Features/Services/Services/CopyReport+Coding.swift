@@ -6,7 +6,7 @@ internal import Primitives
 extension CopyReport: Codable {
   private enum Key: String, CodingKey {
     case role, identity, position, applied, history, start, copies, streaming, reason, fit, pid, alone
-    case committed, detached, delayed, ahead, transfer, unreachable, refilled
+    case committed, detached, delayed, ahead, transfer, unreachable
     case needsTransfer = "needs_transfer"
     case rolledBack = "rolled_back"
     case userData = "user_data"
@@ -83,7 +83,7 @@ extension CopyReport: Codable {
   private static var flags: [(Key, WritableKeyPath<CopyReport, Bool>)] {
     [
       (.detached, \.isDetached), (.delayed, \.isDelayed), (.ahead, \.isAhead), (.rolledBack, \.isRolledBack),
-      (.needsTransfer, \.needsTransfer), (.refilled, \.isRefilled),
+      (.needsTransfer, \.needsTransfer),
     ]
   }
 

@@ -40,8 +40,6 @@ package struct CopyReport: Hashable, Sendable {
   package var hasOwnWrites: Bool?
   /// Set by the agent: this process began below the watermark, wherever it has written itself to since.
   package var isRolledBack = false
-  /// Set by the agent: this node has received entries that it wrote itself, so it was restored. Other replicas may have more.
-  package var isRefilled: Bool = false
   /// Of a leader: it has state that does not replicate, such as logical slots. `demote` then returns it as `transfer`.
   package var needsTransfer = false
   package var transfer: String?

@@ -19,8 +19,6 @@ package struct LocalCopy: Hashable, Sendable {
   var divergedFrom: NodeName?
   /// The history that the running leader of the chosen record has told last.
   private(set) var leaderHistory: History?
-  /// Its first history as a replica, since this agent started or this node led.
-  private var firstHistory: History?
   /// An operator has accepted the loss of its writes. A node that was absent then may get others later, and so asks again.
   var mayDiscard = false
   /// A candidate waits for the position.
@@ -49,23 +47,6 @@ package struct LocalCopy: Hashable, Sendable {
       failures += 1
     case .refused: retryAt = now + setup.patience
     }
-  }
-
-  /// Takes a new report. A restored leader catches up from the first candidate, and would then look as if it had lost nothing.
-  mutating func take(_ new: CopyReport, of me: NodeName) {
-    (report, mayRun) = (new, new.mayRun)
-    if new.role == .leader { firstHistory = nil }
-    guard new.role == .follower, let history = new.history else { return }
-    let first: History = firstHistory ?? history
-    firstHistory = first
-    let ownTerm: Term? = history.stretches.compactMap(\.term).last { $0.node == me }
-    report?.isRefilled = ownTerm.map { history.hasEntries(since: $0, missingFrom: first) } ?? false
-  }
-
-  /// This node has won an election, so its data is complete, and its next entries are new.
-  mutating func forgetRestore() {
-    firstHistory = nil
-    report?.isRefilled = false
   }
 
   var historyAsLeader: History? { report?.role == .leader ? report?.history : nil }
@@ -214,7 +195,8 @@ extension ServiceNode {
 
   private mutating func checked(_ report: CopyReport?, _ now: Instant) {
     let report = report ?? CopyReport(role: .stopped, isFit: false, reason: "its database does not answer")
-    copy.take(report, of: me)
+    copy.report = report
+    copy.mayRun = report.mayRun
     copy.checkAt = now + setup.every
     if report.isStreaming, chosen.map({ report.history?.predates($0.record.term) == false }) == true {
       copy.mayDiscard = false
@@ -267,8 +249,8 @@ extension ServiceNode {
   }
 
   private mutating func promoted(_ term: Term, _ outcome: HookOutcome, _ now: Instant) {
-    (copy.report, copy.source) = (nil, nil)
-    copy.forgetRestore()
+    copy.report = nil
+    copy.source = nil
     guard case .leading(var leadership) = phase, leadership.record.term == term else { return }
     if outcome == .refused { return handOn(to: nil, now) }
     leadership.isPromoted = outcome == .done

@@ -288,7 +288,6 @@ package struct ServiceNode: Sendable {
     guard case .leading(var leadership) = phase, let proposal = leadership.proposal else { return }
     sendAt = now + setup.retry * Self.retriesPerLook
     guard voter.accept(proposal) else { return stand(now) }
-    copy.forgetRestore()
     effects.append(.persist(voter))
     tell(.write(proposal))
     if leadership.add(vote: proposal.stamp, of: me, setup.voters) { chose(leadership.registered) }

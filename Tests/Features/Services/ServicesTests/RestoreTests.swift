@@ -108,18 +108,13 @@ import Testing
     #expect(stage.hook == (isLost ? nil : .rebuild(from: node("n1"))))
   }
 
-  @Test func `needs enough replicas after it has caught up from one of them`() throws {
-    var stage = Stage("n1", setup)
-    stage.look(follower(marks, end: 300))
-    stage.tell(.message(.seal(term("6.n2")), from: node("n2")))
-    stage.end(.done)
-    stage.look(follower(marks, end: 600))
-    let refilled = try #require(stage.node.copy.report)
-    #expect(refilled.isRefilled)
-    let copies = ["n1": refilled, "n2": follower(marks, end: 600)]
-    #expect(verdict("n1", copies, votes: ["n1", "n2"], watermark: watermark) == .wait(.restored))
-    #expect(verdict("n1", copies.merging(["n3": follower(marks, end: 700)]) { $1 }) == .handOn(to: node("n3")))
-    #expect(isPromotion(verdict("n1", copies.merging(["n3": follower(marks, end: 600)]) { $1 })))
+  @Test func `of a replica with an unknown fork does not count as heard`() {
+    var forked = follower(marks, end: 900)
+    let stretches = history(marks, end: 900).stretches
+    forked.history = History(
+      identity: record.history.identity, stretches: stretches + [Stretch(term: nil, start: 100)], end: 900)
+    #expect(
+      verdict("n2", ["n2": follower(marks, end: 600), "n3": forked]) == .wait(.copies([node("n3")], missing: 1)))
   }
 
   @Test func `does not use a term again that the voters have seen`() {

@@ -52,13 +52,13 @@ extension RoleHooks {
       try endHungArchiveReplay()
       throw .tryAgain(report.reason)
     }
+    let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
+    if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
+    guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
     // A restored leader that caught up here would look as if it had lost nothing, although an absent replica may have more.
     if !other.isLeader, other.marks.stretches.last?.term?.node == cluster.terms.node, other.end > replica.history.end {
       throw .tryAgain("\(peer.name) has more of this node's own WAL, so this node waits for a leader")
     }
-    let relation = cluster.remember(try replica.relation(to: peer, other, remote), of: replica, to: peer)
-    if relation == .tooOld { try catchUpFromArchive(at: replica.history.applied, behind: peer) }
-    guard relation == .canFollow else { throw .rebuild(Self.message(for: relation, peer.name)) }
     return other
   }
 
