@@ -17,7 +17,7 @@ export SWIFT
 .DEFAULT_GOAL := help
 # Targets share .build and the machine's processors.
 .NOTPARALLEL:
-.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package clean test-upgrade prove run
+.PHONY: help dependencies build debug check areas test unit integration conformance lint format reference demo demo-sites bench bench-compression bench-dns bench-http bench-http2 bench-tls bench-failover bench-calm bench-postgresql bench-zone bench-steering fuzz sim install uninstall package clean test-upgrade prove judge run
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -27,7 +27,7 @@ packages-for-%:
 	@cluster/lab/install-dependencies $*
 
 dependencies:  ## install the Debian packages of all targets now; each target installs its own anyway
-	@cluster/lab/install-dependencies build lint package demo demo-sites test benchmark
+	@cluster/lab/install-dependencies build lint package demo demo-sites test judge benchmark
 
 build: packages-for-build  ## release build: .build/release/afloat with its two helper executables beside it
 	packaging/compile programs
@@ -62,6 +62,9 @@ fuzz: packages-for-build packages-for-runner  ## run every fuzzer for a while: m
 
 prove: packages-for-test  ## the long proofs of AREA=, within 90 minutes; without it those of all areas, for hours
 	@$(RUN) prove $(AREAS)
+
+judge: packages-for-judge build  ## every fault on every set-up, or CELLS="three */mtu"; ARGS=--help explains the marks and options
+	@$(SCRIPT) integration/judge/run.py $(call given,CELLS,--cells) $(ARGS)
 
 lint: packages-for-lint  ## style of Swift, Python and shell sources
 	@$(PYTHON) integration/lint.py

@@ -133,7 +133,7 @@ while running:
         left = due - time.monotonic()
         if left <= 0:
             break
-        time.sleep(min(left, 0.0003))
+        time.sleep(min(left, 0.3 * period))
     if time.monotonic() > tell_at:
         tell()
         tell_at = time.monotonic() + 0.1

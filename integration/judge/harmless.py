@@ -1,0 +1,99 @@
+"""The rows that only look like faults. A cluster that reacts to one has a false alarm."""
+
+import contextlib
+import socket
+import time
+from collections.abc import Iterator
+from functools import partial
+from random import Random
+
+from judge import firewalls
+from judge.faults import both_ways, drop, is_cut_off
+from judge.network import filtering, inside, ip, pings
+from judge.rows import Disturbance, Environment, Row, Targets
+from judge.scene import SOURCES, Node, Scene
+from judge.traits import Trait
+
+ROUTED = Trait.BGP | Trait.CLOUD
+SCANNED_PORTS = [*range(1, 1025), *range(7070, 7090)]
+# Spanning tree blocks a new port for a while.
+LATE_PORT_SECONDS = 10
+
+
+def limit_pings(scene: Scene, match: str, expected: range) -> bool:
+    rules = [f"{protocol} type echo-request {match} drop" for protocol in ("icmp", "icmpv6")]
+    scene.cleanup.enter_context(filtering(scene.router.namespace, "inet", "input", rules))
+    host = scene.lan.nodes[0]
+    return pings(host, scene.gateways(host)[4].split()[0], 20) in expected
+
+
+def remove_gateway(scene: Scene) -> bool:
+    """The clients are on the LAN instead."""
+    for host in scene.lan.nodes + scene.lan.backends:
+        scene.default_routes(host, "del")
+    scene.lan.pull_cable(scene.router)
+    scene.client, scene.sources = scene.bystander, {4: [scene.bystander.address], 6: [scene.bystander.address6]}
+    return not pings(scene.lan.nodes[0], scene.router.address)
+
+
+def jumbo_frames(scene: Scene) -> bool:
+    host = scene.lan.nodes[0]
+    ip(host, "link set eth0 mtu 9000")
+    return not pings(host, scene.lan.nodes[1].address, size=8000)
+
+
+def policy_routing(scene: Scene) -> bool:
+    """Only packets from the VIP have a default route."""
+    for host in scene.lan.nodes:
+        scene.default_routes(host, "del", [4])
+        ip(host, "route add 192.0.2.0/24 dev eth0 table 100", f"route add default via {scene.router.address} table 100",
+           f"rule add from {scene.vip} priority 100 table 100")
+    return not any(pings(host, SOURCES[4][0]) for host in scene.lan.nodes)
+
+
+def _scan(address: str) -> set[int]:
+    """Sends noise to each port, and returns the open ones."""
+    found, random = set(), Random(1)
+    for port in SCANNED_PORTS:
+        with socket.socket(type=socket.SOCK_DGRAM) as datagrams, socket.socket() as stream, contextlib.suppress(OSError):
+            datagrams.sendto(random.randbytes(64), (address, port))
+            stream.settimeout(0.02)
+            stream.connect((address, port))
+            found.add(port)
+            stream.send(random.randbytes(64))
+    return found
+
+
+def port_scan(scene: Scene, _: Node) -> Iterator[bool]:
+    at_vip, *at_nodes = (inside(scene.bystander, partial(_scan, one)) for one in [scene.vip, *(host.address for host in scene.lan.nodes)])
+    yield scene.port in at_vip and all(7076 in ports for ports in at_nodes)
+
+
+def loses_some(scene: Scene, node: Node) -> bool:
+    return any(pings(scene.router, node.host.address, 50) < 50 for _ in range(20))
+
+
+def late_port(scene: Scene, node: Node) -> Iterator[bool]:
+    """The node reboots, and its switch port forwards nothing at first."""
+    scene.cut_power(node)
+    with filtering(scene.lan.switch, "bridge", "forward", [f"{way} {node.name} drop" for way in ("iifname", "oifname")]):
+        time.sleep(2)
+        scene.boot(node)
+        time.sleep(LATE_PORT_SECONDS)
+        was_cut_off = is_cut_off(scene, node)
+    yield was_cut_off
+
+
+HARMLESS: dict[str, Row] = {
+    "ufw": Environment(firewalls.ufw),
+    "firewalld": Environment(firewalls.firewalld),
+    "fw-tight": Environment(firewalls.only_clients, unless=Trait.SERVE_ALL | Trait.BGP),
+    "no-ping": Environment(partial(limit_pings, match="", expected=range(1))),
+    "slow-ping": Environment(partial(limit_pings, match="limit rate over 1/second burst 2 packets", expected=range(1, 10))),
+    "no-gateway": Environment(remove_gateway, unless=ROUTED),
+    "jumbo": Environment(jumbo_frames),
+    "policy-routing": Environment(policy_routing, unless=ROUTED),
+    "scan": Disturbance(port_scan, targets=Targets.CLUSTER),
+    "slight-loss": Disturbance(drop(both_ways("numgen random mod 100 < 1"), loses_some), targets=Targets.HOLDER),
+    "late-port": Disturbance(late_port, may_alert=True, swaps_roles=True, targets=Targets.STANDBY),
+}

@@ -1,0 +1,44 @@
+"""The name server behind the VIP, and one look-up over UDP."""
+
+import contextlib
+import socket
+import struct
+import time
+
+from judge.network import FULL_SIZE
+from lab import Host
+
+RECORDS = {"small": ["ok"], "large": ["x" * 230] * 6}
+RETRY_INTERVAL = 1
+TXT, OPT = 16, 41
+
+
+def serve(host: Host) -> None:
+    records = (f"--txt-record={name}.example,{','.join(texts)}" for name, texts in RECORDS.items())
+    host.start("/usr/sbin/dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", f"--edns-packet-max={FULL_SIZE}",
+               *records, log="dnsmasq.log")
+
+
+def _is_answered(link: socket.socket, name: str) -> bool:
+    question = bytes([len(name)]) + name.encode() + b"\x07example\0" + struct.pack("!2H", TXT, 1)
+    with contextlib.suppress(TimeoutError):
+        link.send(struct.pack("!6H", 1, 0, 1, 0, 0, 1) + question + struct.pack("!x2H6x", OPT, FULL_SIZE))
+        return b"".join(bytes([len(text)]) + text.encode() for text in RECORDS[name]) in link.recv(FULL_SIZE)
+    return False
+
+
+def look_up(source: str, vip: str, limit: float) -> str:
+    """Returns the error, or "". Like a resolver, it repeats a query, and accepts responses only from the VIP."""
+    end = time.monotonic() + limit
+    try:
+        with socket.socket(type=socket.SOCK_DGRAM) as link:
+            link.settimeout(RETRY_INTERVAL)
+            link.bind((source, 0))
+            link.connect((vip, 53))
+            for name in RECORDS:
+                while not _is_answered(link, name):
+                    if time.monotonic() > end:
+                        return "unanswered"
+    except OSError as error:
+        return type(error).__name__
+    return ""

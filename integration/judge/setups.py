@@ -1,0 +1,212 @@
+"""The columns."""
+
+import os
+from pathlib import Path
+from typing import Any
+
+from judge import names, web
+from judge.network import ip
+from judge.peer import Peer
+from judge.scene import NETWORKS, Node, Scene
+from judge.traits import Trait
+from lab import routed
+from lab.cloud_json import Hetzner
+from support import older_builds
+
+PREVIOUS_RELEASE = "f5cb036"
+
+
+def older_programs() -> str:
+    return os.environ.get("AFLOAT_OLDER_BIN") or older_builds.built(PREVIOUS_RELEASE)
+
+
+class Three(Scene):
+    traits = Trait.BALANCER | Trait.LONG_WATCH
+
+
+class Two(Three):
+    size = 2
+
+
+class Unicast(Scene):
+    traits = Trait.BALANCER | Trait.UNICAST
+
+
+class Quorum(Scene):
+    traits = Trait.BALANCER | Trait.QUORUM
+
+    def vip_keys(self) -> dict[str, str]:
+        return super().vip_keys() | {"quorum": "majority"}
+
+
+class TwoNetworks(Scene):
+    traits = Trait.BALANCER | Trait.SECOND_NETWORK
+
+    def parts(self) -> dict[str, Any]:
+        return super().parts() | {"interface": "[eth0, eth1]", "member": lambda one: f"{{address: [{one.address}, {one.second_address}]}}"}
+
+
+class DualStack(Scene):
+    traits = Trait.BALANCER | Trait.IPV6
+
+    def vip_keys(self) -> dict[str, str]:
+        return super().vip_keys() | {"addresses": f'[{self.vip}/24, "{self.vip6}/64"]'}
+
+
+class Plain(Scene):
+    traits = Trait.NONE
+
+
+class ServeAll(Scene):
+    traits = Trait.BALANCER | Trait.SERVE_ALL | Trait.LONG_WATCH
+    further_ports = ("7079/udp",)
+    # Afloat judges a member by 30 SYNs in 10 s.
+    visits_per_second = 15
+
+    def vip_keys(self) -> dict[str, str]:
+        return super().vip_keys() | {"serve": "all"}
+
+
+class Direct(Scene):
+    traits = Trait.BALANCER | Trait.DIRECT
+
+    def sections(self) -> dict[str, Any]:
+        return super().sections() | {"listeners": {"web": {"bind": [f"{self.vip}:80"], "mode": "direct", "pool": "app"}}}
+
+    def start_application(self) -> None:
+        super().start_application()
+        for host in self.lan.backends:
+            host.run("sysctl", "net.ipv4.conf.all.arp_ignore=3", "net.ipv4.conf.all.arp_announce=2")
+            ip(host, f"addr add {self.vip}/32 dev lo scope host")
+
+
+class BGP(Scene):
+    traits = Trait.BALANCER | Trait.BGP | Trait.IPV6 | Trait.UNICAST
+    vip, vip6 = routed.VIP, routed.VIP6
+    further_ports = ("7079/udp", "179/tcp", "3784/udp")
+
+    def make_lan(self) -> Any:
+        return routed.RoutedNetwork(self.size, 2, bfd=500)
+
+    def route_clients(self) -> None:
+        ip(self.router, *(f"route add {NETWORKS[one.family]} via {one.host}" for one in self.lan.client.sessions))
+
+    def gateways(self, host: Any) -> dict[int, str]:
+        return {one.family: f"{one.router} metric {metric}" for metric, one in enumerate(host.sessions, 100)}
+
+    def make_cluster(self) -> Any:
+        cluster = routed.RoutedCluster(self.lan, **self.parts())
+        cluster.start_daemons()
+        return cluster
+
+    def configuration(self) -> str:
+        first = self.cluster.parts
+        sections = [first["extra"][0], *self.parts()["extra"]]
+        return str(self.cluster.configuration(vip_options=first["vip_options"] | self.vip_keys(), extra=sections))
+
+    def start_agent(self, node: Node) -> None:
+        self.cluster.start_agent(node)
+
+    def cut_power(self, node: Node) -> None:
+        super().cut_power(node)
+        self.cluster.daemons[node.name].kill()
+
+    def start_routing(self, node: Node) -> None:
+        self.cluster.start_daemon(node)
+
+
+class NameServer(Plain):
+    """A pair with dnsmasq on both nodes."""
+
+    size, port, downloads = 2, 53, 0
+
+    def start_application(self) -> None:
+        for host in self.lan.nodes:
+            names.serve(host)
+
+    def visit(self, source: str, vip: str, limit: float) -> str:
+        return names.look_up(source, vip, limit)
+
+
+class Service(Scene):
+    """The application responds with 503 unless its hooks have promoted it. A move stops a service, so it promises no download."""
+
+    traits = Trait.QUORUM
+    movable, downloads = "app", 0
+    HOOK = """#!/bin/sh
+mark=${0%/*}/$AFLOAT_NODE/promoted
+case $1 in
+  promote) : > "$mark" ;;
+  demote) rm -f "$mark" ;;
+  check) [ "$AFLOAT_ROLE" = follower ] || [ -e "$mark" ] ;;
+esac
+"""
+
+    def vip_keys(self) -> dict[str, str]:
+        return {key: value for key, value in super().vip_keys().items() if key != "prefer"}
+
+    def sections(self) -> dict[str, Any]:
+        hooks = dict.fromkeys(("check", "promote", "demote"), f"{self.lan.directory}/hook") | {"demote_timeout": "2s"}
+        return {"services": {"app": {"run": hooks, "vip": "web", "ports": [self.port], "prefer": [one.name for one in self.lan.nodes]}}}
+
+    def start_application(self) -> None:
+        hook = Path(self.lan.directory, "hook")
+        hook.write_text(self.HOOK)
+        hook.chmod(0o755)
+        for host in self.lan.nodes:
+            web.serve(host, self.downloads_end, Path(host.directory, "promoted").exists)
+
+    def cut_power(self, node: Node) -> None:
+        super().cut_power(node)
+        Path(node.directory, "promoted").unlink(missing_ok=True)
+
+
+class Cloud(Scene):
+    """A floating address of the lab's imitation of Hetzner."""
+
+    traits = Trait.BALANCER | Trait.CLOUD | Trait.UNICAST
+    vip = "203.0.113.20"
+
+    def route_clients(self) -> None:
+        self.cloud = Hetzner(self.lan)
+        self.cleanup.callback(self.cloud.close)
+        self.cloud.add(self.vip)
+        super().route_clients()
+
+    def vip_keys(self) -> dict[str, str]:
+        return super().vip_keys() | {"addresses": f"[{self.vip}/32]", "reach": "public_ip"}
+
+    def sections(self) -> dict[str, Any]:
+        return super().sections() | {"cloud": self.cloud.section() | {"endpoint": self.cloud.url}}
+
+    def make_cluster(self) -> Any:
+        for host in self.lan.nodes:
+            token = Path(host.directory, "cloud.token")
+            token.touch(0o600)
+            token.write_text(self.cloud.token)
+        return super().make_cluster()
+
+
+class Mixed(Scene):
+    """The VIP passes from the new release to the previous one, and at a second move back to the new one."""
+
+    traits = Trait.BALANCER | Trait.OLDER
+    older: tuple[str, ...] = ("n2",)
+
+    def make_cluster(self) -> Any:
+        cluster = super().make_cluster()
+        for name in self.older:
+            cluster[name].programs = older_programs()
+        return cluster
+
+
+class Older(Mixed):
+    traits = Mixed.traits | Trait.REFERENCE
+    older = ("n1", "n2", "n3")
+
+
+SETUPS: dict[str, type[Scene]] = {
+    "two": Two, "three": Three, "unicast": Unicast, "quorum": Quorum, "twonet": TwoNetworks, "dual": DualStack, "plain": Plain,
+    "all": ServeAll, "direct": Direct, "bgp": BGP, "dns": NameServer, "service": Service, "cloud": Cloud, "mixed": Mixed,
+    "older": Older, "peer": Peer,
+}

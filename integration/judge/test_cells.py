@@ -1,0 +1,36 @@
+"""One cell of each column that needs no older release."""
+
+import pytest
+
+from judge import cells, verdicts
+from judge.hearing import Hearing
+from judge.oracles import ORACLES
+from judge.setups import SETUPS
+from judge.traits import Trait
+from lab import invariant
+from runner import RESULTS
+
+CHOICE = [
+    "two/drain-off/holder", "three/restart/holder", "unicast/silent/holder", "quorum/freeze-all/holder", "twonet/power/holder",
+    "dual/power/holder", "plain/kill-agent/holder", "all/move-twice/holder", "direct/mute/holder", "bgp/route/holder",
+    "dns/cable/holder", "service/deaf/holder", "cloud/power/holder", "peer/power/holder",
+]
+
+
+def test_the_choice_has_every_column():
+    assert list(map(cells.setup_of, CHOICE)) == [name for name, scene in SETUPS.items() if Trait.OLDER not in scene.traits]
+
+
+@pytest.fixture(scope="module")
+def runs(request):
+    """The cells run side by side, because they mostly wait."""
+    selected = [item.callspec.params["cell"] for item in request.session.items if item.function is test_a_cell_is_no_worse_than_listed]
+    return Hearing(RESULTS / "judge", verdicts.read_list()).run(selected, jobs=3)
+
+
+@pytest.mark.parametrize("cell", CHOICE)
+def test_a_cell_is_no_worse_than_listed(runs, cell):
+    listed = verdicts.read_list()
+    with invariant():
+        assert not any(ORACLES[letter].is_invariant for run in runs[cell] for letter in run.failed), runs[cell]
+    assert not verdicts.regressions({cell: verdicts.mark(runs[cell], listed.get(cell, ""))}, listed), runs[cell]

@@ -1,0 +1,25 @@
+"""The properties of set-ups. Rows name these instead of set-ups, so a new column gets every row that makes sense for it."""
+
+from enum import Flag, auto
+
+
+class Trait(Flag):
+    NONE = 0
+    BALANCER = auto()
+    # Packets pass the holder before its firewall and its routes.
+    DIRECT = auto()
+    SERVE_ALL = auto()
+    QUORUM = auto()
+    UNICAST = auto()
+    IPV6 = auto()
+    SECOND_NETWORK = auto()
+    BGP = auto()
+    CLOUD = auto()
+    # The clients are watched for a relapse.
+    LONG_WATCH = auto()
+    # Some nodes run the previous release.
+    OLDER = auto()
+    # The nodes run keepalived and HAProxy.
+    PEER = auto()
+    # The set-up serves as a comparison, and does not count for the score.
+    REFERENCE = auto()
