@@ -93,3 +93,17 @@ def test_sigterm_hands_over_before_it_ends(stage):
     assert not any(os.path.exists(f"/proc/{child}") for child in children)
     assert single_answerer(cluster) == {successor.host.mac()}
     cluster.wait_for_service()
+
+
+def test_everything_killed_at_once_leaves_the_vip_to_another_node(stage):
+    cluster = stage.cluster()
+    holder = cluster.holder()
+    pids = [holder.pid, holder.elector]
+    for pid in pids:
+        os.kill(pid, signal.SIGKILL)
+    wait_until(lambda: [one for one in cluster.holders() if one is not holder], 10, "a successor")
+    holder.process.wait(10)
+    # The dead node may keep the address until it is started again; then it must give it up by itself.
+    holder.start()
+    wait_until(lambda: len(cluster.holders()) == 1, 20, "one holder after the restart")
+    wait_until(lambda: len({agent.holder() for agent in cluster.agents}) == 1, 10, "agreement")

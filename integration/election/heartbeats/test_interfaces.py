@@ -68,6 +68,19 @@ def test_a_vip_leaves_its_interface_at_once_when_that_loses_its_carrier(stage):
     assert cluster.holders() == [successor]
 
 
+def test_both_cables_out_are_a_dead_node(stage):
+    cluster = two_networks(stage)
+    lan = cluster.lan
+    holder = wait_until(lambda: cluster.agreed(), 10, "agreement")
+    lan.pull_cable(holder.host)
+    lan.pull_cable(holder.host, second=True)
+    wait_until(lambda: [one for one in cluster.holders() if one is not holder], 10, "a successor")
+    wait_until(lambda: holder not in cluster.holders(), 10, "nothing on the node without cables")
+    lan.plug_cable(holder.host)
+    lan.plug_cable(holder.host, second=True)
+    wait_until(lambda: cluster.agreed(), 10, "agreement after the repair")
+
+
 def paths(agent, name):
     """Interface → how this agent hears the member there."""
     member = next((one for one in agent.query("members") or [] if one["name"] == name), {"paths": []})
