@@ -61,7 +61,7 @@ package struct ServiceView: Codable, Equatable, Sendable {
   /// Users wrote to its data outside the service's terms, and the leader lacks those writes.
   package var hasOwnWrites: Bool?
   package var holdsUserData: Bool?
-  /// The nodes that it has seen with writes that the leader lacks, and not streaming since.
+  /// These nodes had writes that the leader lacks, and this node has not seen them stream since.
   package var nodesAhead: [NodeName]?
   /// Its data is older than acknowledged writes.
   package var isRolledBack: Bool?

@@ -11,7 +11,7 @@ package struct FirstAccessRules {
   package private(set) var isIncomplete: Bool = false
   /// The machine admits no remote client yet, so the last line admits the VIP's network.
   package private(set) var opensNetwork: Bool = false
-  /// These admit clients outside the VIP's network, whom only `listen_addresses` may have kept away.
+  /// These rules admit clients outside the VIP's network. Until now, `listen_addresses` may have kept those clients out.
   package private(set) var wideRules: [String] = []
 
   /// - Parameter file: the lines of this machine's pg_hba.conf.

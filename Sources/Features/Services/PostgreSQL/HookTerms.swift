@@ -25,7 +25,7 @@ package struct HookTerms: Sendable {
   package var node: NodeName
   /// Addresses of the members.
   package var members: [NodeName: String] = [:]
-  /// They store the role's password, but have no use for it.
+  /// Witnesses store the role's password, but never log in.
   package var witnesses: [IPAddress] = []
   package var hasVIP: Bool = false
   /// Debian's names of the cluster: `15/main`.

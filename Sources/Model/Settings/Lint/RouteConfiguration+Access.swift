@@ -1,4 +1,4 @@
-// What a route serves, and whom it admits, as far as the findings about access rules need it.
+// Compares routes by their content and their authentication, for the findings about access rules.
 
 import Control
 

@@ -45,7 +45,7 @@ struct AccessRules {
   /// Former members, oldest first, and then the present ones.
   var knownAddresses: [IPAddress] { addresses(after: Self.strangerRule) + members }
 
-  /// Those of these lines that the operator's own part of the file has too.
+  /// Returns the lines that the operator's own part of the file has too.
   func ownRules(among lines: [String]) -> [String] {
     let own: [AccessRule] = AccessRule.all(in: ownLines)
     return lines.filter { AccessRule($0).map(own.contains) ?? false }

@@ -33,7 +33,7 @@ struct RoleAccess {
 
   let cluster: DebianCluster
 
-  /// It has the `passwordKey` from before which no session is left, so a restart in a rotation spares none.
+  /// This file gets the `passwordKey` once all older sessions have ended, so a restart during a rotation spares none.
   private var keyFile: String { "\(cluster.configuration)/afloat.rotated" }
   private var passwordKey: String { String(describing: RolePassword.keyID(of: cluster.terms.secret) ?? 0) }
   private var rules: AccessRules { AccessRules(cluster.read(cluster.settingsFiles.accessFile) ?? []) }

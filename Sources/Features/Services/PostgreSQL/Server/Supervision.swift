@@ -28,7 +28,7 @@ struct Supervision {
 
   // MARK: A replica that was started as a primary
 
-  /// It has a checkpoint that this server wrote as a primary, until the data streams again or is replaced.
+  /// This file names a checkpoint that the server wrote as a primary, until the data streams again or is replaced.
   private var primaryFile: String { "\(cluster.configuration)/afloat.primary" }
 
   private var primaryCheckpoint: UInt64? { cluster.lines(of: primaryFile).first.flatMap { UInt64($0) } }
