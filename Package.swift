@@ -106,8 +106,9 @@ let targets: [[Target]] = [
     [
       module("Wire", ["Primitives"], inlined: true, optimized: .always),
       module("Membership", ["Primitives"], inlined: true, optimized: .always),
-      module("Election", ["Primitives", "Membership"], inlined: true, optimized: .always),
-      module("ClusterNode", ["Primitives", "Wire", "Membership", "Election", "Quorum"], optimized: .always),
+      module("Fitness", ["Primitives"], inlined: true, optimized: .always),
+      module("Election", ["Primitives", "Membership", "Fitness"], inlined: true, optimized: .always),
+      module("ClusterNode", ["Primitives", "Fitness", "Wire", "Membership", "Election", "Quorum"], optimized: .always),
       module("Quorum", ["Primitives"], inlined: true, optimized: .always),
       module(
         "Elector",
@@ -116,6 +117,7 @@ let targets: [[Target]] = [
       tests("MembershipTests", ["Membership", "Primitives"]),
       tests("ElectionTests", ["Election", "Membership", "Primitives"]),
       tests("ClusterNodeTests", ["ClusterNode", "Wire", "Membership", "Election", "Quorum", "Primitives"]),
+      tests("FitnessTests", ["Fitness", "Primitives"]),
       tests("QuorumTests", ["Quorum", "Primitives"]),
       tests(
         "ElectorTests",
@@ -302,6 +304,18 @@ let targets: [[Target]] = [
         ]),
     ]),
   layer(
+    "Features/Paths",
+    [
+      module("Paths", ["Primitives"]),
+      tests("PathsTests", ["Fitness", "Paths", "Primitives"]),
+      module(
+        "PathsFeature",
+        [
+          "APIModel", "AgentKit", "Control", "Fitness", "Kernel", "Paths", "Primitives", "Wire",
+          .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ]),
+    ]),
+  layer(
     "Features/Steering",
     [
       tests("SteeringFeatureTests", ["APIModel", "Control", "Primitives", "SteeringFeature"]),
@@ -315,12 +329,12 @@ let targets: [[Target]] = [
   layer(
     "Features/Direct",
     [
-      module("Direct", ["Control", "Primitives"], optimized: .always),
-      tests("DirectTests", ["Control", "Direct", "Primitives"]),
+      module("Direct", ["Control", "Primitives", "Wire"], optimized: .always),
+      tests("DirectTests", ["Control", "Direct", "Primitives", "Wire"]),
       module(
         "DirectFeature",
         [
-          "APIModel", "AgentKit", "Control", "Direct", "Gate", "Kernel", "Primitives", "Settings",
+          "APIModel", "AgentKit", "Control", "Direct", "Gate", "Kernel", "Primitives", "Settings", "Wire",
           .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ]),
     ]),
@@ -394,7 +408,7 @@ let targets: [[Target]] = [
         "Simulator",
         [
           "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services",
-          "Alerts", "Sites", "Apply", "Cloud",
+          "Alerts", "Sites", "Apply", "Cloud", "Fitness",
         ], optimized: .always),
       program(
         "afloat",
@@ -411,6 +425,7 @@ let targets: [[Target]] = [
           "CloudFeature",
           "BGPFeature",
           "DirectFeature",
+          "PathsFeature",
           .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ]),
       program("afloat-elector", ["Elector"]),

@@ -5,6 +5,7 @@ cluster:
   name: zone-a
   interface: eth0
   key: file:cluster.key
+  paths: act                       # default: a bad link, route or gateway moves the VIP too
   members: {n1: 192.0.2.11, n2: 192.0.2.12, n3: 192.0.2.13}
 
 vips:

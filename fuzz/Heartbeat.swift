@@ -73,6 +73,9 @@ func heartbeat(_ datagram: Datagram, _ cluster: UInt64, _ believer: inout Believ
     require(writer.begin(.addresses, roomFor: digests.count * AddressesDigest.byteCount), "no room for digests")
     for digest in digests { require(writer.append(digest), "no room for a digest") }
     writer.end()
+    require(writer.begin(.grades, roomFor: datagram.grades.count * GradesReport.byteCount), "no room for grades")
+    for report in list(datagram.grades) { require(writer.append(report), "no room for a VIP's grades") }
+    writer.end()
     require(writer.begin(.unlisted, roomFor: unlisted.count * UnlistedSender.byteCount), "no room for strangers")
     for sender in unlisted { require(writer.append(sender), "no room for a stranger") }
     writer.end()
@@ -91,6 +94,7 @@ func heartbeat(_ datagram: Datagram, _ cluster: UInt64, _ believer: inout Believ
     require(second.header == datagram.header, "the header reads differently")
     require(list(second.peers) == peers && list(second.vips) == vips, "reports read differently")
     require(list(second.addresses) == digests && list(second.unlisted) == unlisted, "a list reads differently")
+    require(list(second.grades) == list(datagram.grades), "grades read differently")
     require(list(second.releases) == releases && second.resign == datagram.resign, "a release reads differently")
     require(second.softwareVersion.elementsEqual(datagram.softwareVersion), "the version reads differently")
   }

@@ -11,9 +11,9 @@ from lab import invariant
 from runner import RESULTS
 
 CHOICE = [
-    "two/drain-off/holder", "three/restart/holder", "unicast/silent/holder", "quorum/freeze-all/holder", "twonet/power/holder",
-    "dual/power/holder", "plain/kill-agent/holder", "all/move-twice/holder", "direct/mute/holder", "bgp/route/holder",
-    "dns/cable/holder", "service/deaf/holder", "cloud/power/holder", "peer/power/holder",
+    "two/drain-off/holder", "three/restart/holder", "unicast/silent/holder", "quorum/freeze-all/holder", "twonet/backends/holder",
+    "dual/mtu/holder", "plain/kill-agent/holder", "all/move-twice/holder", "direct/deaf/holder", "bgp/route/holder",
+    "dns/late-port/standby", "service/deaf/holder", "cloud/power/holder", "peer/power/holder",
 ]
 
 

@@ -34,6 +34,7 @@ struct afloat_netlink {
   struct afloat_address *addresses;
   struct afloat_link *links;
   uint32_t *paths;
+  struct afloat_next_hop *hop;
   int room, count;
   struct afloat_news news[NEWS_ROOM];
   int first_news, news_count, lost;
@@ -103,6 +104,17 @@ static void read_paths(struct nlmsghdr *header, struct afloat_netlink *connectio
   }
 }
 
+static void read_next_hop(struct nlmsghdr *header, struct afloat_next_hop *hop) {
+  struct nlattr *interface = nlmsg_find_attr(header, sizeof(struct rtmsg), RTA_OIF);
+  struct nlattr *via = nlmsg_find_attr(header, sizeof(struct rtmsg), RTA_VIA);
+  struct nlattr *gateway = via ? via : nlmsg_find_attr(header, sizeof(struct rtmsg), RTA_GATEWAY);
+  int offset = via ? (int)sizeof(struct rtvia) : 0, length = gateway ? nla_len(gateway) - offset : 0;
+  if (interface) hop->interface = nla_get_u32(interface);
+  if (length != 4 && length != 16) return;
+  hop->length = length;
+  memcpy(hop->gateway, (uint8_t *)nla_data(gateway) + offset, (size_t)length);
+}
+
 // Answers to a listing.
 static int listed(struct nl_msg *message, void *context) {
   struct afloat_netlink *connection = context;
@@ -117,6 +129,8 @@ static int listed(struct nl_msg *message, void *context) {
     connection->count++;
   } else if (connection->paths && header->nlmsg_type == RTM_NEWROUTE) {
     read_paths(header, connection);
+  } else if (connection->hop && header->nlmsg_type == RTM_NEWROUTE) {
+    read_next_hop(header, connection->hop);
   }
   return NL_OK;
 }
@@ -185,21 +199,36 @@ int afloat_netlink_request(struct afloat_netlink *connection, void *message, int
   return code < 0 || connection->error ? failure(connection, code) : 0;
 }
 
-int afloat_netlink_paths(struct afloat_netlink *connection, const uint8_t *address, int length, uint32_t *list, int room) {
+static int look_up_route(struct afloat_netlink *connection, const uint8_t *address, const uint8_t *source, int length, unsigned flags) {
   struct nl_msg *message = nlmsg_alloc_simple(RTM_GETROUTE, 0);
   if (!message) return -ENOMEM;
-  struct rtmsg body = {.rtm_family = length == 4 ? AF_INET : AF_INET6, .rtm_dst_len = 8 * length, .rtm_flags = RTM_F_FIB_MATCH};
-  connection->paths = list;
-  connection->room = room;
+  struct rtmsg body = {.rtm_family = length == 4 ? AF_INET : AF_INET6, .rtm_dst_len = 8 * length, .rtm_flags = flags};
+  if (source) body.rtm_src_len = 8 * length;
   connection->count = connection->error = 0;
   int code = nlmsg_append(message, &body, sizeof body, NLMSG_ALIGNTO);
   if (code >= 0) code = nla_put(message, RTA_DST, length, address);
+  if (code >= 0 && source) code = nla_put(message, RTA_SRC, length, source);
   if (code >= 0) code = nl_send_auto(connection->socket, message);
   if (code >= 0) code = nl_recvmsgs_default(connection->socket);
   if (code >= 0 && !connection->error) code = nl_wait_for_ack(connection->socket);
   nlmsg_free(message);
-  connection->paths = NULL;
   return code < 0 || connection->error ? failure(connection, code) : connection->count;
+}
+
+int afloat_netlink_paths(struct afloat_netlink *connection, const uint8_t *address, int length, uint32_t *list, int room) {
+  connection->paths = list;
+  connection->room = room;
+  int count = look_up_route(connection, address, NULL, length, RTM_F_FIB_MATCH);
+  connection->paths = NULL;
+  return count;
+}
+
+int afloat_netlink_next_hop(struct afloat_netlink *connection, const uint8_t *address, const uint8_t *source, int length,
+                            struct afloat_next_hop *hop) {
+  connection->hop = hop;
+  int code = look_up_route(connection, address, source, length, 0);
+  connection->hop = NULL;
+  return code;
 }
 
 static int change_address(struct afloat_netlink *connection, int type, int flags, const struct afloat_address *address,

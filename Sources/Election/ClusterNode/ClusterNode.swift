@@ -142,7 +142,9 @@ package struct ClusterNode<Authenticator: DatagramAuthenticator>: ~Copyable {
   package func isHolder(_ vip: VIPIndex) -> Bool { core.vips[vip.value].isClaimed }
 
   /// The node is to answer for the VIP, for `answeringTime` from each heartbeat that it sends.
-  package func answers(for vip: VIPIndex) -> Bool { core.doubt == nil && core.vips[vip.value].answers }
+  package func answers(for vip: VIPIndex) -> Bool {
+    core.doubt == nil && core.vips[vip.value].answers && !core.isDeaf(vip)
+  }
   /// The detection time that every peer is sure to know of, or less.
   package var answeringTime: TimeSpan { core.gateSpan }
 

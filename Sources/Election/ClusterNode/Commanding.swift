@@ -1,8 +1,10 @@
 // What the shell says: operators' wishes, the state of the machine, and answers to effects.
 
 import Election
+import Fitness
 import Membership
 import Primitives
+import Wire
 
 extension NodeCore {
   mutating func handle(_ command: Command, now: Instant, effects: inout EffectBuffer) {
@@ -21,6 +23,11 @@ extension NodeCore {
         vips[vip.value].requirements = .unmet(strict: false)
       }
       changedStanding()
+    case .checks(let vip, let results):
+      guard vips[vip.value].isConfigured else { break }
+      telling.gradesByteCount = GradesReport.byteCount
+      vips[vip.value].fitness.take(results, now: now)
+      step(vip, now: now, effects: &effects)
     case .balancerStalled(let isStalled): isBalancerStalled = isStalled
     case .carrier(let up): changeCarrier(up: up, now: now, effects: &effects)
     case .vipCarrier(let vip, let up):
@@ -80,7 +87,7 @@ extension NodeCore {
     guard members.isAlive(to) else { return .targetNotAlive }
     guard members.isHeardBothWays(to, now: now) else { return .targetNotHeardBothWays }
     guard !members[to].draining else { return .targetDraining }
-    guard candidacies[vip, to].mayBeNamed else { return .targetNotEligible }
+    guard candidacies[vip, to].mayBeNamed, !candidacies[vip, to].isBeaten else { return .targetNotEligible }
     guard candidacies[vip, to].hasAddresses(vips[vip.value].addresses) else { return .targetHasOtherAddresses }
     beginHandover(vip, Handover(to: to, cause: .moved(to)), quieten: true, now: now, effects: &effects)
     step(vip, now: now, effects: &effects)

@@ -100,7 +100,7 @@ extension NodeCore {
   /// peers are sure to know of. Nil: not at all, from now on.
   func liveUntil(_ vip: VIPIndex) -> Instant? {
     if isLeased(vip.value) { return leaseEnd(vip).map { voting.local($0) } }
-    guard doubt == nil, vips[vip.value].answers, let lastSendAt else { return nil }
+    guard doubt == nil, vips[vip.value].answers, !isDeaf(vip), let lastSendAt else { return nil }
     return lastSendAt + gateSpan
   }
 }

@@ -123,6 +123,7 @@ package enum Command: Hashable, Sendable {
   case draining(Bool)
   /// Whether this node meets what the VIP requires. `isUnrouted`: it has lost its route, but offers can find its connections.
   case requirements(VIPIndex, RequirementVerdict, isUnrouted: Bool = false)
+  case checks(VIPIndex, CheckResults)
   /// The balancer hangs, and may recover. This comes before the requirements that it fails.
   case balancerStalled(Bool)
   case move(VIPIndex, to: MemberIndex)

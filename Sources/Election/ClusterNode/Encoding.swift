@@ -12,7 +12,7 @@ import Wire
 struct Telling: Sendable {
   /// More at once are not sent, what is left waits for the next heartbeat. The most that 64 members, 256 VIPs that all
   /// changed and 64 releases can take.
-  static let maximumDatagrams = 12
+  static let maximumDatagrams = 14
   /// In so many heartbeats every VIP is told, news or not.
   static let heartbeatsPerRound = 16
 
@@ -28,8 +28,14 @@ struct Telling: Sendable {
   var leases = LeaseTelling()
   /// Of the VIPs in this datagram: digests of their addresses. Has room for as many as fit.
   var addresses: [UInt32] = []
+  var grades: [Grades?] = []
+  /// Zero until the agent has sent results of checks.
+  var gradesByteCount: Int = 0
 
-  init() { addresses.reserveCapacity(DatagramLayout.maximumByteCount / VIPReport.byteCount) }
+  init() {
+    addresses.reserveCapacity(DatagramLayout.maximumByteCount / VIPReport.byteCount)
+    grades.reserveCapacity(addresses.capacity)
+  }
 }
 
 extension NodeCore {
@@ -44,12 +50,12 @@ extension NodeCore {
     if goodbyeWanted { return 1 }
     lastLines.removeAll { $0.repeatsLeft == 0 }
     telling.lastLinesFrom = 0
-    var byteCount = (telling.vipsLeft + lastLines.count) * Self.vipByteCount + unlistedByteCount(now: now)
+    var byteCount = (telling.vipsLeft + lastLines.count) * vipByteCount + unlistedByteCount(now: now)
     telling.tellsUnlisted = unlistedByteCount(now: now) > 0
     if hasNews {
       let count = (0..<vipCount).count { vips[$0].isConfigured && vips[$0].urgentRepeats > 0 }
       hasNews = count > 0
-      byteCount += count * Self.vipByteCount
+      byteCount += count * vipByteCount
     }
     if hasNotices {
       let count = notices.count { $0.repeatsLeft > 0 }
@@ -66,7 +72,7 @@ extension NodeCore {
     DatagramLayout.maximumByteCount - DatagramLayout.minimumByteCount - 6 * DatagramLayout.partHeaderByteCount
     - Datagram.softwareVersionLimit - 2 * reportByteCount
   private static let reportByteCount = PeerReport.byteCount + Patience.byteCount
-  private static let vipByteCount = VIPReport.byteCount + AddressesDigest.byteCount
+  private var vipByteCount: Int { VIPReport.byteCount + AddressesDigest.byteCount + telling.gradesByteCount }
 
   /// How many reports of a peer there are: the believed boot, and one that is not believed yet.
   private func reportCount(_ member: MemberIndex, now: Instant) -> Int {
@@ -180,10 +186,15 @@ extension NodeCore {
   private mutating func tellVIPs(_ writer: inout DatagramWriter, now: Instant) {
     guard vipCount > 0 || !lastLines.isEmpty, writer.begin(.vips, roomFor: VIPReport.byteCount) else { return }
     telling.addresses.removeAll(keepingCapacity: true)
+    telling.grades.removeAll(keepingCapacity: true)
     tellNews(&writer, now: now)
     if telling.newsFrom == vipCount { tellLastLines(&writer) }
     if telling.newsFrom == vipCount, telling.lastLinesFrom == lastLines.count { tellSlice(&writer, now: now) }
     writer.end()
+    if telling.gradesByteCount > 0, writer.begin(.grades, roomFor: GradesReport.byteCount) {
+      for grades in telling.grades { _ = writer.append(GradesReport(grades)) }
+      writer.end()
+    }
     // Where the shell gives no addresses there is nothing to tell.
     guard telling.addresses.contains(where: { $0 != 0 }), writer.begin(.addresses, roomFor: AddressesDigest.byteCount)
     else { return }
@@ -191,11 +202,16 @@ extension NodeCore {
     writer.end()
   }
 
-  /// With room for the digest of its addresses, which follows in a part of its own.
-  private mutating func tell(_ line: VIPReport, addresses: UInt32, _ writer: inout DatagramWriter) -> Bool {
-    let digests = DatagramLayout.partHeaderByteCount + (telling.addresses.count + 1) * AddressesDigest.byteCount
-    guard writer.remaining >= VIPReport.byteCount + digests, writer.append(line) else { return false }
-    telling.addresses.append(addresses)
+  /// With room for the grades and the digest of the addresses, which follow in parts of their own. A lost VIP has no slot.
+  private mutating func tell(_ line: VIPReport, slot: Int?, _ writer: inout DatagramWriter) -> Bool {
+    let headers = DatagramLayout.partHeaderByteCount * (telling.gradesByteCount > 0 ? 2 : 1)
+    let following = headers + (telling.addresses.count + 1) * (vipByteCount - VIPReport.byteCount)
+    guard writer.remaining >= VIPReport.byteCount + following, writer.append(line) else { return false }
+    let (digest, grades) = (
+      slot.map { vips[$0].addresses }, slot.flatMap { candidacies[VIPIndex($0), selfIndex].grades }
+    )
+    telling.addresses.append(digest ?? 0)
+    telling.grades.append(grades)
     return true
   }
 
@@ -203,7 +219,7 @@ extension NodeCore {
     while telling.newsFrom < vipCount {
       let slot = telling.newsFrom
       if vips[slot].isConfigured, vips[slot].urgentRepeats > 0 {
-        guard tell(report(slot, now: now), addresses: vips[slot].addresses, &writer) else { return }
+        guard tell(report(slot, now: now), slot: slot, &writer) else { return }
         vips[slot].urgentRepeats -= 1
         vips[slot].toldIn = telling.number
       }
@@ -216,7 +232,7 @@ extension NodeCore {
       let position = telling.lastLinesFrom
       let line = VIPReport(
         vip: lastLines[position].nameHash, priority: 0, role: .idle, eligible: false, isUnconfigured: true)
-      guard tell(line, addresses: 0, &writer) else { return }
+      guard tell(line, slot: nil, &writer) else { return }
       lastLines[position].repeatsLeft -= 1
       telling.lastLinesFrom += 1
     }
@@ -227,7 +243,7 @@ extension NodeCore {
       nextVIPToTell %= vipCount
       let slot = nextVIPToTell
       if vips[slot].isConfigured, vips[slot].toldIn != telling.number {
-        guard tell(report(slot, now: now), addresses: vips[slot].addresses, &writer) else { return }
+        guard tell(report(slot, now: now), slot: slot, &writer) else { return }
         vips[slot].toldIn = telling.number
       }
       telling.vipsLeft -= 1
@@ -248,7 +264,8 @@ extension NodeCore {
       holder = StableHash.fold(members[seen].nameHash)
     }
     return VIPReport(
-      vip: vips[slot].nameHash, priority: vips[slot].priority, role: role, eligible: own.eligible,
+      vip: vips[slot].nameHash, priority: own.grades == nil ? vips[slot].priority : own.priority, role: role,
+      eligible: own.eligible && !hidesEligibility(VIPIndex(slot)),
       passesUnknown: vips[slot].keepsConnections, holder: holder)
   }
 }

@@ -102,6 +102,8 @@ package struct StatusSnapshot: Sendable {
   package var links = [LinkView](repeating: LinkView(), count: MemberIndex.limit * MemberIndex.limit)
   /// Of member i over path j, at i × `Arrival.pathLimit` + j, for the slots and paths in use.
   package var paths = [PathView](repeating: PathView(), count: MemberIndex.limit * Arrival.pathLimit)
+  /// `Grades.packed` of VIP i and member j, at i × `MemberIndex.limit` + j, for the slots in use.
+  package var grades: [UInt64] = [UInt64](repeating: 0, count: VIPIndex.limit * MemberIndex.limit)
   package var voters = VotersView()
   /// No member has heard this node yet, so it wants `Command.answeredElsewhere`.
   package var looksForHolders = false

@@ -197,8 +197,12 @@ extension NodeCore {
       let vip = VIPIndex(slot)
       var priority = report.priority
       if faults.contains(.orderFromOwnConfiguration) { priority = configuredPriority(vip, sender) }
+      let grades = position < datagram.grades.count ? datagram.grades[position].grades : nil
+      let isDeaf = grades?.isDeaf == true && !members.hearsUs(sender, now: now)
+      let hasNewGrades = candidacies.grade(vip, of: sender, grades)
+      if isDeaf, hasNewGrades { announceAgain(slot, now: now) }
       let place: VIPPosition =
-        switch report.role {
+        switch isDeaf ? .idle : report.role {
         case .idle: .idle
         case .candidate: .candidate
         case .holder: .holder
@@ -218,9 +222,12 @@ extension NodeCore {
         addresses: position < datagram.addresses.count ? datagram.addresses[position].value : 0, in: sequence,
         at: receivedAt)
       guard
-        candidacies.announce(vip, by: sender, priority: priority, position: place, eligible: report.eligible, now: now)
+        candidacies.announce(
+          vip, by: sender, priority: priority, position: place, eligible: report.eligible && !isDeaf, now: now)
       else {
-        if isAwaited || before != 0 && report.holder != before { step(vip, now: now, effects: &effects) }
+        if isAwaited || hasNewGrades || before != 0 && report.holder != before {
+          step(vip, now: now, effects: &effects)
+        }
         continue
       }
       if report.isUnconfigured { vips[slot].claim.memberEnded(sender, now: now) }
@@ -230,7 +237,8 @@ extension NodeCore {
       }
       if held, place != .holder, !vips[slot].isClaimed, VIPClaim.holder(vip, members, candidacies) == nil {
         // The datagram that was overtaken, or lost, may say who is to have it.
-        vips[slot].claim.vacate(cause: .holderReleased(sender), now: isNext ? now : now + interval / 2)
+        vips[slot].claim.vacate(
+          cause: isDeaf ? .holderDead(sender) : .holderReleased(sender), now: isNext ? now : now + interval / 2)
       }
       step(vip, now: now, effects: &effects)
     }

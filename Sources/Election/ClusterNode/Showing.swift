@@ -27,6 +27,13 @@ extension NodeCore {
       }
     }
     for slot in 0..<VIPIndex.limit { status.vips[slot] = vipView(VIPIndex(slot), now: now) }
+    for slot in 0..<vipCount {
+      for member in 0..<memberCount {
+        let isThere = member == selfIndex.value || members.isAlive(MemberIndex(member))
+        let grades = isThere ? candidacies[VIPIndex(slot), MemberIndex(member)].grades : nil
+        status.grades[slot * MemberIndex.limit + member] = grades?.packed ?? 0
+      }
+    }
   }
 
   private func vipView(_ vip: VIPIndex, now: Instant) -> VIPView {
@@ -34,7 +41,7 @@ extension NodeCore {
     var view = VIPView()
     guard record.isConfigured else { return view }
     view.isConfigured = true
-    view.ineligible = ineligibility(vip, now: now)
+    view.ineligible = ineligibility(vip, now: now) ?? (candidacies[vip, selfIndex].isBeaten ? .beaten : nil)
     view.position = record.isClaimed ? .holder : (view.ineligible == nil ? .candidate : .idle)
     view.holder = record.isClaimed ? selfIndex : record.holderSeen
     if view.holder == nil, let unheard = VIPClaim.heldUnheard(vip, members, candidacies, now) {
@@ -45,7 +52,9 @@ extension NodeCore {
     for slot in 0..<memberCount {
       let member = MemberIndex(slot)
       let isThere = member == selfIndex ? view.ineligible == nil : members.isAlive(member)
-      if isThere, member == selfIndex || candidacies[vip, member].eligible { view.eligibleMembers |= 1 << UInt64(slot) }
+      if isThere, member == selfIndex || candidacies[vip, member].eligible, !candidacies[vip, member].isBeaten {
+        view.eligibleMembers |= 1 << UInt64(slot)
+      }
       // Also of one that is gone: its clients may have lost theirs.
       if member != selfIndex, !candidacies[vip, member].hasAddresses(record.addresses) {
         view.otherAddresses |= 1 << UInt64(slot)

@@ -20,7 +20,9 @@ extension NodeCore {
       let member = MemberIndex(seat)
       let (isSelf, told) = (member == selfIndex, candidacies[vip, member])
       guard isSelf || members.isAlive(member) && told.hasAddresses(vips[vip.value].addresses) else { continue }
-      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed { view.ready |= 1 << UInt16(seat) }
+      if isSelf ? ineligibility(vip, now: now) == nil : told.mayBeNamed, !told.isBeaten {
+        view.ready |= 1 << UInt16(seat)
+      }
       if member == holder { view.holder = 1 << UInt16(seat) }
     }
     return view

@@ -7,6 +7,7 @@
 // only after the address has gone here.
 
 import Election
+import Fitness
 import Membership
 import Primitives
 import Wire
@@ -30,11 +31,12 @@ extension NodeCore {
         break
       }
       let vacancy = vips[slot].claim.vacantSince == nil ? nil : vips[slot].claim.vacancyCause
-      let standing = OwnStanding(
+      var standing = OwnStanding(
         holding: vips[slot].isClaimed, ineligible: ineligibility(vip, now: now), failback: vips[slot].failback,
         gainedAt: vips[slot].gainedAt, gainedByMove: vips[slot].gainedByMove,
         lease: isLeased(slot) ? vips[slot].lease : nil, refusedBy: refusing(vip),
         addresses: faults.contains(.addressesIgnored) ? 0 : vips[slot].addresses)
+      standing.advisory = vips[slot].fitness.advisory
       var decision = vips[slot].claim.decide(
         vip, own: standing, members: members, candidacies: candidacies, now: now)
       if !faults.isEmpty { decision = planted(decision, vip, standing) }
@@ -56,7 +58,12 @@ extension NodeCore {
       addressFailed(vip, now: now, effects: &effects)
       return true
     case .quietening(let handover, let deadline):
-      if let to = handover.to, !(members.isAlive(to) && candidacies[vip, to].eligible) {
+      // A beaten holder may hand over to a member that is only the last resort too.
+      let isBeaten = candidacies[vip, selfIndex].isBeaten
+      if let to = handover.to,
+        !(members.isAlive(to)
+          && (candidacies[vip, to].eligible || isBeaten && candidacies[vip, to].knownGrades.isAvailable))
+      {
         vips[vip.value].phase = .holding
         effects.append(.handoverCancelled(vip))
         return true
@@ -101,6 +108,14 @@ extension NodeCore {
       let mayRecover = isBalancerStalled && ineligibility(vip, now: now) == .requirementsUnmet(strict: false)
       beginHandover(vip, Handover(to: to, cause: cause), quieten: quieten || mayRecover, now: now, effects: &effects)
       return true
+    case .giveWay(let to):
+      guard vips[vip.value].phase == .holding else { return false }
+      let winner = candidacies[vip, to]
+      vips[vip.value].fitness.noteLoss(to: winner.knownGrades, now: now)
+      beginHandover(
+        vip, Handover(to: to, cause: .becameIneligible(selfIndex)), quieten: true, now: now,
+        effects: &effects)
+      return true
     case .giveUp(let cause):
       guard vips[vip.value].phase == .holding || vips[vip.value].phase == .acquiring else { return false }
       startRemoval(vip, Handover(to: nil, cause: cause), now: now, effects: &effects)
@@ -123,6 +138,7 @@ extension NodeCore {
     var silence = TimeSpan.zero
     if case .holderDead(let member) = cause { silence = now - members[member].evidenceAt }
     if case .moved = cause { vips[slot].gainedByMove = true } else { vips[slot].gainedByMove = false }
+    if vips[slot].gainedByMove { vips[slot].fitness.forgetFaults() }
     vips[slot].phase = .acquiring
     vips[slot].gainedAt = now
     vips[slot].acquiresPending += 1
@@ -279,19 +295,6 @@ extension NodeCore {
 
   // MARK: What others see, and what this node sees
 
-  /// Keeps this node's own line in the table true; ranks compare what is announced.
-  mutating func announceOwn(_ vip: VIPIndex, now: Instant) {
-    let slot = vip.value
-    let eligible = ineligibility(vip, now: now) == nil
-    let position: VIPPosition = vips[slot].isClaimed ? .holder : (eligible ? .candidate : .idle)
-    if candidacies.announce(
-      vip, by: selfIndex, priority: vips[slot].priority, position: position, eligible: eligible, now: now)
-    {
-      vips[slot].urgentRepeats = ElectionLimits.releaseRepeats
-      hasNews = true
-    }
-  }
-
   private mutating func noteHolder(
     _ vip: VIPIndex, vacancy: TransitionCause?, now: Instant, effects: inout EffectBuffer
   ) {
@@ -332,7 +335,7 @@ extension NodeCore {
   private mutating func announceIfDue(_ vip: VIPIndex, now: Instant, effects: inout EffectBuffer) {
     let slot = vip.value
     guard now >= vips[slot].announcements.next else { return }
-    effects.append(.announce(vip))
+    if !isDeaf(vip) { effects.append(.announce(vip)) }
     vips[slot].announcements.announced(now: now, refresh: vips[slot].announce)
   }
 }

@@ -1,6 +1,7 @@
 // One VIP at this node: which step of taking, holding or giving it is under way, and its announcements.
 
 import Election
+import Fitness
 import Membership
 import Primitives
 
@@ -32,6 +33,7 @@ struct VIPRecord: Sendable {
   var lost: LostVIP?
   var failback = FailbackRule.never
   var isConditional = false
+  var fitness: OwnFitness = OwnFitness()
   var requirements = RequirementVerdict.unknown
   var announce = TimeSpan.seconds(60)
   var isGated = false
@@ -93,7 +95,7 @@ struct VIPRecord: Sendable {
   /// The step's own timer: the deadline of a handover, the end of an address failure, of listening for what is new or of a word
   /// that nobody vouches for, the next announcement.
   var stepDeadline: Instant {
-    var deadline = min(claim.wakeAt, announcements.next, leaseCheckAt)
+    var deadline = min(claim.wakeAt, announcements.next, leaseCheckAt, fitness.deadline)
     switch phase {
     case .quietening(_, let end), .removing(_, let end): deadline = min(deadline, end)
     case .acquiring: deadline = min(deadline, acquireDeadline)

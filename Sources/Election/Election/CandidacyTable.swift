@@ -34,6 +34,8 @@ package struct Candidacy: Hashable, Sendable {
   package var isOutdated = false
   /// False until it announced anything.
   package var isKnown = false
+  /// Nil from a member of an earlier release.
+  package var grades: Grades?
 
   package init() {}
 
@@ -98,13 +100,20 @@ package struct CandidacyTable: ~Copyable, Sendable {
     if before.isKnown, before.priority == priority, before.position == position, before.eligible == eligible {
       return false
     }
-    if eligible, !before.eligible { rows[index].eligibleSince = now }
+    let hasRecovered = before.priority <= Candidacy.recoveringPriority && priority > Candidacy.recoveringPriority
+    if eligible, !before.eligible || hasRecovered { rows[index].eligibleSince = now }
     if before.position == .holder, position != .holder { rows[index].claimEndedAt = now }
     rows[index].priority = priority
     rows[index].position = position
     rows[index].eligible = eligible
     rows[index].isKnown = true
     return true
+  }
+
+  /// True if the grades have changed.
+  package mutating func grade(_ vip: VIPIndex, of member: MemberIndex, _ grades: Grades?) -> Bool {
+    let index = place(vip, member)
+    return exchange(&rows[index].grades, with: grades) != grades
   }
 
   /// Besides an announcement, and nothing that ranks depend on.

@@ -56,12 +56,14 @@ package enum Ineligibility: Hashable, Sendable {
   case serviceElsewhere
   /// The system refused the address lately; tried again after `ElectionLimits.addressRetry`.
   case addressFailed
+  /// Only shown in the status: the node stays eligible, but would hand the VIP to a member that beats it.
+  case beaten
 
   /// A holder for which this is true may go on serving its clients until a fitting successor is there.
   var leavesClientsServed: Bool {
     switch self {
     case .starting, .unheard, .draining, .requirementsUnknown, .requirementsUnmet(strict: false), .noMajority,
-      .noVoters:
+      .noVoters, .beaten:
       true
     case .notVoter, .leaving, .noCarrier, .requirementsUnmet(strict: true), .noFence, .serviceElsewhere, .addressFailed:
       false
@@ -74,6 +76,7 @@ package enum Ineligibility: Hashable, Sendable {
     case .starting: "starting: listening for heartbeats before claiming any VIP"
     case .unheard: "another member holds the VIP, and no member receives this node's heartbeats"
     case .draining: "draining"
+    case .beaten: "another member passes a check that this node fails"
     case .leaving: "shutting down"
     case .noCarrier: "no carrier on the interface"
     case .requirementsUnknown: "the VIP's requirements have not been checked yet"

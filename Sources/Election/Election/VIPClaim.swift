@@ -22,6 +22,8 @@ package struct OwnStanding: Sendable {
   package var refusedBy: MemberIndex?
   /// A digest of the addresses that this node's configuration gives the VIP; 0 where that is not known.
   package var addresses: UInt32
+  /// See `CheckResults.advisory`.
+  package var advisory: Checks = Checks()
 
   package init(
     holding: Bool, ineligible: Ineligibility?, failback: FailbackRule, gainedAt: Instant, gainedByMove: Bool,
@@ -45,6 +47,8 @@ package enum Decision: Hashable, Sendable {
   case yield(TransitionCause)
   /// Planned handover to a member that is heard both ways. `quieten`: the balancer still serves and should finish.
   case handOver(to: MemberIndex, cause: TransitionCause, quieten: Bool)
+  /// Planned handover to a member that beats this one.
+  case giveWay(to: MemberIndex)
   /// Let go with nobody to take it.
   case giveUp(TransitionCause)
   /// A rival has given way: announce again.
@@ -146,7 +150,9 @@ package struct VIPClaim: Sendable {
         wakeAt = since + max(members.detection, lease * 2)
         return .nothing
       }
-      if candidacies.rank(vip, rival, in: members) > candidacies.rank(vip, members.selfIndex, in: members) {
+      let isOutranked =
+        candidacies.rank(vip, rival, in: members) > candidacies.rank(vip, members.selfIndex, in: members)
+      if candidacies[vip, rival].isIncumbent(against: candidacies[vip, members.selfIndex]) ?? isOutranked {
         return .yield(.yielded(rival))
       }
       if members.isUnacknowledged(now: now) {
@@ -174,11 +180,18 @@ package struct VIPClaim: Sendable {
       if reason == .requirementsUnmet(strict: true) || reason == .noFence {
         return .giveUp(.becameIneligible(members.selfIndex))
       }
-      // Somebody who is eligible may come to be heard both ways without saying anything new.
-      wakeAt = now + members.interval
-      return .nothing
+    } else if !candidacies[vip, members.selfIndex].isBeaten {
+      return decideFailback(vip, own, members, candidacies, now)
     }
-    return decideFailback(vip, own, members, candidacies, now)
+    // A successor may come to be heard both ways without saying anything new.
+    wakeAt = now + members.interval
+    guard let grades = candidacies[vip, members.selfIndex].grades, grades.isBeaten else { return .nothing }
+    let winner = Self.best(vip, members, candidacies) { member in
+      candidacies[vip, member].beats(grades, isEligible: own.ineligible == nil, ignoring: own.advisory)
+        && candidacies[vip, member].hasAddresses(own.addresses) && member != own.refusedBy
+        && members.isHeardBothWays(member, now: now)
+    }
+    return winner.map { .giveWay(to: $0) } ?? .nothing
   }
 
   private mutating func decideFailback(
@@ -195,7 +208,9 @@ package struct VIPClaim: Sendable {
     wakeAt = now + members.interval * 8
     // Names break ties where somebody must be chosen, and are no reason to move what has a holder.
     guard let better = Self.successor(vip, members, candidacies, now, with: own.addresses), better != own.refusedBy,
-      candidacies[vip, better].priority > candidacies[vip, members.selfIndex].priority
+      candidacies[vip, better].priority > candidacies[vip, members.selfIndex].priority,
+      candidacies[vip, better].knownGrades.bad.isSubset(
+        of: candidacies[vip, members.selfIndex].knownGrades.bad.union(own.advisory))
     else { return .nothing }
     let eligibleSince = candidacies[vip, better].eligibleSince
     if own.gainedByMove, eligibleSince <= own.gainedAt { return .nothing }
@@ -242,6 +257,12 @@ package struct VIPClaim: Sendable {
     unservedSince = nil
     // Counted from when this node could act at all, so that nodes that start together still go in order.
     var base = max(since, candidacies[vip, members.selfIndex].eligibleSince)
+    // A node with a lossy link misses the heartbeats of a living holder now and then.
+    if case .holderDead = vacancyCause,
+      candidacies[vip, members.selfIndex].knownGrades.bad.subtracting(own.advisory).contains(.link)
+    {
+      base = base + members.detection * 3
+    }
     if let other = reservedFor {
       // Alive by others' evidence only: its claim cannot be heard here, and it was told to take it. If it has, those who hear it
       // say so by the end of that time; if they do not, it may never have heard that it was named.

@@ -70,6 +70,7 @@ final class Hands: @unchecked Sendable {
   /// What the agent said of VIPs with requirements, by name. A VIP of a new configuration may be judged before the node has
   /// given it a slot; it is told again then.
   var standings: [String: VIPStanding] = [:]
+  var checks: [String: VIPChecks] = [:]
   private var siteWatchdog = PulseWatchdog(cause: "the agent or the balancer does not respond")
   private var cloudWatchdog = PulseWatchdog(cause: "the agent does not respond")
   /// Nil under an older agent.
@@ -241,6 +242,8 @@ final class Hands: @unchecked Sendable {
       reconcile()
       let configured = Set(plan.configuration.vips.map(\.name))
       standings = standings.filter { configured.contains($0.key) }
+      checks = checks.filter { configured.contains($0.key) }
+      tellChecks(Array(checks.values))
       tellStandings(Array(standings.values))
       claims = .init(repeating: ForeignClaims(), count: VIPIndex.limit)
       watchClaims()
@@ -284,6 +287,7 @@ final class Hands: @unchecked Sendable {
       for standing in told { standings[standing.vip] = standing }
       tellStandings(told)
       renewServedAddresses()
+    case .checks(let told): tellChecks(told)
     case .pulse(let pulse):
       let vips = pulse.map { [$0.vip] } ?? []
       tellStandings(of: siteWatchdog.take(vips, timeout: pulse?.timeout ?? .zero, now: Clock.monotonic))
@@ -323,6 +327,13 @@ final class Hands: @unchecked Sendable {
       return VIPStanding(vip: standing.vip, eligible: false, strict: false, cause: cause)
     }
     return cloudWatchdog.applied(to: siteWatchdog.applied(to: standing))
+  }
+
+  private func tellChecks(_ told: [VIPChecks]) {
+    for one in told {
+      checks[one.vip] = one
+      if let slot = names.vipIndex(one.vip) { tellNode(.command(.checks(slot, one.results))) }
+    }
   }
 
   func tellStandings(of vips: [String]) { tellStandings(vips.compactMap { standings[$0] }) }

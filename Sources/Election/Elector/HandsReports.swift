@@ -15,6 +15,8 @@ extension Hands {
     let takenAt = picture.snapshot.takenAt
     let unixAtTaking = Clock.unixNanoseconds - (Clock.monotonic - takenAt).nanoseconds
     reportLinksIfDue(picture.snapshot)
+    let order = names.members.indices.filter { names.members[$0] != nil && picture.snapshot.members[$0].isConfigured }
+      .sorted { names.members[$0]! < names.members[$1]! }
     var vips: [VIPStatus] = []
     for (slot, configuration) in names.vips.enumerated() {
       guard let configuration, picture.snapshot.vips[slot].isConfigured else { continue }
@@ -33,6 +35,7 @@ extension Hands {
           rivals: members(in: view.rivals | (claimant?.member.map { 1 << UInt64($0) } ?? 0)),
           otherAddresses: members(in: view.otherAddresses)))
       vips[vips.count - 1].isPlanned = vips[vips.count - 1].role == .holder && view.cause.wasAskedFor
+      vips[vips.count - 1].grades = order.map { picture.snapshot.grades[slot * MemberIndex.limit + $0] }
       vips[vips.count - 1].changedAt = view.since
       vips[vips.count - 1].wasVacant = view.toldBy == nil && view.cause == .vacant
       vips[vips.count - 1].isHeldByDeafMember = view.ineligible == .unheard
@@ -123,14 +126,14 @@ extension Hands {
   /// What the agent says that a VIP misses here.
   private func missing(_ slot: Int) -> String? {
     guard let standing = names.vips[slot].flatMap({ standings[$0.name] }).map(watched), !standing.eligible
-    else { return nil }
+    else { return names.vips[slot].flatMap { checks[$0.name]?.cause }.flatMap { $0.isEmpty ? nil : $0 } }
     return standing.cause
   }
 
   private func words(_ ineligibility: Ineligibility, vip slot: Int) -> String {
     switch ineligibility {
     case .addressFailed: addressFaults[slot] ?? ineligibility.words
-    case .requirementsUnmet: missing(slot) ?? ineligibility.words
+    case .requirementsUnmet, .beaten: missing(slot) ?? ineligibility.words
     case .noCarrier:
       names.vips[slot].flatMap { interfaces[$0.interface] == nil ? "there is no interface \($0.interface)" : nil }
         ?? ineligibility.words

@@ -110,7 +110,7 @@ struct ShellCounters: Sendable {
 final class ElectorShared: Sendable {
   /// Twice the most effects of one call, so that a burst fits behind another one.
   static let handsRingCapacity = 8192
-  static let nodeRingCapacity = 1024
+  static let nodeRingCapacity = 2048
 
   /// By number of the path.
   let paths: [HeartbeatPath]

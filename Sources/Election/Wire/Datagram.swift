@@ -12,6 +12,7 @@ package struct Datagram {
   package let vips: Entries<VIPReport>
   /// Of the first of `vips`, in their order; none from senders that do not tell.
   package let addresses: Entries<AddressesDigest>
+  package let grades: Entries<GradesReport>
   package let unlisted: Entries<UnlistedSender>
   package let releases: Entries<ReleaseNotice>
   /// One, or none where the sender says nothing about leases.
@@ -65,6 +66,7 @@ package struct Datagram {
     var patiences = empty
     var vips = empty
     var addresses = empty
+    var grades = empty
     var unlisted = empty
     var releases = empty
     var voter = empty
@@ -100,6 +102,9 @@ package struct Datagram {
       case .addresses:
         guard length % AddressesDigest.byteCount == 0 else { return nil }
         addresses = value
+      case .grades:
+        guard length % GradesReport.byteCount == 0 else { return nil }
+        grades = value
       case .unlisted:
         guard length % UnlistedSender.byteCount == 0 else { return nil }
         unlisted = value
@@ -130,6 +135,7 @@ package struct Datagram {
     self.patiences = Entries(bytes: patiences)
     self.vips = Entries(bytes: vips)
     self.addresses = Entries(bytes: addresses)
+    self.grades = Entries(bytes: grades)
     self.unlisted = Entries(bytes: unlisted)
     self.releases = Entries(bytes: releases)
     self.voter = Entries(bytes: voter)

@@ -72,6 +72,8 @@ package enum PartType: UInt16, Sendable {
   case addresses = 7
   /// One `UnlistedSender` per node that signs with the cluster's key and is no member in the sender's configuration.
   case unlisted = 8
+  /// One `GradesReport` per report of the part `vips`, in its order.
+  case grades = 9
   /// `LeaseAsk`s, 16 bytes each.
   case leaseAsks = 16
   /// `LeaseGrant`s, 24 bytes each.

@@ -186,6 +186,8 @@ package struct APIVIP: Codable, Equatable, Sendable {
   /// Both are absent for `serve: holder`.
   package var serve: String?
   package var shares: [APIMemberShare]?
+  /// Of the living voters that send grades.
+  package var checks: [APIMemberChecks]?
 
   package init(
     name: String, addresses: [String], interface: String, holder: String?, since: APITime?, cause: String,
@@ -212,7 +214,7 @@ package struct APIVIP: Codable, Equatable, Sendable {
   }
 
   enum CodingKeys: String, CodingKey {
-    case reach, serve, shares
+    case reach, serve, shares, checks
     case name, addresses, interface, holder, since, cause, quorum, term, fence, ineligible, eligible, requires, holders,
       follows, keepalived
     case claimedBy = "claimed_by"

@@ -13,6 +13,7 @@ extension Condition {
     case voteNotCounted = "vote_not_counted"
     // VIPs
     case vipUnheld = "vip_unheld"
+    case pathFailing = "path_failing"
     case vipHolderUnreachable = "vip_holder_unreachable"
     case vipHolderIndirect = "vip_holder_indirect"
     case vipHolderIneligible = "vip_holder_ineligible"
@@ -104,8 +105,11 @@ extension Condition {
     case rebootOverdue = "reboot_overdue"
     // Files that differ
     case vipAddressesDiffer = "vip_addresses_differ"
+    // The conditions of other members
+    case memberProblem = "member_problem"
     // Warnings about the network and the file
     case multicastBlocked = "multicast_blocked"
+    case faultRemembered = "fault_remembered"
     case configurationWarning = "configuration_warning"
     // Other warnings
     case configurationRefused = "configuration_refused"
@@ -143,7 +147,7 @@ extension Condition {
     private static let firstOfTopics: Set<Code> = [
       .splitBrain, .votersNotAgreed, .vipUnheld, .serviceUnknown, .poolOutage, .noElector, .hostProblem,
       .certificateUnusable, .failureMargin, .linkBroken, .configurationFallback, .nodeCannotServe, .serversUnreachable,
-      .nameOutage, .rollingStopped, .vipAddressesDiffer, .multicastBlocked, .configurationRefused,
+      .nameOutage, .rollingStopped, .vipAddressesDiffer, .memberProblem, .multicastBlocked, .configurationRefused,
     ]
     private static let topics: [Code: Int] = allCases.enumerated().reduce(into: [:]) { topics, entry in
       topics[entry.element] = allCases[...entry.offset].count(where: firstOfTopics.contains)

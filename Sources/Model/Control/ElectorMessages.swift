@@ -154,6 +154,8 @@ package enum ElectorCommand: Codable, Sendable {
   /// For VIPs with requirements: whether this node meets them. VIPs that are not named stay as they were.
   /// The first one carries the descriptor of the `ProgressPage`, which an older elector just closes.
   case standings([VIPStanding])
+  /// VIPs that are not named keep their results.
+  case checks([VIPChecks])
   /// Nil: no further pulses will come.
   case pulse(SpeakerPulse?)
   /// The agent is able to move these VIPs in the cloud. It repeats this twice a second.
@@ -225,6 +227,8 @@ package struct VIPStatus: Codable, Equatable, Sendable {
   package var isHeldByDeafMember = false
   /// So often this elector has taken it from a holder that had failed.
   package var failovers: UInt64 = 0
+  /// `Grades.packed`, in the order of `ElectorStatus.members`.
+  package var grades: [UInt64]?
 
   package init(
     name: String, holder: NodeName?, role: VIPRole, sinceUnixNanoseconds: Int64, cause: String, ineligible: String?,

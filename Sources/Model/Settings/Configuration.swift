@@ -32,6 +32,7 @@ package struct Configuration: Equatable, Sendable {
     package var apply = false
     /// A server of the zone that is unreachable for this long is forgotten.
     package var forgetAfter: TimeSpan?
+    package var paths: PathsMode = .act
     /// Of members whose interfaces have other names than `interfaces`.
     package var memberInterfaces: [NodeName: [String]] = [:]
     /// May lead a service, and have a copy of its data.

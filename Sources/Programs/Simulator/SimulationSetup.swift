@@ -17,6 +17,8 @@ package struct SimulationSetup: Sendable {
   /// A history ends with the round in which it has lasted that long, and has had that many faults.
   package var length: TimeSpan
   package var faults = 20
+  /// Most of its agents send results of checks, so their nodes advertise grades.
+  package var isGraded: Bool = false
   package var plantedFaults: PlantedFaults
   /// Keep a log of what happened; slower.
   package var keepsLog: Bool

@@ -25,6 +25,7 @@ struct Main {
     let zoneFault = plant.flatMap { ZoneFault(rawValue: $0) }
     let applyFault = plant.flatMap { ApplyFault(rawValue: $0) }
     let steeringFault = plant.flatMap { SteeringFault(rawValue: $0) }
+    let fitnessFault = plant.flatMap { FitnessFault(rawValue: $0) }
     let isSound = arguments.allSatisfy { argument in
       switch argument {
       case "--seeds", "--seed": number(argument) != nil
@@ -37,6 +38,8 @@ struct Main {
       case _ where arguments.contains("--cloud"): argument == "--cloud" || !argument.hasPrefix("-")
       case "--plant" where arguments.contains("--steering"): steeringFault != nil
       case _ where arguments.contains("--steering"): argument == "--steering" || !argument.hasPrefix("-")
+      case "--plant" where arguments.contains("--fitness"): fitnessFault != nil
+      case _ where arguments.contains("--fitness"): argument == "--fitness" || !argument.hasPrefix("-")
       case "--zone": ZoneSimulation.serverCounts.contains(zone ?? 0)
       case "--plant" where zone != nil: zoneFault != nil
       case _ where zone != nil: !argument.hasPrefix("-")
@@ -63,6 +66,7 @@ struct Main {
     if arguments.contains("--apply") { return search(ApplyHistories(fault: applyFault), seeds, from: first) }
     if arguments.contains("--cloud") { return search(PlainWorld.cloud(fault: plant), seeds, from: first) }
     if arguments.contains("--steering") { return search(PlainWorld.steering(fault: steeringFault), seeds, from: first) }
+    if arguments.contains("--fitness") { return search(PlainWorld.fitness(fault: fitnessFault), seeds, from: first) }
     if let zone { return search(ZoneWorld(serverCount: zone, fault: zoneFault), seeds, from: first) }
     if let service { return search(ServiceWorld(hasData: service == "database", fault: plant), seeds, from: first) }
     var setup = SimulationSetup(
@@ -81,7 +85,7 @@ struct Main {
              afloat-sim --service database|unit [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --zone 10-1000 [--seeds N] [--seed FIRST] [--plant FAULT]
              afloat-sim --alerts [--seeds N] [--seed FIRST]
-             afloat-sim --sites|--apply|--cloud|--steering [--seeds N] [--seed FIRST] [--plant FAULT]
+             afloat-sim --sites|--apply|--cloud|--steering|--fitness [--seeds N] [--seed FIRST] [--plant FAULT]
         --seeds      histories to run: 100, or 1 with --seed
         --seed       the first of them: 1
         --nodes      members of the cluster, else drawn from each seed
@@ -96,6 +100,7 @@ struct Main {
         --apply      one configuration for all members, instead of the election
         --cloud      the calls that move VIPs in a cloud, alone and with the election
         --steering   connections that members pass to each other, with the election
+        --fitness    partial faults and the comparison of members, with the election
         --plant      a known fault
       """)
     print("faults: \(PlantedFaults.all.map(\.name).joined(separator: ", "))")
@@ -104,6 +109,7 @@ struct Main {
     print("faults of sites: \(SiteSimulation.faults.joined(separator: ", "))")
     print("faults of apply: \(ApplyFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of clouds: \(PlainWorld.cloudFaults.joined(separator: ", "))")
+    print("faults of fitness: \(FitnessFault.allCases.map(\.rawValue).joined(separator: ", "))")
     print("faults of steering: \(SteeringFault.allCases.map(\.rawValue).joined(separator: ", "))")
   }
 

@@ -112,6 +112,18 @@ struct PlainWorld: World {
     }
   }
 
+  /// A history of partial faults, then a short one of crashes and partitions among members that advertise grades.
+  static func fitness(fault: FitnessFault?) -> PlainWorld {
+    PlainWorld(label: "moves") { seed in
+      let outcome = FitnessSimulation.run(seed: seed, fault: fault)
+      guard outcome.violation == nil else { return outcome }
+      var setup: SimulationSetup = SimulationSetup(seed: seed, length: .seconds(2), keepsLog: true)
+      (setup.isGraded, setup.faults) = (true, 10)
+      let election: SimulationOutcome = Simulation.run(setup)
+      return (election.violation?.description, election.log, outcome.count)
+    }
+  }
+
   /// Members that find the owners of connections by offers.
   static func steering(fault: SteeringFault?) -> PlainWorld {
     PlainWorld(label: "accepted offers") { seed in

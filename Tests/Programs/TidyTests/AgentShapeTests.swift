@@ -1,4 +1,4 @@
-// The agent's core stays small, and its features stay removable.
+// The agent's core knows no more of its features, and its features stay removable.
 
 import Foundation
 import Testing
@@ -8,9 +8,23 @@ import Testing
     $0.path.hasPrefix("Sources/Agent/") || $0.path.hasPrefix("Sources/Features/")
   }
 
-  @Test func `has a core of 12,000 lines at most`() {
-    let count = agentFiles.filter { ["Agent", "AgentKit"].contains($0.room) }.map(\.lines.count).reduce(0, +)
-    #expect((1_000...12_000).contains(count), "move something into a feature")
+  @Test(arguments: [
+    (
+      "Cluster/Cluster.swift", "package struct State",
+      "plan comingPools poolsRevision reports clockSkews drainClock networkFaults suspicions otherAddresses versionGap filesGap "
+        + "unroutableVIPs brokenTunnels awaitedServers directFlows directFigures"
+    ),
+    (
+      "Node/ChildControls.swift", "package protocol ChildControls",
+      "setTLS setLackingCertificates setBareListeners setNameServer setNames pulse namesWaitSince setReachProblems endKeepAlive "
+        + "directMap setRouting acceptTunnel showAdoption watchRequirements"
+    ),
+  ])
+  func `gives no further feature a field in its core`(_ path: String, _ head: String, _ known: String) throws {
+    let file = try #require(agentFiles.first { $0.path == "Sources/Agent/AgentKit/\(path)" })
+    let body = file.lines.drop { !$0.contains(head) }.prefix { $0.drop { $0 == " " } != "}" }
+    let names = body.filter { !$0.contains("//") }.compactMap { $0.firstMatch(of: /(?:var|let|func) (\w+)/)?.1 }
+    #expect(Set(names) == Set(known.split(separator: " ")), "report facts, or offer a capability")
   }
 
   @Test func `has no type of more than 1,000 lines with its extensions`() {

@@ -12,8 +12,10 @@ import Testing
     "Primitives": [],
     "Wire": ["Primitives"],
     "Membership": ["Primitives"],
-    "Election": ["Primitives", "Membership"],
-    "ClusterNode": ["Primitives", "Wire", "Membership", "Election", "Quorum"],
+    "Fitness": ["Primitives"],
+    "Paths": ["Primitives"],
+    "Election": ["Primitives", "Membership", "Fitness"],
+    "ClusterNode": ["Primitives", "Fitness", "Wire", "Membership", "Election", "Quorum"],
     "Quorum": ["Primitives"],
     "Intents": ["Primitives"],
     "Services": ["Primitives"],
@@ -22,7 +24,7 @@ import Testing
     "AlertDelivery": ["APIModel", "Alerts", "CCurl", "Primitives", "Kernel", "Control"],
     "Apply": ["Primitives"],
     "BGP": ["Primitives"],
-    "Direct": ["Control", "Primitives"],
+    "Direct": ["Control", "Primitives", "Wire"],
     "Cloud": ["Primitives"],
     "CloudClient": ["Cloud", "Control", "Kernel", "Primitives", "WebAPI"],
     "Zone": ["Primitives", "Intents"],
@@ -43,7 +45,7 @@ import Testing
     "Settings": ["APIModel", "Primitives", "Control", "Quorum", "Patterns", "Alerts", "COpenSSL", "Templates"],
     "Simulator": [
       "Primitives", "Intents", "Zone", "Wire", "Membership", "Election", "Quorum", "ClusterNode", "Services", "Alerts",
-      "Sites", "Apply", "Cloud",
+      "Sites", "Apply", "Cloud", "Fitness",
     ],
     "Kernel": ["CLinux", "CNetlink", "Primitives"],
     "Neighbours": ["Kernel", "Primitives", "Wire"],
@@ -77,7 +79,8 @@ import Testing
     "CertificatesFeature": agentKit.union(["Certificates", "ACME", "ACMEClient", "Cryptography", "DNSClient"]),
     "AlertsFeature": agentKit.union(["Alerts", "AlertDelivery"]),
     "SteeringFeature": agentKit.union(["Intents"]),
-    "DirectFeature": agentKit.union(["Direct", "Gate"]),
+    "DirectFeature": agentKit.union(["Direct", "Gate", "Wire"]),
+    "PathsFeature": agentKit.union(["Fitness", "Paths", "Wire"]),
     "ApplyFeature": agentKit.union(["Apply", "Intents", "Cryptography", "Neighbours", "TLS"]),
     "CloudFeature": agentKit.union(["Cloud", "CloudClient", "Intents"]),
     "BGPFeature": agentKit.union(["BGP"]),
@@ -91,7 +94,7 @@ import Testing
     "afloat": [
       "Agent", "AgentKit", "Commands", "ServicesFeature", "ZoneFeature", "SitesFeature", "CertificatesFeature",
       "AlertsFeature", "AdoptionFeature", "ApplyFeature", "CloudFeature", "BGPFeature", "SteeringFeature",
-      "DirectFeature",
+      "DirectFeature", "PathsFeature",
     ],
     "afloat-elector": ["Elector"],
     "afloat-balancer": ["Balancer"],
@@ -101,7 +104,7 @@ import Testing
   static let pure: Set<String> = [
     "Primitives", "Wire", "Membership", "Election", "ClusterNode", "Quorum", "Intents", "Services", "Health",
     "Balancing", "HTTP1", "ProxyProtocol", "Routing", "Simulator", "ACME", "Zone", "Alerts", "Migration", "Sites",
-    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct",
+    "DNS", "Apply", "Templates", "Cloud", "BGP", "Direct", "Fitness", "Paths",
   ]
   /// What the two children are made of: no Foundation, no Swift concurrency runtime of their own, no packages.
   static let lean: Set<String> = [

@@ -31,7 +31,7 @@ def site():
         hooks = ", ".join(f"{hook}: {program}" for hook in ("check", "promote", "demote"))
         backends = [Backend(host).start() for host in lan.backends]
         cluster = Cluster(
-            lan, backends, heartbeat="100ms", vip_options={"prefer": "[n2, n3, n1]"},
+            lan, backends, heartbeat="100ms", vip_options={"prefer": "[n2, n3, n1]"}, cluster={"paths": "report"},
             listener='{bind: ["*:80"], pool: app}', listeners=['  shop: {bind: ["*:81"], pool: shop}'],
             pools=[f"  shop: {{servers: {{b2: {backends[1].address}}}, check: tcp}}"],
             extra=[dashboard.section(), "services:", f"  queue: {{run: {{{hooks}, demote_timeout: 1s}}, ports: [5672], lease: 1s}}"])

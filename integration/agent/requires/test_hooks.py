@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from pathlib import Path
 
 from lab import Probe, wait_until
 
@@ -53,6 +54,21 @@ def test_gains_and_losses_are_told_with_their_causes_and_the_output_is_logged(st
     wait_until(lambda: len(changes(first)) == 3, 10, "the gain back")
     assert first.stop() == 0
     assert changes(first)[3].startswith(f"web lost {first.name}"), changes(first)
+
+
+def test_the_next_agent_tells_of_a_loss_by_power_cut_once(stage):
+    cluster = with_hook(stage, RECORD, nodes=2, heartbeat="100ms")
+    first = cluster.holder()
+    stored = Path(first.directory, "state/hooks.json")
+    wait_until(lambda: changes(first) and stored.exists(), 10, "the hook of the gain")
+    assert stored.read_text() == '{"format":1,"gained":["web"]}\n'
+    first.kill()
+    cluster.wait_for_holder(other_than=first)
+    for _ in range(2):
+        first.start()
+        wait_until(lambda: first.afloat("status").returncode == 0, 20, "the start")
+        assert first.stop() == 0
+        assert [line.split()[1] for line in changes(first)] == ["gained", "lost"]
 
 
 def test_a_hook_that_hangs_delays_no_move(stage):

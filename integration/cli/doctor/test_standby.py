@@ -19,6 +19,10 @@ def reasons(agent):
     return "; ".join(agent.query("status")["reasons"])
 
 
+def unmet(agent):
+    return [one["requirement"] for one in agent.query("vips")[0]["requires"] if not one["met"]]
+
+
 def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
     standby = next(one for one in cluster.agents if one is not cluster.holder())
@@ -38,7 +42,7 @@ def test_a_closed_listener_is_named_by_the_doctor_and_on_every_node(stage):
 def test_a_failover_passes_over_a_preferred_standby_with_a_closed_listener(stage):
     cluster = stage.cluster(backends=1, heartbeat="100ms", vip_options={"prefer": "[n1, n2, n3]", "failback": "at_once"})
     cluster["n2"].host.run("nft", "-f", "-", input=CLOSED)
-    wait_until(lambda: "ports" in json.dumps(cluster["n2"].query("vips")) and cluster.agreed() is cluster["n1"], 30, "n2 to know")
+    wait_until(lambda: "ports" in unmet(cluster["n2"]) and cluster.agreed() is cluster["n1"], 30, "n2 to know")
     assert cluster["n1"].afloat("move", "web", "n2").returncode != 0
     cluster.lan.silence(cluster["n1"].host)
     wait_until(lambda: cluster["n3"].holder() == "n3", 10, "the VIP on n3")
@@ -51,7 +55,7 @@ def test_a_standby_with_a_closed_listener_is_eligible_when_no_other_node_is(stag
     holder = cluster.holder()
     standby = next(one for one in cluster.agents if one is not holder)
     standby.host.run("nft", "-f", "-", input=CLOSED)
-    wait_until(lambda: "ports" in json.dumps(standby.query("vips")), 30, "the standby to know", every=0.3)
+    wait_until(lambda: "ports" in unmet(standby), 30, "the standby to know", every=0.3)
     assert holder.afloat("drain", "--force", "--yes", "--deadline", "10s").returncode == 0
     assert cluster.wait_for_holder() is standby
     assert holder.afloat("undrain").returncode == 0
@@ -86,7 +90,7 @@ def test_with_two_interfaces_a_drain_covers_the_public_address_and_a_cut_is_blam
 
 
 def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
-    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
+    cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms", cluster={"paths": "report"})
     holder = cluster.holder()
     # The port has to be seen open first.
     time.sleep(8)
@@ -96,15 +100,22 @@ def test_a_holder_whose_firewall_closes_only_the_vip_is_critical(stage):
     assert holder.query("status")["verdict"] == "CRITICAL"
 
 
-def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip(stage):
+def test_a_holder_that_its_peers_cannot_probe_keeps_the_vip_while_clients_get_through(stage):
     cluster = stage.cluster(nodes=2, backends=1, heartbeat="100ms")
-    holder = cluster.holder()
+    holder, client = cluster.holder(), cluster.lan.client
     # The port has to be seen open first.
     time.sleep(8)
-    holder.host.run("nft", "-f", "-", input=CLOSED)
-    wait_until(lambda: "cannot serve clients" in reasons(holder), 30, "the closed port", every=0.3)
+    holder.host.run("nft", "-f", "-", input=CLOSED.replace("iif lo", f"ip saddr {client.address} accept; iif lo"))
+
+    def visit():
+        return client.run("curl", "-sf", "--noproxy", "*", f"http://{cluster.vip}/")
+
+    wait_until(lambda: visit() and "cannot serve clients" in reasons(holder), 30, "the closed port", every=0.3)
     time.sleep(2)
     assert cluster.agreed() is holder
+    holder.host.run("nft", "-f", "-", input="flush ruleset\n" + CLOSED)
+    cluster.wait_for_holder(other_than=holder)
+    assert visit()
 
 
 def test_a_standby_that_reaches_no_server_is_named_and_gets_no_drain(stage):

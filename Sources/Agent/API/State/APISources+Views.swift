@@ -79,11 +79,23 @@ extension APISources {
         keptForClients: view.keptVIPs.contains(vip.name))
       shown.follows = configuration.services.first { $0.vip == vip.name }?.name
       shown.reach = reach[vip.name]
+      shown.checks = status.flatMap(checks)
       if vip.servesAll { (shown.serve, shown.shares) = ("all", shares[vip.name]) }
       if vip.isServedByStandbys { shown.fence = "none" }
       view.adoption?.amend(&shown)
       return shown
     }
+  }
+
+  private func checks(of vip: VIPStatus) -> [APIMemberChecks]? {
+    let voters: [NodeName] = configuration.cluster?.leaders ?? []
+    let rows: [APIMemberChecks] = (view.elector?.grades(for: vip) ?? []).filter { voters.contains($0.member) }.map {
+      member, grades in
+      APIMemberChecks(
+        node: member.text, good: Checks.named.filter { grades.good.contains($0.check) }.map(\.name),
+        bad: Checks.named.filter { !grades.bad.isDisjoint(with: $0.check) }.map(\.name))
+    }
+    return rows.isEmpty ? nil : rows
   }
 
   package var pools: [APIPool] {

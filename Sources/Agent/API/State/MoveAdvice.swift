@@ -1,5 +1,6 @@
 // Why a member does not take a VIP that an operator wants to move there, as far as this node can see, and what to do about it.
 
+internal import AgentKit
 package import Control
 package import Primitives
 
@@ -14,6 +15,11 @@ package enum MoveAdvice {
     let refusal = "\(vip) cannot be moved: \(target) is not eligible"
     if let role = members.first(where: { $0.name == target })?.role, role != .voter {
       return "\(refusal), as its role is \(role.rawValue) (cluster.members)"
+    }
+    if let fault = status?.grades(for: seen).first(where: { $0.member == target && $0.grades.isBeaten })?.grades.bad
+      .pathFault
+    {
+      return "\(refusal): it \(fault.predicate) (\(fault.remedy))"
     }
     let own = status?.members.first { $0.name != target && $0.configurationDigest != nil }?.configurationDigest
     let files =

@@ -15,6 +15,7 @@ struct Verdict {
   static func conditions(_ sources: APISources) -> [Condition] {
     var verdict = Verdict(sources: sources)
     verdict.judgeVoters()
+    verdict.judgeGrades()
     verdict.judgeVIPs()
     verdict.judgePools()
     verdict.judgeProcesses()

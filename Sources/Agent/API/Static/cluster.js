@@ -49,6 +49,18 @@ function vipRow(page, vip) {
   return { key: vip.name, tone, cells: [name, holder, why, move] };
 }
 
+/** Members against checks, for the VIPs at which some check fails. */
+export function checksView(page, { vips }) {
+  const members = vips.filter((vip) => vip.checks?.some(({ bad }) => bad.length > 0))
+    .flatMap((vip) => vip.checks.map((member) => ({ ...member, vip: vip.name })));
+  const names = [...new Set(members.flatMap(({ bad }) => bad))].sort();
+  const rows = members.map(({ vip, node, good, bad }) => {
+    const grade = (name) => (bad.includes(name) ? mark("bad", "bad") : good.includes(name) ? mark("good", "good") : mark("idle", "unknown"));
+    return { key: `${vip}/${node}`, tone: bad.length > 0 ? "warn" : "good", cells: [nameCell(node, `VIP ${vip}`), ...names.map(grade)] };
+  });
+  return rows.length > 0 && card("checks", "Failing checks", null, longTable(page, "checks", ["Member", ...names], rows));
+}
+
 export function vipsView(page, { vips }) {
   return vips.length > 0 && card("vips", "Virtual IPs", null,
     longTable(page, "vips", ["VIP", "Holder", "Why", "Actions"], vips.map((vip) => vipRow(page, vip))));

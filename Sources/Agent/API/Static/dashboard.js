@@ -1,7 +1,7 @@
 // The dashboard's entry point. It draws the whole page from the feed and from the reader's choices, after each change of either.
 
 import { remembered, token } from "./client.js";
-import { maintenanceView, membersView, servicesView, vipsView, zoneView } from "./cluster.js";
+import { checksView, maintenanceView, membersView, servicesView, vipsView, zoneView } from "./cluster.js";
 import { OrderDialog } from "./dialog.js";
 import { h, render } from "./dom.js";
 import { Feed } from "./feed.js";
@@ -15,7 +15,7 @@ import { timeOfDay } from "./words.js";
 
 const THEMES = ["auto", "dark", "light"];
 const COLUMNS = [
-  [sitesView, namesView, vipsView, servicesView, maintenanceView, membersView, zoneView, poolsView],
+  [sitesView, namesView, vipsView, checksView, servicesView, maintenanceView, membersView, zoneView, poolsView],
   [linksView, timelineView, listenersView],
 ];
 

@@ -102,9 +102,14 @@ package actor DrainController: DrainControl, AgentPart, ClusterReading {
           "no other node is eligible for VIP \(vip.name), which \(isRouted ? "a cloud or BGP moves" : "has a strict requirement")",
           advice: "run afloat explain vip \(vip.name) for the cause, or override with \(Refusal.drainOverride)")
       }
-      let others = eligible.isEmpty ? closedPorts.keys.filter { $0 != node } : eligible
+      var faults: [NodeName: String] = closedPorts
+      for (member, grades) in controls.view.elector?.grades(for: vip) ?? [] where grades.isBeaten {
+        if let fault = grades.bad.pathFault { faults[member] = "\(member) \(fault.predicate)" }
+        if grades.bad.contains(.pools) { faults[member] = faults[member] ?? unreachedPool(of: member, unlike: node) }
+      }
+      let others = eligible.isEmpty ? faults.keys.filter { $0 != node } : eligible
       guard let next = others.max(by: { rank($0) < rank($1) }),
-        let words = closedPorts[next] ?? unreachedPool(of: next, unlike: node)
+        let words = faults[next] ?? unreachedPool(of: next, unlike: node)
           ?? brokenTunnel(of: vip.name, at: next)
       else { continue }
       return Refusal(

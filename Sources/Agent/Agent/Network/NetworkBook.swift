@@ -27,6 +27,10 @@ package struct NetworkBook: Sendable {
   package private(set) var closedPorts: [NodeName: Set<UInt16>] = [:]
   /// By member: the ports that a probe has ever reached.
   private(set) var reachedPorts: [NodeName: Set<UInt16>] = [:]
+  /// By member: the ports that the last round has reached.
+  private(set) var openPorts: [NodeName: Set<UInt16>] = [:]
+  /// The closed ports that have lasted, also those at VIPs.
+  private(set) var failedProbes: Set<ListenerProbe> = []
   /// The members that a probe has ever reached at their own addresses.
   private var reachedMembers: Set<NodeName> = []
   /// By member: see `ServingState.gap`.
@@ -58,14 +62,17 @@ package struct NetworkBook: Sendable {
     }
     faults.deadPools = Self.lasting(dead, &deadSince, now)
     let probes = sights.values.flatMap { ($0.listeners ?? []) + ($0.vipListeners ?? []) }
+    openPorts = [:]
     for probe in probes where probe.isOpen {
+      openPorts[probe.member, default: []].insert(probe.port)
       reachedPorts[probe.member, default: []].insert(probe.port)
       if probe.vip == nil { reachedMembers.insert(probe.member) }
       if let vip = probe.vip { reachedAt[Endpoint(address: vip, port: probe.port)] = now }
     }
     reachedAt = reachedAt.filter { now - $0.value < Self.reachedLifetime }
     let closed = ListenerProbe.closed(among: probes, reached: Set(reachedAt.keys))
-    let byMember = Dictionary(grouping: Self.lasting(closed, &closedSince, now), by: \.member)
+    failedProbes = Self.lasting(closed, &closedSince, now)
+    let byMember = Dictionary(grouping: failedProbes, by: \.member)
     forgetPorts(clearedBy: probes, closed: closed)
     for probe in byMember.values.joined() where probe.vip == nil {
       closedPorts[probe.member, default: []].insert(probe.port)
@@ -84,8 +91,10 @@ package struct NetworkBook: Sendable {
   }
 
   /// Closed ports, also if they have not lasted yet.
+  var suspectedProbes: [ListenerProbe] { Array(closedSince.keys) }
+
   var suspicions: [NodeName: String] {
-    Dictionary(grouping: closedSince.keys, by: \.member).mapValues { ListenerProbe.cause(Set($0.map(\.port))) }
+    Dictionary(grouping: suspectedProbes, by: \.member).mapValues { ListenerProbe.cause(Set($0.map(\.port))) }
   }
 
   /// Of two members that reach nothing of each other, either may be the one that is cut off.

@@ -13,9 +13,9 @@ actor NetworkMonitor: AgentPart, ClusterReading {
   private var networkBook = NetworkBook()
   private var channelWatch = ChannelWatch()
   private var servingJudge = ServingJudge()
-  private var toldObstacles: [String: ServingObstacle] = [:]
-  /// The VIPs that this node has not served all along since its ports were found closed.
-  private var closedAsStandby: Set<String> = []
+  private var portGrader: PortGrader = PortGrader()
+  private var poolGrader: PoolGrader = PoolGrader()
+  private var toldFacts: [String: CheckFacts] = [:]
   /// By member and VIP, see `NodeReport.vipAddresses`.
   private var addressesTold: [NodeName: [String: [String]]] = [:]
   private(set) var otherAddresses = OtherAddresses()
@@ -80,38 +80,32 @@ actor NetworkMonitor: AgentPart, ClusterReading {
         sharedPools
       }
       servingJudge = judge
+      poolGrader.follow(pools, others: others, now: now)
     }
-    tellObstacles(view.elector?.vips ?? [])
+    portGrader.follow(view, networkBook, node: plan.node, now: now)
+    tellFacts(view, now: now)
   }
 
-  /// One hidden port must not keep a VIP on a holder that cannot serve at all, so an obstacle counts only beside a better candidate.
-  /// A holder whose port was open keeps its VIP: clients may pass where probes do not, as under a rate limit.
-  private func tellObstacles(_ vips: [VIPStatus]) {
-    let interface = probedInterface
-    let probed = Set(plan.cluster.vips.filter { $0.interface == interface }.map(\.name))
-    let closed = networkBook.closedPorts.filter { !$0.value.isEmpty }
-    let wasOpen = closed[plan.node]?.isSubset(of: networkBook.reachedPorts[plan.node] ?? []) ?? true
-    let unproven = vips.filter { $0.holder != plan.node || !wasOpen }.map(\.name)
-    closedAsStandby = closed[plan.node] == nil ? [] : closedAsStandby.union(unproven)
-    let (gaps, state) = (networkBook.gaps, cluster.state)
-    let told = freshReports.compactMapValues(\.network?.serving)
-    let severe = gaps.filter { told[$0.key]?.isGapPartial != true }
-    let next: [String: ServingObstacle] = vips.reduce(into: [:]) { all, vip in
-      let isProbed = probed.contains(vip.name)
-      let ports = isProbed && closedAsStandby.contains(vip.name) ? closed[plan.node] : nil
+  private func tellFacts(_ view: NodeView, now: Instant) {
+    let (plan, state, interface, own) = (plan, cluster.state, probedInterface, serving(view))
+    let held: Set<String> = Set((view.elector?.vips ?? []).filter { $0.holder == plan.node }.map(\.name))
+    let hasSevereGap: Bool = own?.gap != nil && own?.isGapPartial != true
+    let lasting: String? = networkBook.gaps[plan.node]
+    var all: [String: CheckFacts] = [:]
+    for vip in plan.cluster.vips where vip.needsBalancer && !plan.services.contains(where: { $0.vip == vip.name }) {
+      var facts: CheckFacts = CheckFacts()
+      if vip.interface == interface { portGrader.grade(vip, plan, networkBook, now: now, into: &facts) }
+      poolGrader.grade(vip, plan, shared: { sharedPools }, now: now, into: &facts)
       // With `serve: all`, a standby's clients would fail while the gap is given time to pass.
-      let early = servesAll(vip) ? servingJudge.initialGap : nil
+      let early: String? = vip.servesAll && !held.contains(vip.name) ? servingJudge.initialGap : nil
+      if hasSevereGap, let gap = lasting ?? early { facts.faults[servingJudge.isPoolGap ? .pools : .listeners] = gap }
       // A deployment may replace a holder's files for a moment, so that gap has to last first.
-      let gap = gaps[plan.node] ?? state.versionGap ?? (vip.holder == plan.node ? nil : state.filesGap ?? early)
-      let isSevere = ports != nil || severe[plan.node] != nil
-      let better = vip.eligible.filter { $0 != plan.node && (isSevere ? severe[$0] : told[$0]?.gap) == nil }
-      guard ports != nil || gap != nil, !plan.services.contains(where: { $0.vip == vip.name }),
-        better.contains(where: { !isProbed || closed[$0] == nil })
-      else { return }
-      all[vip.name] = ServingObstacle(closedPorts: ports ?? [], gap: gap)
+      facts.faults[.files] = state.versionGap ?? (held.contains(vip.name) && lasting == nil ? nil : state.filesGap)
+      if !hasSevereGap { facts.good.insert(.listeners) }
+      if own?.gap == nil { facts.good.insert(.files) }
+      all[vip.name] = facts
     }
-    if next != toldObstacles { controls.setObstacles(next) }
-    toldObstacles = next
+    if exchange(&toldFacts, with: all) != all { controls.setFacts(all, from: .serving) }
   }
 
   private func servesAll(_ vip: VIPStatus) -> Bool {

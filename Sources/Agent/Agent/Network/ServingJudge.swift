@@ -6,6 +6,7 @@ internal import Control
 /// Finds this node's gap. One that it had as a standby lasts when it gets a VIP; a holder that has served gets no new one.
 struct ServingJudge: Sendable {
   private(set) var gap: String?
+  private(set) var isPoolGap: Bool = false
   /// The gap, if this node has never reached the pool, as after a boot.
   private(set) var initialGap: String?
   /// Every VIP that this node holds has `serve: all`. Their moves cost no connection, so its pools count like a standby's.
@@ -33,7 +34,8 @@ struct ServingJudge: Sendable {
     }
     gap =
       port.map { "its configuration has no listener on port \($0)" }
-      ?? pool.map { "it cannot reach any server of pool \($0)" }
+      ?? pool.map(PoolGrader.cause)
+    isPoolGap = port == nil && pool != nil
     everReachedPools = everReachedPools.union(reachedPools).intersection(pools.map(\.name))
     initialGap = pool.flatMap { everReachedPools.contains($0) ? nil : gap }
   }

@@ -22,7 +22,9 @@ package struct ClusterParts: Sendable {
     self.cluster = cluster
     drains = DrainController(view, services: services, tracker: tracker)
     monitor = NetworkMonitor(cluster, isFallback: isFallback)
-    let core: [any AgentPart] = [cluster.overrides, voters, monitor, PeerRequests(cluster: cluster, events: events)]
+    let core: [any AgentPart] = [
+      cluster.overrides, voters, monitor, PeerRequests(cluster: cluster, events: events), ConditionRelay(cluster),
+    ]
     // A report that names a drain promises that every feature has heard of it, so the tracker comes last.
     let stepping = core + features + [drains, tracker]
     reportLoop = ReportLoop(cluster, parts: stepping, tracker: tracker)

@@ -76,6 +76,7 @@ final class HookLoop {
         lanes[vip]?.run = try ProgramRun(
           event.path, environment: runner.environment + event.environment,
           deadline: Clock.monotonic + runner.timeLimit, poller: poller, tokens: (2 * number, 2 * number + 1))
+        if event.kind == .gained { runner.note(vip, true) }
         return
       } catch { runner.failed(event, "it cannot be started: \(error.cause)") }
     }
@@ -100,6 +101,7 @@ final class HookLoop {
       let ending = run.ended(poller, killsRest: false, { said($0, vip) })
     else { return }
     lanes[vip]?.run = nil
+    if event.kind == .lost { runner.note(vip, false) }
     if ending != .exited(0), !run.isOverdue { runner.failed(event, ending.words) }
     startNext(vip)
   }

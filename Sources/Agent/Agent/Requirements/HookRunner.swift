@@ -82,15 +82,19 @@ package final class HookRunner: Sendable {
   let environment: [String]
   let timeLimit: TimeSpan
   let logger: Logger
+  /// Called when a hook begins with `gained`, and when one has ended with `lost`.
+  let note: @Sendable (_ vip: String, _ isGained: Bool) -> Void
   private let events: EventLog
   private let mail = Mutex(Mail())
   private let ended = DispatchSemaphore(value: 0)
 
   /// Starts the thread.
   /// - Parameter environment: what every hook gets, `NAME=VALUE` each.
-  package init(environment: [String], events: EventLog, logger: Logger, timeLimit: TimeSpan = HookRunner.timeLimit)
-    throws
-  {
+  package init(
+    environment: [String], events: EventLog, logger: Logger, timeLimit: TimeSpan = HookRunner.timeLimit,
+    note: @escaping @Sendable (String, Bool) -> Void = { _, _ in }
+  ) throws {
+    self.note = note
     wakeUp = try WakeUp()
     self.environment = environment
     self.events = events

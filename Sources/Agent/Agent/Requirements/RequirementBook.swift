@@ -21,8 +21,7 @@ package struct RequirementBook: Sendable {
   package var lackingCertificates: [String: [String]] = [:]
   /// The listeners whose paths hold no usable certificate.
   package var bareListeners: Set<String> = []
-  /// See `NodeControls.setObstacles`.
-  package var obstacles: [String: ServingObstacle] = [:]
+  var facts: FactTable = FactTable()
   /// See `ChildControls.setReachProblems`.
   package var reachProblems: [String: [String: String]] = [:]
   /// VIPs that pass between keepalived and Afloat on another node.
@@ -39,6 +38,7 @@ package struct RequirementBook: Sendable {
     answers = answers.filter { kinds.contains($0.key) || $0.key == .balancer }
     let names = Set(vips.map(\.name))
     told = told.filter { names.contains($0.key) }
+    facts.told = facts.told.filter { names.contains($0.key) }
   }
 
   /// What has to be looked at outside of Afloat's own processes, each once.
@@ -83,7 +83,7 @@ package struct RequirementBook: Sendable {
   }
 
   /// A new elector knows nothing.
-  package mutating func forgetTold() { told = [:] }
+  package mutating func forgetTold() { (told, facts.told) = ([:], [:]) }
 
   /// The standings that the elector has to be told.
   package mutating func changes() -> [VIPStanding] {
@@ -95,6 +95,17 @@ package struct RequirementBook: Sendable {
       changed.append(standing)
     }
     return changed
+  }
+
+  /// The results of checks that the elector has to be told.
+  mutating func changedChecks() -> [VIPChecks] {
+    vips.compactMap { vip in
+      var results: CheckResults = CheckResults(bad: implied(of: vip).isEmpty ? [] : .readiness, good: .requirements)
+      for (index, requirement) in vip.requires.enumerated() where answers[requirement.kind]?.met != true {
+        results.bad.formUnion(answers[requirement.kind] == nil ? .readiness : .requirement(index))
+      }
+      return facts.change(of: vip.name, requirements: results)
+    }
   }
 
   private func standing(of vip: VIPConfiguration) -> VIPStanding {
@@ -111,24 +122,12 @@ package struct RequirementBook: Sendable {
     return standing
   }
 
-  /// A VIP that depends on the balancer depends on its certificates and ports too. These appear only while they are unmet.
+  /// A VIP that depends on the balancer depends on its certificates too. These appear only while they are unmet.
   private func implied(of vip: VIPConfiguration) -> [APIRequirement] {
     let reach = reachProblems.sorted { $0.key < $1.key }.compactMap { kind, problems in
       problems[vip.name].map { APIRequirement(requirement: kind, met: false, strict: false, cause: $0) }
     }
-    return (vip.needsBalancer ? certificates(of: vip) + ports(of: vip) : []) + reach
-  }
-
-  private func ports(of vip: VIPConfiguration) -> [APIRequirement] {
-    let binds = listeners.flatMap(\.bind).filter { bind in
-      vip.addresses.contains { bind.address.receives(at: $0.address) }
-    }
-    guard let obstacle = obstacles[vip.name] else { return [] }
-    let closed = obstacle.closedPorts.intersection(binds.map(\.port))
-    let causes = [("ports", closed.isEmpty ? nil : ListenerProbe.cause(closed)), ("listeners", obstacle.gap)]
-    return causes.compactMap { name, cause in
-      cause.map { APIRequirement(requirement: name, met: false, strict: false, cause: $0) }
-    }
+    return (vip.needsBalancer ? certificates(of: vip) : []) + reach
   }
 
   private func certificates(of vip: VIPConfiguration) -> [APIRequirement] {
@@ -157,7 +156,7 @@ package struct RequirementBook: Sendable {
         APIRequirement(
           requirement: $0.words, met: answers[$0.kind]?.met ?? false, strict: $0.strict, cause: cause(of: $0))
       }
-      shown[vip.name]? += implied(of: vip)
+      shown[vip.name]? += implied(of: vip) + facts.shown(for: vip.name)
     }
     return shown
   }

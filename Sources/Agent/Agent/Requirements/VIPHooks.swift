@@ -13,8 +13,10 @@ struct VIPHooks {
   private let environment: [String]
   private let events: EventLog
   private let logger: Logger
+  private let store: HookStore
 
-  init(environment: [String], events: EventLog, logger: Logger) {
+  init(environment: [String], events: EventLog, logger: Logger, store: HookStore) {
+    self.store = store
     self.environment = environment
     self.events = events
     self.logger = logger
@@ -44,12 +46,26 @@ struct VIPHooks {
     for (_, vip) in exchange(&held, with: [:]).sorted(by: { $0.key < $1.key }) { run(vip, .lost, cause) }
   }
 
-  func stop() { runner?.stop() }
+  /// Call at the start.
+  mutating func loseStored(among vips: [VIPConfiguration]) {
+    for name in store.vips {
+      let vip: VIPConfiguration? = vips.first { $0.name == name && $0.onChange != nil }
+      if vip == nil { store.note(name, isGained: false) }
+      run(vip, .lost, "the previous agent ended while this node held the VIP")
+    }
+  }
+
+  func stop() {
+    runner?.stop()
+    store.flush()
+  }
 
   private mutating func run(_ vip: VIPConfiguration?, _ kind: HookEvent.Kind, _ cause: String) {
     guard let vip, let path = vip.onChange else { return }
     do {
-      if runner == nil { runner = try HookRunner(environment: environment, events: events, logger: logger) }
+      if runner == nil {
+        runner = try HookRunner(environment: environment, events: events, logger: logger, note: store.note)
+      }
       runner?.post(
         HookEvent(
           vip: vip.name, kind: kind, cause: cause, path: path,

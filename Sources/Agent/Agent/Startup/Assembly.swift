@@ -161,7 +161,7 @@ struct Assembly {
       member?.closeChannel()
     }
     let children = Work {
-      try await supervisor.run(listeners: agent.parts) {
+      try await supervisor.run(listeners: agent.parts, stateDirectory: directories.state) {
         var isFree = true
         for part in agent.parts.reversed() where await !part.prepareStop() { isFree = false }
         if !isFree { try? directories.notePorts(shut: true) }

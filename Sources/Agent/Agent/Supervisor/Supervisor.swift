@@ -39,7 +39,7 @@ package final class Supervisor: ChildControls {
     case lackingCertificates([String: [String]])
     /// The listeners whose paths hold no usable certificate.
     case bareListeners(Set<String>)
-    case obstacles([String: ServingObstacle])
+    case facts([String: CheckFacts], CheckFacts.Source)
     case otherAddresses([NodeName: [IPAddress]])
     case reachProblems([String: String], String)
     case endKeepAlive([IPAddress])
@@ -95,14 +95,17 @@ package final class Supervisor: ChildControls {
   /// Starts the children and looks after them until a graceful shutdown; then has the elector part with its VIPs, the balancer
   /// finish, the elector end, and returns.
   /// `prepareStop` comes first, while everything still runs. See `AgentPart.prepareStop` for its result.
-  func run(listeners: [any AgentPart], prepareStop: @escaping @Sendable () async -> Bool) async throws {
+  func run(listeners: [any AgentPart], stateDirectory: String, prepareStop: @escaping @Sendable () async -> Bool)
+    async throws
+  {
     let guardian = plan.elector == nil ? nil : try Guardian(plan: plan, gate: gate) { [weak self] in self?.post($0) }
     try gate?.watch(
       news: { [self] in events.record("gate_restored", subject: plan.node.text, cause: "\($0); reattached") },
       changed: { [self] view in post(.gateChanged(view)) })
     try Threads.start("supervisor") { [self] in
       do {
-        try SupervisorLoop(supervisor: self, guardian: guardian, listeners: listeners).run()
+        try SupervisorLoop(supervisor: self, guardian: guardian, listeners: listeners, stateDirectory: stateDirectory)
+          .run()
       } catch {
         logger.critical("the supervisor failed: \(error)")
       }
@@ -154,7 +157,7 @@ package final class Supervisor: ChildControls {
   package func setOrders(_ orders: [ServerOrder]) { post(.orders(orders)) }
   package func setSwitches(_ switches: [RouteSwitch]) { post(.switches(switches)) }
   package func setDraining(_ draining: Bool) { post(.draining(draining)) }
-  package func setObstacles(_ obstacles: [String: ServingObstacle]) { post(.obstacles(obstacles)) }
+  package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) { post(.facts(facts, source)) }
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) { post(.otherAddresses(addresses)) }
   package func setIntentsDigest(_ digest: UInt64) { post(.intentsDigest(digest)) }
   package func setVoters(_ standing: VoterStanding) { post(.voters(standing)) }

@@ -80,13 +80,14 @@ final class SupervisorLoop {
   private let readyAtLatest: Instant
   private var nextKeepAlive: Instant
 
-  init(supervisor: Supervisor, guardian: Guardian?, listeners: [any AgentPart]) throws {
+  init(supervisor: Supervisor, guardian: Guardian?, listeners: [any AgentPart], stateDirectory: String) throws {
     self.supervisor = supervisor
     self.guardian = guardian
     plan = supervisor.plan
     self.listeners = listeners
     hooks = VIPHooks(
-      environment: supervisor.plan.programEnvironment, events: supervisor.events, logger: supervisor.logger)
+      environment: supervisor.plan.programEnvironment, events: supervisor.events, logger: supervisor.logger,
+      store: HookStore(directory: stateDirectory, logger: supervisor.logger))
     poller = try Poller(capacity: 64)
     timer = try Timer()
     progress = try ProgressPage()
@@ -110,6 +111,8 @@ final class SupervisorLoop {
       if case .tls(let changes, let whole) = command, changes.isEmpty { tls = whole }
     }
     supervisor.board.update { $0.switches = switches }
+    // During an adoption, keepalived may hold the VIPs on this node.
+    hooks.loseStored(among: (plan.elector?.vips ?? []).filter { !plan.ungatedVIPs.contains($0.name) })
     configureRequirements()
     startBalancer()
     startElector()
@@ -211,7 +214,7 @@ final class SupervisorLoop {
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
     case .lackingCertificates(let names): changeRequirements { $0.lackingCertificates = names }
     case .bareListeners(let names): changeRequirements { $0.bareListeners = names }
-    case .obstacles(let obstacles): changeRequirements { $0.obstacles = obstacles }
+    case .facts(let facts, let source): take(facts, from: source)
     case .reachProblems(let problems, let kind): changeRequirements { $0.reachProblems[kind] = problems }
     case .endKeepAlive(let addresses): if balancer.isReady { tellBalancer(.endKeepAlive(addresses: addresses)) }
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)

@@ -17,6 +17,7 @@ package struct ClusterPlan: Equatable, Sendable {
   /// The VIPs that an ineligible node may not hold even as the last resort.
   package var strictVIPs: Set<String> = []
   package var zonePort = ZoneTerms.usualPort
+  package var paths: PathsMode = .act
 
   /// The file's listeners while another proxy still serves on their ports, during an adoption.
   var waitingListeners: [ListenerConfiguration] = []
@@ -45,6 +46,7 @@ package struct ClusterPlan: Equatable, Sendable {
       version: Software.version)
     if plan.balancer == nil { waitingListeners = configuration.listeners }
     strictVIPs = Set(configuration.vips.filter { $0.requires.contains(where: \.strict) }.map(\.name))
+    paths = configuration.cluster?.paths ?? .act
     drainShares = configuration.cluster?.drainShares ?? [:]
     zonePort = configuration.cluster?.zonePort ?? ZoneTerms.usualPort
   }

@@ -8,7 +8,7 @@ package import Primitives
 package protocol ChildControls: NodeControls {
   /// The running balancer gets `changes`, and a later one starts with `whole`.
   func setTLS(changes: [TLSUpdate], whole: [TLSUpdate])
-  /// By VIP: the names whose certificates other nodes have and this one lacks.
+  /// By VIP: the names whose ACME certificates other nodes have and this one lacks.
   func setLackingCertificates(_ names: [String: [String]])
   /// The listeners whose paths hold no usable certificate.
   func setBareListeners(_ names: Set<String>)

@@ -45,8 +45,8 @@ package protocol NodeControls: AnyObject, Sendable {
   func setSwitches(_ switches: [RouteSwitch])
   /// Whether this node is being drained: it gives its VIPs away and takes none. Kept over restarts of the elector.
   func setDraining(_ draining: Bool)
-  /// By VIP that a better node could hold.
-  func setObstacles(_ obstacles: [String: ServingObstacle])
+  /// By VIP. They replace the source's earlier facts, and are kept over restarts of the elector.
+  func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source)
   /// See `ElectorCommand.otherAddresses`. Kept over restarts of the elector.
   func setOtherAddresses(_ addresses: [NodeName: [IPAddress]])
   /// The digest of the intents that heartbeats carry, so that nodes notice a difference. Kept over restarts of the elector.
@@ -66,7 +66,7 @@ package protocol NodeControls: AnyObject, Sendable {
 }
 
 extension NodeControls {
-  package func setObstacles(_ obstacles: [String: ServingObstacle]) {}
+  package func setFacts(_ facts: [String: CheckFacts], from source: CheckFacts.Source) {}
   package func setOtherAddresses(_ addresses: [NodeName: [IPAddress]]) {}
   /// A node without a gate leads no service.
   package func resetClients(of service: String, outgoing: Bool) {}

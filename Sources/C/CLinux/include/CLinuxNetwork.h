@@ -49,6 +49,15 @@ int afloat_netlink_addresses(struct afloat_netlink *connection, struct afloat_ad
 int afloat_netlink_links(struct afloat_netlink *connection, struct afloat_link *list, int room);
 // The interfaces of all paths of the route to an address of 4 or 16 bytes.
 int afloat_netlink_paths(struct afloat_netlink *connection, const uint8_t *address, int length, uint32_t *list, int room);
+// The way of one packet. `length` is that of the gateway's address, or 0 for a target on the link.
+struct afloat_next_hop {
+  uint32_t interface;
+  int length;
+  uint8_t gateway[16];
+};
+// `source` may be NULL. The kernel refuses an IPv4 source that the host does not have.
+int afloat_netlink_next_hop(struct afloat_netlink *connection, const uint8_t *address, const uint8_t *source, int length,
+                            struct afloat_next_hop *hop);
 
 // From now on the packet socket also receives ARP packets, of all interfaces, whose sender claims one of these addresses
 // (host order); of more than AFLOAT_CLAIMED_ADDRESSES, every ARP packet. Again: another set. 0, or errno with *step.

@@ -19,6 +19,8 @@ extension Explainer {
       ["last change\(vip.since.map { " " + Words.ago($0, now: now) } ?? ""): \(vip.cause)\(hint)"]
       + result.conditions.map(\.text)
       + status.conditions.filter { $0.code == .gateWarning && vip.fence != "kernel-gate" }.map(\.text)
+    result.checks = vip.checks
+    result.why += status.conditions.filter { [.pathFailing, .faultRemembered].contains($0.code) }.map(\.text)
     if let reach = vip.reach, reach.confirmed || vip.holder == nil { result.why.append(reach.summary) }
     if let shares = vip.sharesSummary {
       result.why.append("every ready member serves it: \(shares)")
@@ -38,7 +40,7 @@ extension Explainer {
     }
     if vip.holders.count > 1 {
       result.changes.append(
-        "once the holders can reach each other, the lower-ranked node releases the VIP (run `afloat doctor` to check the network)"
+        "once the holders can reach each other, one of them releases the VIP (run `afloat doctor` to check the network)"
       )
     }
     if let holder = vip.holder {

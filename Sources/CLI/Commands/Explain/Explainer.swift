@@ -15,15 +15,18 @@ package struct Explanation: Encodable, Equatable, Sendable {
   package var events: [APIEvent]
   /// Those of the status that concern it.
   package var conditions: [Condition]
+  /// Of a VIP.
+  package var checks: [APIMemberChecks]?
 
   enum CodingKeys: String, CodingKey {
-    case kind, name, state, summary, why, changes, events, conditions
+    case kind, name, state, summary, why, changes, events, conditions, checks
     case seenFrom = "seen_from"
   }
 
   func text(_ views: Views) -> String {
     let history = events.map { "\(Words.ago($0.time, now: views.now)): \($0.kind): \($0.cause)" }
     var text = views.style.paint(Words.printable(summary), .strong) + " (seen from \(Words.printable(seenFrom)))\n"
+    if let checks { text += "\n" + Table(checks).text(views.style) }
     for (title, lines) in [("Why", why), ("What would change it", changes), ("Recent events on this node", history)]
     where !lines.isEmpty {
       text += "\n\(views.style.paint(title, .quiet))\n" + lines.map { "  - \(Words.printable($0))\n" }.joined()

@@ -1,5 +1,5 @@
-// Voters tell each other which certificates they lack. A voter gives a VIP up only to an eligible one that lacks fewer, so the best
-// remaining voter always stays eligible. Nothing is sent while nothing is missing, and older versions skip the message.
+// Voters tell each other which certificates they lack. A certificate that no voter has is no fault of any.
+// Nothing is sent while nothing is missing, and older versions skip the message.
 
 internal import APIModel
 internal import AgentKit
@@ -15,7 +15,7 @@ struct CertificateGaps: Sendable {
     var missing: [Item] = []
     /// The items that the sender serves and a peer lacks.
     var offered: [Item] = []
-    /// The VIPs that the sender could hold now.
+    /// The VIPs that the sender could hold now. Only earlier releases read them.
     var eligibleVIPs: [String] = []
   }
 
@@ -43,25 +43,26 @@ struct CertificateGaps: Sendable {
     return isIdle ? nil : report
   }
 
-  /// By VIP: the certificates for which this node leaves it to a better member.
-  func lacking(_ vips: [VIPConfiguration], listeners: [ListenerConfiguration]) -> [String: [String]] {
-    guard !offered.isEmpty else { return [:] }
-    var found: [String: [String]] = [:]
-    for vip in vips {
-      let bound = listeners.filter { listener in
-        listener.bind.contains { bind in vip.addresses.contains { bind.address.receives(at: $0.address) } }
-      }.map(\.name)
-      func gaps(_ report: Report) -> [Item] {
-        report.missing.filter { offered.contains($0) && bound.contains($0.listener) }
+  /// By VIP.
+  func facts(_ vips: [VIPConfiguration], listeners: [ListenerConfiguration]) -> [String: CheckFacts] {
+    var all: [String: CheckFacts] = [:]
+    for vip in vips where vip.needsBalancer {
+      let bound: [String] = listeners.filter { $0.tls != nil && $0.receives(at: vip) }.map(\.name)
+      guard !bound.isEmpty else { continue }
+      let missing: [Item] = own.missing.filter { bound.contains($0.listener) }
+      let names: [String] = missing.filter(offered.contains).map(\.name)
+      var facts: CheckFacts = CheckFacts()
+      if missing.isEmpty || !own.offered.isEmpty { facts.good = .certificates }
+      // One bit cannot say how many are missing, so the member that lacks the fewest passes.
+      let counts: [Int] = peers.values.map {
+        $0.report.missing.count { offered.contains($0) && bound.contains($0.listener) }
       }
-      let here = gaps(own)
-      let hasBetter = peers.values.map(\.report).contains { peer in
-        peer.eligibleVIPs.contains(vip.name) && gaps(peer).count < here.count
-          && here.contains(where: peer.offered.contains)
+      if names.count > counts.min() ?? 0 {
+        facts.faults[.certificates] = "this node lacks the certificate of \(names.shortList)"
       }
-      if hasBetter { found[vip.name] = here.map(\.name) }
+      all[vip.name] = facts
     }
-    return found
+    return all
   }
 
   func condition(node: NodeName) -> Condition? {

@@ -45,8 +45,7 @@ final class CertificateKeeper: AgentPart {
   private let lostNames = Mutex(LostNames())
   private let comparison = Mutex(CertificateComparison())
   private let gaps = Mutex(CertificateGaps())
-  /// By VIP: the certificates that make this node ineligible.
-  private let lacking = Mutex<(files: [String: [String]], acme: [String: [String]])>(([:], [:]))
+  private let toldFacts: Mutex<[String: CheckFacts]> = Mutex([:])
   private let renewals = Mutex<[String: Renewal]>([:])
   private let context: FeatureContext
 
@@ -96,7 +95,12 @@ final class CertificateKeeper: AgentPart {
     {
       cluster.peers.send(CertificateGaps.Message.certificateGaps(report), to: nil)
     }
-    setLacking(files: gaps.withLock { $0.lacking(plan.cluster.vips, listeners: plan.balancer?.listeners ?? []) })
+    let facts: [String: CheckFacts] = gaps.withLock {
+      $0.facts(plan.cluster.vips, listeners: plan.balancer?.listeners ?? [])
+    }
+    if toldFacts.withLock({ exchange(&$0, with: facts) }) != facts {
+      context.controls.setFacts(facts, from: .certificates)
+    }
   }
 
   func receive(_ event: PeerEvent) {
@@ -104,15 +108,7 @@ final class CertificateKeeper: AgentPart {
     gaps.withLock { $0.receive(report, from: event.peer, now: Clock.monotonic) }
   }
 
-  /// The supervisor has one table for both sources.
-  func setLacking(files: [String: [String]]? = nil, acme: [String: [String]]? = nil) {
-    lacking.withLock { lacking in
-      let next = (files: files ?? lacking.files, acme: acme ?? lacking.acme)
-      guard next != lacking else { return }
-      lacking = next
-      context.controls.setLackingCertificates(next.acme.merging(next.files, uniquingKeysWith: +))
-    }
-  }
+  func setLacking(acme: [String: [String]]) { context.controls.setLackingCertificates(acme) }
 
   func contribute(to sources: inout APISources) {
     let gap = gaps.withLock { $0.condition(node: context.plan.node) }

@@ -3,6 +3,7 @@
 
 package import Control
 package import Primitives
+package import Wire
 
 package struct ProbeLink: Sendable {
   package let index: UInt32
@@ -39,6 +40,16 @@ package struct ServerProbes: Sendable {
     package var kind: ProbeFrames.Kind {
       guard case .echo(let target, _) = question else { return server.family == .v4 ? .arp : .discovery }
       return target.family == .v4 ? .echo4 : .echo6
+    }
+
+    package func frames(by frames: ProbeFrames) -> [[UInt8]] {
+      guard case .echo(let target, let size) = question else {
+        return [frames.solicitation(.init(from: source, at: link.mac, to: server, at: mac))]
+      }
+      // With a hop limit of 1, a server that lacks the VIP cannot route the echo to the holder.
+      return frames.echo(
+        .init(from: source, at: link.mac, to: target, at: mac), serial: serial, size: size, isFragmented: size != nil,
+        hopLimit: 1)
     }
   }
 

@@ -6,6 +6,7 @@ internal import Control
 internal import Direct
 internal import Kernel
 internal import Primitives
+internal import Wire
 
 struct DirectObserver {
   private final class Socket: Sendable {
@@ -69,7 +70,7 @@ struct DirectObserver {
   }
 
   private mutating func send(_ due: [ServerProbes.Probe]) {
-    let built = due.map { ($0, frames.frames(of: $0)) }
+    let built = due.map { ($0, $0.frames(by: frames)) }
     do throws(SystemError) {
       for kind in due.map(\.kind) where sockets[kind] == nil {
         let (socket, filter) = (try Socket(), frames.filter(for: kind))

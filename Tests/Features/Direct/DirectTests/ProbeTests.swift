@@ -4,6 +4,7 @@ import Control
 import Direct
 import Primitives
 import Testing
+import Wire
 
 private let listeners = [
   DirectListener(name: "l", bind: [.init(Endpoint(address: address(101), port: 53), isUDP: false)], pool: "p")

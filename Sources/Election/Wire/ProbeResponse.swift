@@ -1,4 +1,4 @@
-// Reads the responses to the servers' probes. Any host on the link can send these frames.
+// Reads the responses to `ProbeFrames`. Any host on the link can send these frames.
 
 package import Primitives
 

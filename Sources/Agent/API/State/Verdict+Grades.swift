@@ -1,0 +1,34 @@
+// The conditions that follow from the members' grades. Heartbeats carry those, so they arrive even if a fault stalls the channel.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+
+extension Verdict {
+  mutating func judgeGrades() {
+    guard let elector: ElectorStatus = sources.view.elector else { return }
+    var failing: [NodeName: (checks: Checks, vips: [String])] = [:]
+    var remembering: [NodeName: [String]] = [:]
+    for vip in elector.vips {
+      for (member, grades) in elector.grades(for: vip) {
+        if grades.remembersFault, grades.bad.isEmpty { remembering[member, default: []].append(vip.name) }
+        guard !grades.bad.isDisjoint(with: .paths) else { continue }
+        failing[member, default: ([], [])].checks.formUnion(grades.bad)
+        failing[member]?.vips.append(vip.name)
+      }
+    }
+    for (member, found) in failing.sorted(by: { $0.key < $1.key }) {
+      guard let fault = found.checks.pathFault else { continue }
+      add(
+        .degraded, .pathFailing, .node(member.text),
+        "\(member) \(fault.predicate), and may fail clients of VIP \(found.vips.shortList)", remedy: fault.remedy)
+    }
+    for (member, vips) in remembering.sorted(by: { $0.key < $1.key }) {
+      add(
+        .warning, .faultRemembered, .node(member.text),
+        "\(member) ranks last for VIP \(vips.shortList), which it recently lost to a fault",
+        remedy: "afloat events on that node shows the cause, and a move to it ends this")
+    }
+  }
+}

@@ -1,0 +1,49 @@
+// Merges the parts' facts into one result for each VIP, and tracks which results the elector has.
+
+internal import APIModel
+internal import AgentKit
+internal import Control
+internal import Primitives
+
+struct FactTable: Sendable {
+  private var bySource: [CheckFacts.Source: [String: CheckFacts]] = [:]
+  var told: [String: VIPChecks] = [:]
+  /// As the elector reports them.
+  var beatenVIPs: Set<String> = []
+
+  /// True if the facts have changed.
+  mutating func take(_ facts: [String: CheckFacts], from source: CheckFacts.Source) -> Bool {
+    if source == .paths { told = told.filter { !$0.value.results.needsRefresh } }
+    return bySource.updateValue(facts, forKey: source) != facts
+  }
+
+  /// Nil if the elector has this result already.
+  mutating func change(of vip: String, requirements: CheckResults) -> VIPChecks? {
+    var results: CheckResults = requirements
+    for facts in facts(of: vip) {
+      results.bad.formUnion(Checks(facts.faults.keys))
+      results.good.formUnion(facts.good)
+      results.advisory.formUnion(facts.advisory)
+      results.isLinkSilent = results.isLinkSilent || facts.isLinkSilent
+    }
+    results.good.subtract(results.bad)
+    let cause: String = faults(of: vip).map { "\($0.requirement): \($0.cause)" }.joined(separator: "; ")
+    let checks: VIPChecks = VIPChecks(vip: vip, results: results, cause: cause)
+    return told.updateValue(checks, forKey: vip) == checks ? nil : checks
+  }
+
+  /// A fault shows as an unmet requirement only while it costs this node the VIP.
+  func shown(for vip: String) -> [APIRequirement] { beatenVIPs.contains(vip) ? faults(of: vip) : [] }
+
+  private func facts(of vip: String) -> [CheckFacts] { CheckFacts.Source.allCases.compactMap { bySource[$0]?[vip] } }
+
+  private func faults(of vip: String) -> [APIRequirement] {
+    facts(of: vip).filter { !$0.faults.isEmpty }.flatMap { facts in
+      Checks.named.compactMap { check, name in
+        // The field `requires` has always had one name for these three.
+        let shown: String = [.pools, .files].contains(check) ? "listeners" : name
+        return facts.faults[check].map { APIRequirement(requirement: shown, met: false, strict: false, cause: $0) }
+      }
+    }
+  }
+}

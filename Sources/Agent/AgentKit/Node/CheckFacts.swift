@@ -1,0 +1,16 @@
+// One part's findings about this node for one VIP. The part compares no members; the module Fitness does that, in the elector.
+
+package import Primitives
+
+package struct CheckFacts: Equatable, Sendable {
+  package enum Source: CaseIterable, Sendable { case paths, serving, certificates }
+
+  /// The cause of each bad check. A fault overrules a pass.
+  package var faults: [Checks: String] = [:]
+  package var good: Checks = []
+  /// See `CheckResults`.
+  package var advisory: Checks = []
+  package var isLinkSilent: Bool = false
+
+  package init() {}
+}

@@ -1,0 +1,28 @@
+// The checks by which members are compared for a VIP. Heartbeats carry these bits, so a bit never changes its meaning.
+
+package struct Checks: OptionSet, Hashable, Codable, Sendable {
+  package let rawValue: UInt32
+
+  package init(rawValue: UInt32) { self.rawValue = rawValue }
+
+  /// By its place in the VIP's `requires`. The eighth and all later ones share a bit.
+  package static func requirement(_ index: Int) -> Checks { Checks(rawValue: 1 << UInt32(min(index, 7))) }
+  /// Every other reason for which the agent calls its node ineligible.
+  package static let readiness: Checks = Checks(rawValue: 1 << 8)
+  package static let link: Checks = Checks(rawValue: 1 << 9)
+  package static func route(_ family: IPAddress.Family) -> Checks {
+    Checks(rawValue: family == .v4 ? 1 << 10 : 1 << 11)
+  }
+  package static func gateway(_ family: IPAddress.Family) -> Checks {
+    Checks(rawValue: family == .v4 ? 1 << 12 : 1 << 13)
+  }
+  package static let ports: Checks = Checks(rawValue: 1 << 14)
+  package static let pools: Checks = Checks(rawValue: 1 << 15)
+  package static let listeners: Checks = Checks(rawValue: 1 << 16)
+  package static let files: Checks = Checks(rawValue: 1 << 17)
+  package static let certificates: Checks = Checks(rawValue: 1 << 18)
+
+  package static var requirements: Checks { Checks(rawValue: 0xff).union(.readiness) }
+  package static var gateways: Checks { gateway(.v4).union(gateway(.v6)) }
+  package static var paths: Checks { link.union(route(.v4)).union(route(.v6)).union(gateways) }
+}

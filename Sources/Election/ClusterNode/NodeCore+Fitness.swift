@@ -1,0 +1,86 @@
+// This node's own line in the table of candidacies: its eligibility, its grades, and the priority that follows from them.
+
+internal import Election
+internal import Fitness
+internal import Membership
+internal import Primitives
+
+extension NodeCore {
+  /// Keeps this node's own line in the table true; ranks compare what is announced.
+  mutating func announceOwn(_ vip: VIPIndex, now: Instant) {
+    let slot: Int = vip.value
+    let reason: Ineligibility? = ineligibility(vip, now: now)
+    let position: VIPPosition = vips[slot].isClaimed ? .holder : (reason == nil ? .candidate : .idle)
+    let wasDeaf: Bool = isDeaf(vip)
+    let grades: Grades? = vips[slot].fitness.isGraded ? ownGrades(vip, reason, now: now) : nil
+    let priority: UInt16 = grades.flatMap { loweredPriority(vip, $0, now: now) } ?? vips[slot].priority
+    let hasNewGrades: Bool = candidacies.grade(vip, of: selfIndex, grades)
+    if candidacies.announce(
+      vip, by: selfIndex, priority: priority, position: position, eligible: reason == nil, now: now)
+      || hasNewGrades
+    {
+      vips[slot].urgentRepeats = ElectionLimits.releaseRepeats
+      hasNews = true
+    }
+    if wasDeaf, !isDeaf(vip) {
+      // The gate opens with a heartbeat.
+      sendWanted = true
+      announceAgain(slot, now: now)
+    }
+  }
+
+  /// A deaf holder keeps its claim, but must not draw the clients away from a member that has displaced it.
+  func isDeaf(_ vip: VIPIndex) -> Bool {
+    vips[vip.value].fitness.isGraded && candidacies[vip, selfIndex].grades?.isDeaf == true
+  }
+
+  /// An earlier release would give a share to a beaten member, unless that calls itself ineligible.
+  func hidesEligibility(_ vip: VIPIndex) -> Bool {
+    guard candidacies[vip, selfIndex].isBeaten, !vips[vip.value].isClaimed else { return false }
+    for other in 0..<memberCount where members.isAlive(MemberIndex(other)) {
+      if candidacies[vip, MemberIndex(other)].isKnown, candidacies[vip, MemberIndex(other)].grades == nil {
+        return true
+      }
+    }
+    return false
+  }
+
+  private func loweredPriority(_ vip: VIPIndex, _ grades: Grades, now: Instant) -> UInt16? {
+    if grades.isBeaten { return Candidacy.beatenPriority }
+    if vips[vip.value].isClaimed { return nil }
+    let before: Candidacy = candidacies[vip, selfIndex]
+    let wasLowered: Bool = before.isKnown && before.priority <= Candidacy.recoveringPriority
+    // If two standbys raised their priorities during a vacancy, each would find itself first.
+    if wasLowered, VIPClaim.holder(vip, members, candidacies) == nil { return before.priority }
+    return grades.remembersFault || wasLowered && vips[vip.value].fitness.isRecovering(now: now)
+      ? Candidacy.recoveringPriority : nil
+  }
+
+  private mutating func ownGrades(_ vip: VIPIndex, _ reason: Ineligibility?, now: Instant) -> Grades {
+    let slot: Int = vip.value
+    var situation: OwnFitness.Situation = OwnFitness.Situation()
+    situation.isEligible = reason == nil
+    situation.isLastResort = reason == .requirementsUnmet(strict: false) && !isBalancerStalled
+    situation.isHolder = vips[slot].isClaimed
+    situation.isContested = vips[slot].claim.contestedSince != nil
+    situation.isHeard = !members.isUnacknowledged(now: now)
+    situation.wasHeard = isEchoed
+    for other in 0..<memberCount where other != selfIndex.value && members.isAlive(MemberIndex(other)) {
+      situation.hearsMember = true
+      break
+    }
+    var grades: Grades = vips[slot].fitness.grades(in: situation, now: now)
+    // The end of its lease silences such a holder.
+    if vips[slot].lease != nil { grades.isDeaf = false }
+    guard !grades.bad.isEmpty, situation.isEligible || reason == .requirementsUnmet(strict: false) else {
+      return grades
+    }
+    for other in 0..<memberCount where other != selfIndex.value && !grades.isBeaten {
+      let told: Candidacy = candidacies[vip, MemberIndex(other)]
+      grades.isBeaten =
+        members.isAlive(MemberIndex(other)) && told.hasAddresses(vips[slot].addresses)
+        && told.beats(grades, isEligible: reason == nil, ignoring: vips[slot].fitness.advisory)
+    }
+    return grades
+  }
+}

@@ -1,0 +1,26 @@
+// Applies the members' grades to the election. Only advertised values count, so all members reach the same result.
+
+internal import Fitness
+package import Primitives
+
+extension Candidacy {
+  /// Members advertise these instead of their configured priorities, so earlier releases rank them last too.
+  package static let beatenPriority: UInt16 = 0
+  package static let recoveringPriority: UInt16 = 1
+
+  package var isBeaten: Bool { grades?.isBeaten == true }
+  package var knownGrades: Grades { grades ?? .ofOlderMember(isEligible: eligible) }
+
+  /// An eligible member outranks an ineligible one anyway.
+  package func beats(_ other: Grades, isEligible: Bool, ignoring advisory: Checks) -> Bool {
+    eligible == isEligible && !isOutdated && knownGrades.beats(other, ignoring: advisory)
+  }
+
+  /// Whether this holder keeps the VIP against another one. Nil leaves that to their ranks.
+  func isIncumbent(against rival: Candidacy) -> Bool? {
+    guard eligible == rival.eligible, let own: Grades.Contact = grades?.contact,
+      let other: Grades.Contact = rival.grades?.contact, own != other
+    else { return nil }
+    return own > other
+  }
+}

@@ -1,0 +1,33 @@
+// Turns the rounds of one check into a grade. Several rounds lie between good and bad in both directions, so members that notice
+// a shared fault at different times never beat each other.
+
+package struct CheckHistory: Sendable {
+  package enum Grade: Sendable { case good, bad, unknown }
+
+  private static let failuresForBad: Int = 5
+  /// The history is forgotten after this many rounds without a result.
+  private static let longestPause: Int = 3
+
+  /// One bit for each of the last eight rounds, with the newest in the lowest place.
+  private var failures: UInt8 = 0
+  private var pause: Int = longestPause
+  private var isPassable: Bool = false
+
+  package init() {}
+
+  /// `hasPassed` is nil for a round without a result.
+  package mutating func record(_ hasPassed: Bool?, isGoodElsewhere: Bool) {
+    isPassable = isPassable || isGoodElsewhere || hasPassed == true
+    pause = hasPassed == nil ? min(pause + 1, Self.longestPause) : 0
+    // A check that no member has ever passed does not apply to this network.
+    if !isPassable { pause = Self.longestPause }
+    if let hasPassed { failures = failures << 1 | (hasPassed ? 0 : 1) }
+    if pause == Self.longestPause { failures = 0 }
+  }
+
+  package var grade: Grade {
+    if pause == Self.longestPause { return .unknown }
+    if failures.nonzeroBitCount >= Self.failuresForBad, failures & 0b11 != 0 { return .bad }
+    return failures.nonzeroBitCount <= 1 && failures & 1 == 0 ? .good : .unknown
+  }
+}

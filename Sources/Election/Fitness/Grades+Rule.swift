@@ -1,0 +1,34 @@
+// The rule that compares two members with the same eligibility. It has no cycles, so some member is always unbeaten.
+
+package import Primitives
+
+extension Grades {
+  /// An earlier release sends no grades, but makes itself ineligible if it fails one of these checks.
+  package static func ofOlderMember(isEligible: Bool) -> Grades {
+    var grades: Grades = Grades(good: Checks.serving.union(.content).subtracting(.paths))
+    grades.isAvailable = isEligible
+    return grades
+  }
+
+  /// An advisory check can prevent a move, but causes none. So members with different settings never beat each other in turn.
+  package func beats(_ other: Grades, ignoring advisory: Checks = Checks()) -> Bool {
+    isAvailable && isBetter(than: other, without: Checks()) && isBetter(than: other, without: advisory)
+  }
+
+  /// The first class of checks in which the two are known to differ decides, so a fault that both have decides nothing.
+  private func isBetter(than other: Grades, without ignored: Checks) -> Bool {
+    func verdict(_ checks: Checks) -> Bool? {
+      let counted: Checks = checks.subtracting(ignored)
+      guard bad.intersection(counted).isSubset(of: other.bad) else { return false }
+      return good.subtracting(bad).intersection(counted).isDisjoint(with: other.bad) ? nil : true
+    }
+    return verdict(.requirements) ?? verdict(.serving) ?? verdict(.content) ?? false
+  }
+}
+
+extension Checks {
+  /// Each of these faults can fail every client, so none is preferred to another.
+  fileprivate static var serving: Checks { paths.union(.ports).union(.pools).union(.listeners) }
+  /// These faults fail only some names or routes.
+  fileprivate static var content: Checks { files.union(.certificates) }
+}

@@ -1,0 +1,45 @@
+// The checks of a member's link and of its way to the clients.
+
+internal import APIModel
+package import AgentKit
+internal import Dispatch
+internal import Kernel
+internal import ServiceLifecycle
+internal import Synchronization
+
+package enum PathsFeature: Feature {
+  package static func prepare(_ start: inout PlannedStart) -> Builder {
+    { context in context.cluster.map { [PathController($0)] } ?? [] }
+  }
+}
+
+/// Runs a round each second. A round blocks, so it has a queue of its own.
+private final class PathController: AgentPart, ClusterReading {
+  let cluster: Cluster
+  private let grader: Mutex<PathGrader> = Mutex(PathGrader())
+  private let failure: Mutex<String?> = Mutex(nil)
+
+  init(_ cluster: Cluster) { self.cluster = cluster }
+
+  func run(_ agent: any RunningAgent) async throws {
+    let timer: any DispatchSourceTimer = DispatchSource.makeTimerSource(queue: DispatchQueue(label: "paths"))
+    timer.schedule(deadline: .now() + 1, repeating: 1)
+    timer.setEventHandler { [self] in playRound() }
+    timer.activate()
+    defer { timer.cancel() }
+    try await gracefulShutdown()
+  }
+
+  private func playRound() {
+    let result: Result<[String: CheckFacts], any Error> = Result {
+      try grader.withLock { try $0.round(plan, controls.view, otherAddresses: cluster.state.otherAddresses) }
+    }
+    controls.setFacts((try? result.get()) ?? [:], from: .paths)
+    failure.withLock { if case .failure(let error) = result { $0 = "\(error)" } else { $0 = nil } }
+  }
+
+  func contribute(to sources: inout APISources) {
+    sources.warn(
+      .agentWarning, .agent, failure.withLock { $0 }.map { "this node cannot check its links and gateways: \($0)" })
+  }
+}

@@ -1,0 +1,134 @@
+// Partial faults under the real election. A history is a few episodes, each with a repair.
+//
+// SERVED     exactly one member responds and has announced last, and it is healthy if any member is.
+// SETTLED    the VIP then stays.
+// SHARED     a fault that all members have moves nothing, and one that follows the VIP moves it once for each standby.
+// INCUMBENT  a member that was cut off does not get the VIP by returning.
+
+internal import ClusterNode
+internal import Election
+internal import Primitives
+
+package struct FitnessSimulation: ~Copyable {
+  private var random: SeededRandom
+  private var cluster: FitnessCluster
+  private var agents: [FitnessAgent] = []
+  private let hasFailback: Bool
+  private let planted: FitnessFault?
+  private var holdersFaults: Checks = []
+  private var violation: String?
+
+  package static func run(seed: UInt64, fault: FitnessFault? = nil) -> (violation: String?, log: [String], count: Int) {
+    var simulation: FitnessSimulation = FitnessSimulation(seed: seed, fault: fault)
+    simulation.pass(seconds: 10)
+    // Each episode has other checks, because a member distrusts its passes for minutes after a relapse.
+    let checks: [Checks] = [.link, .route(.v4), .gateway(.v4)].shuffled(using: &simulation.random)
+    for check in checks where simulation.violation == nil { simulation.episode(check, isLast: check == checks.last) }
+    return (simulation.violation.map { "seed \(seed): \($0)" }, simulation.cluster.log, simulation.cluster.gainCount)
+  }
+
+  private init(seed: UInt64, fault: FitnessFault?) {
+    var random: SeededRandom = SeededRandom(seed: seed)
+    let (count, isMixed, failsBack): (Int, Bool, Bool) = (
+      2 + Int(random.below(4)), random.chance(1, in: 4), random.chance(1, in: 3)
+    )
+    agents = (0..<count).map { FitnessAgent(isOlder: isMixed && $0 == 0, random: &random) }
+    cluster = FitnessCluster(count: count, failback: failsBack ? .atOnce : .never, random: &random)
+    (self.random, hasFailback, planted) = (random, failsBack, fault)
+  }
+
+  private var isMixed: Bool { agents[0].isOlder }
+
+  private mutating func pick() -> Int { Int(random.below(UInt64(cluster.count))) }
+
+  private mutating func episode(_ check: Checks, isLast: Bool) {
+    switch random.below(isLast ? 5 : 4) {
+    case 0: strikeAll(check)
+    case 1: cutOff()
+    case 4: followVIP()
+    default: strikeSome([check, isLast ? .pools : .requirement(1)])
+    }
+    repair()
+    expectService(by: Array(agents.indices), after: 12)
+  }
+
+  private mutating func strikeSome(_ checks: [Checks]) {
+    let shared: Checks = !isMixed && random.chance(1, in: 3) ? .requirement(0) : []
+    for host in agents.indices where !agents[host].isOlder {
+      agents[host].faults = shared
+      for check in checks where random.chance(1, in: 3) { agents[host].faults.insert(check) }
+      cluster.note("n\(host + 1) has the faults \(String(agents[host].faults.rawValue, radix: 16))")
+    }
+    let healthy: [Int] = agents.indices.filter { agents[$0].faults == shared }
+    // Nothing shows that an older member's paths are any better.
+    expectService(by: healthy.contains { !agents[$0].isOlder } ? healthy : Array(agents.indices), after: 10)
+  }
+
+  private mutating func strikeAll(_ check: Checks) {
+    cluster.note("all members have the fault \(String(check.rawValue, radix: 16))")
+    let (before, host, hangs): (Int, Int, Bool) = (cluster.gainCount, pick(), random.chance(1, in: 3))
+    agents[host].isHung = hangs
+    for host in agents.indices { agents[host].faults = check }
+    pass(seconds: 12)
+    for host in agents.indices { agents[host].faults = [] }
+    pass(seconds: 12)
+    expect(hasFailback || cluster.gainCount == before, "SHARED: a fault of all members has moved the VIP")
+  }
+
+  private mutating func followVIP() {
+    cluster.note("the holder's port closes")
+    let before: Int = cluster.gainCount
+    holdersFaults = .ports
+    pass(seconds: 50)
+    expect(hasFailback || cluster.gainCount - before < cluster.count, "SHARED: the VIP circles")
+  }
+
+  private mutating func cutOff() {
+    let host: Int = pick()
+    (cluster.deaf, cluster.mute) = ([host], isMixed || random.chance(1, in: 2) ? [host] : [])
+    cluster.note("n\(host + 1) is deaf\(cluster.mute.isEmpty ? "" : " and mute")")
+    expectService(by: agents.indices.filter { $0 != host }, after: 7)
+    let incumbent: Int? = cluster.lastAnnouncer
+    repair()
+    pass(seconds: 3)
+    expect(
+      isMixed || hasFailback || cluster.responders == [incumbent],
+      "INCUMBENT: the return of n\(host + 1) has moved the VIP")
+  }
+
+  private mutating func repair() {
+    cluster.note("repair")
+    (cluster.deaf, cluster.mute, holdersFaults) = ([], [], [])
+    for host in agents.indices { (agents[host].faults, agents[host].isHung) = ([], false) }
+  }
+
+  private mutating func expectService(by hosts: [Int], after seconds: Int) {
+    pass(seconds: seconds)
+    let before: Int = cluster.gainCount
+    // The end of a remembered fault may start a failback at any time.
+    for _ in 0..<2 where hasFailback && cluster.responders != [cluster.lastAnnouncer] { pass(seconds: 1) }
+    let responders: [Int] = cluster.responders.filter { !cluster.mute.contains($0) }
+    expect(
+      responders == [cluster.lastAnnouncer] && hosts.contains(responders[0]),
+      "SERVED: \(responders.map { "n\($0 + 1)" }) respond, and \(hosts.map { "n\($0 + 1)" }) could serve")
+    pass(seconds: 4)
+    expect(cluster.gainCount - before <= (hasFailback ? 2 : 0), "SETTLED: the VIP keeps moving")
+  }
+
+  private mutating func expect(_ holds: Bool, _ message: String) { if !holds, violation == nil { violation = message } }
+
+  private mutating func pass(seconds: Int) {
+    for tick in 0..<seconds * FitnessAgent.ticksPerRound where violation == nil {
+      cluster.advance()
+      for host in agents.indices where agents[host].phase == tick % FitnessAgent.ticksPerRound && !agents[host].isHung {
+        let (passing, isDeaf): (Checks, Bool) = (
+          cluster.responders.contains(host) ? holdersFaults : [], cluster.deaf.contains(host)
+        )
+        let results: CheckResults = agents[host].round(passing: passing, isDeaf: isDeaf, planted: planted)
+        if !agents[host].isOlder { cluster.command(host, .checks(VIPIndex(0), results)) }
+        cluster.command(
+          host, .requirements(VIPIndex(0), results.bad.isDisjoint(with: .requirements) ? .met : .unmet(strict: false)))
+      }
+    }
+  }
+}
