@@ -109,7 +109,8 @@ extension AlertDesk {
 
   private func isChanging(_ now: Instant) -> Bool {
     picture.tracks.contains {
-      now - $1.since < AlertTiming.settleDisputed && $1.fact.state != ledger.records[$0]?.fact.state ?? Fact.good
+      $1.fact.kind != AlertKind.degraded.rawValue && now - $1.since < AlertTiming.settleDisputed
+        && $1.fact.state != ledger.records[$0]?.fact.state ?? Fact.good
     }
   }
 

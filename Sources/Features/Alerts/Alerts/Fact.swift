@@ -12,7 +12,7 @@ package enum AlertKind: String, CaseIterable, Sendable {
   case siteChanged = "site_changed"
   case vipMoved = "vip_moved"
   case serverDown = "server_down"
-  case certificate, configuration
+  case certificate, configuration, degraded
 }
 
 package struct Fact: Codable, Equatable, Sendable {

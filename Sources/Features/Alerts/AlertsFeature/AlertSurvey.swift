@@ -28,7 +28,7 @@ package struct AlertSurvey {
 
   package var facts: [Fact] {
     [outages, moves, members, reboots, zone, sites, servers, certificates, files, duplicates, cloud, bgp, steering]
-      .flatMap { $0 }
+      .flatMap { $0 } + (uptime < Self.startGrace ? [.unknown(.degraded)] : status.degradedFacts)
   }
 
   private var sites: [Fact] { status.dns?.facts(mayJudgeOutages: uptime >= Self.startGrace) ?? [] }

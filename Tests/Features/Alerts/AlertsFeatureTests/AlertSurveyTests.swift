@@ -33,7 +33,8 @@ import Testing
         MemberStatus(
           name: $0, state: .alive, draining: false, roundTrip: nil, lossIn: nil, lossOut: nil, lastHeardAgo: .zero,
           configurationDigest: configuration.digest, intentsDigest: nil, softwareVersion: nil)
-      }, dropped: [:], worstStall: .zero, detectionTime: .zero, warnings: [])
+      }, dropped: [:], worstStall: .zero, detectionTime: .zero, warnings: [],
+      voters: VotersStatus(voters: names, silent: [], uncounted: [], missing: 0, missingFor: nil))
     var sources = APISources(
       node: names[0], version: "", started: APITime(unixNanoseconds: 0), configuration: configuration, view: view)
     change(&sources)
@@ -56,6 +57,14 @@ import Testing
       $0.drains = [APIDrain(node: "n2", phase: .drained, by: "", reason: "", since: APITime(unixNanoseconds: 0))]
     }
     #expect(found == ["member_gone/n3"])
+  }
+
+  @Test func `any other degraded condition is a problem, unless a drain explains it`() throws {
+    let found = try problems {
+      $0.drains = [APIDrain(node: "n2", phase: .drained, by: "", reason: "", since: APITime(unixNanoseconds: 0))]
+      $0.conditions = [.node("n2"), .node("n3"), .agent].map { Condition(.degraded, .hostProblem, $0, "broken") }
+    }
+    #expect(found.sorted() == ["degraded/node/n1/host_problem", "degraded/node/n3/host_problem"])
   }
 
   @Test("an overdue reboot is a problem") func overdue() throws {
