@@ -12,6 +12,7 @@ package struct CheckHistory: Sendable {
   private var failures: UInt8 = 0
   private var pause: Int = longestPause
   private var isPassable: Bool = false
+  private var isBad: Bool = false
 
   package init() {}
 
@@ -23,11 +24,13 @@ package struct CheckHistory: Sendable {
     if !isPassable { pause = Self.longestPause }
     if let hasPassed { failures = failures << 1 | (hasPassed ? 0 : 1) }
     if pause == Self.longestPause { failures = 0 }
+    // A lossy link passes some rounds by luck, so only four passes in a row end a fault.
+    isBad = failures.nonzeroBitCount >= Self.failuresForBad || isBad && failures & 0b1111 != 0
   }
 
   package var grade: Grade {
     if pause == Self.longestPause { return .unknown }
-    if failures.nonzeroBitCount >= Self.failuresForBad, failures & 0b11 != 0 { return .bad }
+    if isBad { return .bad }
     return failures.nonzeroBitCount <= 1 && failures & 1 == 0 ? .good : .unknown
   }
 }

@@ -52,8 +52,8 @@ private func time(_ seconds: Int64) -> Instant { Instant(nanoseconds: 0) + .seco
 @Suite struct `A member's grades` {
   @Test(arguments: [
     ("+", CheckHistory.Grade.good), ("+-", .unknown), ("+-+", .good), ("+----", .unknown), ("+-----", .bad),
-    ("+-----+", .bad),
-    ("+-----++", .unknown), ("+-----+++++++", .good), ("--------", .unknown), ("+-----  ", .bad),
+    ("+-----+++-+++", .bad),
+    ("+-----++++", .unknown), ("+-----+++++++", .good), ("--------", .unknown), ("+-----  ", .bad),
     ("+-----   ", .unknown),
   ])
   func `follow from the last rounds`(_ rounds: String, _ grade: CheckHistory.Grade) {
