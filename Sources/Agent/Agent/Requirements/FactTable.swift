@@ -9,12 +9,20 @@ struct FactTable: Sendable {
   private var bySource: [CheckFacts.Source: [String: CheckFacts]] = [:]
   var told: [String: VIPChecks] = [:]
   /// As the elector reports them.
-  var beatenVIPs: Set<String> = []
+  private var beatenVIPs: Set<String> = []
 
   /// True if the facts have changed.
   mutating func take(_ facts: [String: CheckFacts], from source: CheckFacts.Source) -> Bool {
     if source == .paths { told = told.filter { !$0.value.results.needsRefresh } }
     return bySource.updateValue(facts, forKey: source) != facts
+  }
+
+  /// True if this node is beaten at other VIPs than before.
+  mutating func noteGrades(in status: ElectorStatus, of node: NodeName) -> Bool {
+    let beaten: [VIPStatus] = status.vips.filter { vip in
+      vip.ineligible != nil && status.grades(for: vip).contains { $0.member == node && $0.grades.isBeaten }
+    }
+    return exchange(&beatenVIPs, with: Set(beaten.map(\.name))) != beatenVIPs
   }
 
   /// Nil if the elector has this result already.

@@ -47,7 +47,9 @@ struct VIPHooks {
   }
 
   /// Call at the start.
-  mutating func loseStored(among vips: [VIPConfiguration]) {
+  mutating func loseStored(_ plan: SupervisorPlan) {
+    // During an adoption, keepalived may hold the ungated VIPs on this node.
+    let vips: [VIPConfiguration] = (plan.elector?.vips ?? []).filter { !plan.ungatedVIPs.contains($0.name) }
     for name in store.vips {
       let vip: VIPConfiguration? = vips.first { $0.name == name && $0.onChange != nil }
       if vip == nil { store.note(name, isGained: false) }

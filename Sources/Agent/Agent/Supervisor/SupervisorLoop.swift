@@ -111,8 +111,7 @@ final class SupervisorLoop {
       if case .tls(let changes, let whole) = command, changes.isEmpty { tls = whole }
     }
     supervisor.board.update { $0.switches = switches }
-    // During an adoption, keepalived may hold the VIPs on this node.
-    hooks.loseStored(among: (plan.elector?.vips ?? []).filter { !plan.ungatedVIPs.contains($0.name) })
+    hooks.loseStored(plan)
     configureRequirements()
     startBalancer()
     startElector()
@@ -214,7 +213,8 @@ final class SupervisorLoop {
     case .warning(let text): supervisor.board.update { if !$0.warnings.contains(text) { $0.warnings.append(text) } }
     case .lackingCertificates(let names): changeRequirements { $0.lackingCertificates = names }
     case .bareListeners(let names): changeRequirements { $0.bareListeners = names }
-    case .facts(let facts, let source): take(facts, from: source)
+    case .facts(let facts, let source):
+      if requirements.facts.take(facts, from: source) { tellStandings(isNews: true) } else { tellChecks() }
     case .reachProblems(let problems, let kind): changeRequirements { $0.reachProblems[kind] = problems }
     case .endKeepAlive(let addresses): if balancer.isReady { tellBalancer(.endKeepAlive(addresses: addresses)) }
     case .requirement(let kind, let answer): requirementAnswered(kind, answer)

@@ -211,7 +211,7 @@ extension SupervisorLoop {
       supervisor.gate?.note(heldElsewhere: Set(others.map(\.name)))
       supervisor.board.update { $0.elector = status }
       moves.note(status, at: plan.node)
-      noteGrades(in: status)
+      tellStandings(isNews: requirements.facts.noteGrades(in: status, of: plan.node))
     case .event(let event): handle(event)
     case .links(let links): supervisor.board.update { $0.links = links }
     case .lease(let service, let number): notify(.lease(service: service, number: number))

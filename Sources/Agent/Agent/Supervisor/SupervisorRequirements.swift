@@ -39,21 +39,8 @@ extension SupervisorLoop {
     tellStandings(isNews: true)
   }
 
-  func take(_ facts: [String: CheckFacts], from source: CheckFacts.Source) {
-    if requirements.facts.take(facts, from: source) { tellStandings(isNews: true) } else { tellChecks() }
-  }
-
-  func noteGrades(in status: ElectorStatus) {
-    let beaten: [VIPStatus] = status.vips.filter { vip in
-      vip.ineligible != nil && status.grades(for: vip).contains { $0.member == plan.node && $0.grades.isBeaten }
-    }
-    let names: Set<String> = Set(beaten.map(\.name))
-    if names != requirements.facts.beatenVIPs { changeRequirements { $0.facts.beatenVIPs = names } }
-  }
-
-  private func tellChecks() {
-    let changes: [VIPChecks] = requirements.changedChecks()
-    if !changes.isEmpty { tellElector(.checks(changes)) }
+  func tellChecks() {
+    if case let changes = requirements.changedChecks(), !changes.isEmpty { tellElector(.checks(changes)) }
   }
 
   /// The balancer serves, or why it does not.
@@ -79,7 +66,7 @@ extension SupervisorLoop {
     tellStandings(isNews: true)
   }
 
-  private func tellStandings(isNews: Bool) {
+  func tellStandings(isNews: Bool) {
     guard isNews else { return }
     tellChecks()
     let changes = requirements.changes()
