@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+from judge import reports
 from judge.faults import power
 from judge.rows import Operation, Targets
 from judge.scene import Node, Scene
@@ -13,7 +14,15 @@ PAUSE = 2
 
 
 def drain_and_reboot(scene: Scene, node: Node) -> Iterator[int]:
-    threading.Timer(PAUSE, scene.downloads_end.set).start()
+    earlier = reports.count_events(node, "draining")
+
+    def end_downloads() -> None:
+        # On a busy machine, the command alone can take longer to start than the pause.
+        wait_until(lambda: reports.count_events(node, "draining") > earlier, 60, "the start of the drain", every=0.2)
+        time.sleep(PAUSE)
+        scene.downloads_end.set()
+
+    threading.Thread(target=end_downloads, daemon=True).start()
     yield node.afloat("drain", node.name, "--deadline", "30s").returncode
     for is_off in power(scene, node):
         assert is_off, "the node is still on"
