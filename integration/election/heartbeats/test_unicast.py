@@ -58,7 +58,8 @@ def test_a_cluster_that_starts_without_multicasts_works(stage):
         assert probe.outage_after(struck) < SOON_MS
 
 
-def test_with_unicast_a_cut_off_holder_is_replaced(stage):
+@pytest.mark.parametrize("fault", ["cable", "silent"])
+def test_with_unicast_a_cut_off_holder_is_replaced(stage, fault):
     cluster = stage.cluster(cluster={"transport": "unicast", "group": "239.1.2.3:7999"})
     lan = cluster.lan
     holder = wait_until(lambda: cluster.agreed(), 10, "agreement")
@@ -67,10 +68,10 @@ def test_with_unicast_a_cut_off_holder_is_replaced(stage):
     with Probe(lan.client, cluster.vip) as probe:
         time.sleep(0.3)
         struck = time.time()
-        lan.pull_cable(holder.host)
+        (lan.pull_cable if fault == "cable" else lan.silence)(holder.host)
         wait_until(lambda: [one for one in cluster.holders() if one is not holder], 10, "a successor")
         assert 0 < probe.outage_after(struck) < SOON_MS
-        lan.plug_cable(holder.host)
+        (lan.plug_cable if fault == "cable" else lan.restore)(holder.host)
         wait_until(lambda: len(cluster.holders()) == 1 and cluster.agreed(), 10, "one holder after the repair")
 
 
