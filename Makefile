@@ -42,7 +42,7 @@ check: packages-for-test  ## unit and integration tests of the areas that change
 areas: packages-for-runner  ## list the areas
 	@$(RUN) areas
 
-test: packages-for-test  ## every test, or those of AREA=, on the release build: unit, simulations, short fuzzing, integration
+test: packages-for-test  ## all areas without their slow tests, or AREA= with them, on the release build: unit, simulations, short fuzzing, integration
 	@$(RUN) test $(AREAS) -- $(ARGS)
 
 unit: packages-for-build packages-for-runner  ## the unit tests alone

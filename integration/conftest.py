@@ -26,7 +26,6 @@ def pytest_configure(config):
         config.option.basetemp = tempfile.mkdtemp(prefix="afloat-pytest-")
         if not os.environ.get("AFLOAT_LAB_KEEP_LOGS"):
             config.add_cleanup(lambda: shutil.rmtree(config.option.basetemp, ignore_errors=True))
-    config.addinivalue_line("markers", "slow: takes more than a minute")
 
 
 def pytest_sessionstart(session):

@@ -61,10 +61,15 @@ def changed_areas(known: Sequence[Area], base: str) -> list[Area]:
     return [*(area for area in known if area.name in reasons), areas.unit_tests_of(files)]
 
 
+def skips_slow_tests(options: argparse.Namespace) -> bool:
+    """The run of all areas has to fit the time of continuous integration."""
+    return options.command == "test" and not options.area
+
+
 def integration_jobs(options: argparse.Namespace, chosen: Sequence[Area], build: plan.Build) -> list[Job]:
     """With arguments for pytest, one run of it takes all files and shows its output."""
     if not options.pytest:
-        return plan.integration_jobs(chosen, build)
+        return plan.integration_jobs(chosen, build, "not slow" if skips_slow_tests(options) else "")
     is_narrowed = options.area or options.command == "check"
     files = sorted({file for area in chosen for file in area.test_files()}) if is_narrowed else []
     return [replace(plan.pytest_job("integration", [*options.pytest, *files], Load.ALONE, build), is_shown=True, limit=180 * plan.MINUTE)]
@@ -75,12 +80,12 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
         case "check":
             # Machines install the package, which holds the release build.
             build = plan.RELEASE if any(area.machines for area in chosen) else plan.DEBUG
-            return plan.unit_jobs(chosen) + integration_jobs(options, chosen, build)
+            return plan.unit_jobs(chosen, build) + integration_jobs(options, chosen, build)
         case "test":
-            return (plan.unit_jobs(chosen) + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, None)
+            return (plan.unit_jobs(chosen, plan.RELEASE) + plan.fuzz_jobs(chosen, SHORT_FUZZING) + plan.simulation_jobs(chosen, None)
                     + integration_jobs(options, chosen, plan.RELEASE))
         case "unit":
-            return plan.unit_jobs(chosen)
+            return plan.unit_jobs(chosen, plan.DEBUG)
         case "integration":
             return integration_jobs(options, chosen, plan.RELEASE)
         case "simulation":
@@ -88,7 +93,8 @@ def jobs_of(options: argparse.Namespace, chosen: Sequence[Area]) -> list[Job]:
         case "fuzz":
             return plan.fuzz_jobs(chosen, options.seconds)
         case _:
-            return plan.fuzz_jobs(chosen, LONG_FUZZING) + plan.proof_jobs(chosen)
+            slow = Area("slow", "the files with slow tests", tests=[file.removeprefix("integration/") for file in areas.slow_tests(chosen)])
+            return plan.fuzz_jobs(chosen, LONG_FUZZING) + plan.proof_jobs(chosen) + plan.integration_jobs([slow], plan.RELEASE, "slow")
 
 
 def choose(options: argparse.Namespace, known: Sequence[Area]) -> list[Area]:
@@ -138,7 +144,7 @@ def main(words: Sequence[str]) -> int:
     flaky = [] if options.pytest else second_try.repeat_failures(outcomes, run)
     report.print_times(outcomes)
     if options.command in ("check", "test", "integration") and not options.pytest:
-        report.print_left_out(areas.left_to_proofs(chosen))
+        report.print_left_out(areas.left_to_proofs(chosen) | (areas.slow_tests(chosen) if skips_slow_tests(options) else {}))
     return report.print_verdict(outcomes, flaky)
 
 

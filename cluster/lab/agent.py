@@ -7,8 +7,12 @@ import signal
 import subprocess
 import time
 
+from . import local_api
+
 ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
 VIP = "192.0.2.100"
+# These commands print the API's response as it is, so a query spares their start.
+PLAIN_QUERIES = ("status", "vips", "listeners", "services", "certificates", "alerts")
 
 
 def executables():
@@ -132,6 +136,8 @@ class Agent:
 
     def query(self, *arguments):
         """The JSON that a command prints, or None while the agent does not answer."""
+        if len(arguments) == 1 and arguments[0] in PLAIN_QUERIES:
+            return local_api.get(self.socket, arguments[0], timeout=10)
         done = self.afloat(*arguments, "--json")
         try:
             return None if "no agent" in done.stderr else json.loads(done.stdout)
@@ -147,7 +153,7 @@ class Agent:
 
     def server_states(self, pool="app"):
         """Server → state, as this node's balancer sees it."""
-        for one in self.query("pools") or []:
+        for one in local_api.get(self.socket, "pools", timeout=10) or []:
             if one["name"] == pool:
                 return {server["name"]: server["state"] for server in one["servers"]}
         return {}

@@ -39,7 +39,7 @@ def build_package(version: str = "") -> Path:
                 if time.time() - earlier.stat().st_mtime > KEPT_SECONDS:
                     shutil.rmtree(earlier.parent)
             environment = {**os.environ, "AFLOAT_BIN": executables(), "AFLOAT_PACKAGE_OUTPUT": str(output),
-                           "COMPRESSION": "-Zgzip -z1", "DEB_BUILD_OPTIONS": "noautodbgsym"}
+                           "COMPRESSION": "-Znone", "DEB_BUILD_OPTIONS": "noautodbgsym"}
             subprocess.run([ROOT / "packaging/build", version], env=environment, check=True)
         (output / "used").touch()
     (found,) = output.glob("afloat_*.deb")

@@ -8,17 +8,16 @@ The servers have a network of their own, to which the switch routes, so the core
 neighbour entries are permanent, because all namespaces share the kernel's limit for other entries.
 """
 
-import http.client
 import json
 import os
 import resource
-import socket
 import subprocess
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Self
 
+from . import local_api
 from .agent import Agent, Cluster, wait_until
 from .lan import PREFIX, PREFIX6, Host, Lan, _ip
 from .measure import Traffic, tool
@@ -37,18 +36,7 @@ def _mac(number: int) -> str:
 
 def ask(agent: Agent, path: str) -> Any:
     """GET on the local API, which is cheaper to poll than a command. Returns None unless the agent answers with a 200."""
-    connection = http.client.HTTPConnection("localhost")
-    connection.sock = socket.socket(socket.AF_UNIX)
-    try:
-        connection.sock.settimeout(20)
-        connection.sock.connect(agent.socket)
-        connection.request("GET", f"/v1/{path}")
-        answer = connection.getresponse()
-        return json.load(answer) if answer.status == 200 else None
-    except (OSError, http.client.HTTPException):
-        return None
-    finally:
-        connection.close()
+    return local_api.get(agent.socket, path)
 
 
 def wait_for_words(agent: Agent, words: str) -> None:

@@ -86,6 +86,12 @@ def left_to_proofs(areas: Sequence[Area]) -> dict[str, int]:
     return {file: count for file, count in counts.items() if count}
 
 
+def slow_tests(areas: Sequence[Area]) -> dict[str, int]:
+    """The number of test functions with the mark `slow` in each file that has some."""
+    counts = {file: (ROOT / file).read_text().count("\n@pytest.mark.slow\n") for area in areas for file in area.test_files()}
+    return {file: count for file, count in counts.items() if count}
+
+
 def listing(areas: Iterable[Area]) -> str:
     return "\n".join(f"  {area.name:<13}{area.about}{' (lab machines)' if area.machines else ''}" for area in areas)
 

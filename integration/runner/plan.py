@@ -5,16 +5,18 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
-from . import RESULTS, ROOT
+from . import RESULTS, ROOT, unit_build
 from .areas import Area
 from .jobs import Job, Load
 
 PYTEST = ("/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
 SIMULATOR = ".build/release/afloat-sim"
-UNIT_TESTS = ".build/debug/afloatPackageTests.xctest"
+DEBUG_UNIT_TESTS = ".build/debug/afloatPackageTests.xctest"
 MINUTE = 60
 # Scripts find `lab` and `support` by this. pytest has the same directories in pytest.ini.
 SCRIPT_ENVIRONMENT = {"PYTHONPATH": f"{ROOT}/cluster:{ROOT}/integration"}
+# Where the caller turns Python's cache off, each of some hundred jobs would compile the lab again.
+BYTECODE_CACHE = {"PYTHONDONTWRITEBYTECODE": ""}
 # These unit tests live in real time. They run one at a time, or they would hold up each other's threads for seconds.
 TIMED_TARGETS = ("AgentTests", "BalancerTests", "ElectorTests", "GateTests", "KernelTests", "ServicesFeatureTests")
 # Integration tests below integration/ that do more than wait. Single tests ask for the whole machine by the mark `alone`.
@@ -46,22 +48,26 @@ def _once(items: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(items))
 
 
-def unit_jobs(areas: Sequence[Area]) -> list[Job]:
+def unit_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
     targets = _once(["TidyTests", *(target for area in areas for target in area.unit_targets())])
-    jobs = []
+    jobs, program, needed = [], DEBUG_UNIT_TESTS, build.job_name
+    if build is RELEASE:
+        program, needed = str(unit_build.PROGRAM), "unit build"
+        jobs.append(Job(needed, needed, [PYTEST[0], "-m", unit_build.__name__, *targets], Load.ALONE, 60 * MINUTE, [build.job_name],
+                        SCRIPT_ENVIRONMENT, is_test=False))
     for name, is_timed, load in (("unit", False, Load.BACKGROUND), ("unit-timed", True, Load.BUSY)):
         if chosen := [target for target in targets if (target in TIMED_TARGETS) == is_timed]:
             report = RESULTS / f"{name}.xml"
-            command = [UNIT_TESTS, "--testing-library", "swift-testing", "--quiet", "--filter", f"^({'|'.join(chosen)})\\.",
+            command = [program, "--testing-library", "swift-testing", "--quiet", "--filter", f"^({'|'.join(chosen)})\\.",
                        "--xunit-output", str(report), *(["--no-parallel"] if is_timed else [])]
-            jobs.append(Job(name, "unit", command, load, 30 * MINUTE, [DEBUG.job_name], report=report))
+            jobs.append(Job(name, "unit", command, load, 60 * MINUTE, [needed], report=report))
     return jobs
 
 
 def pytest_job(name: str, arguments: Sequence[str], load: Load, build: Build) -> Job:
     report = RESULTS / f"{name.replace('/', '-')}.xml"
     # A caller may name other programs for tests of the release build.
-    environment = {"AFLOAT_BIN": str(ROOT / ".build" / build.name)} if build is DEBUG else {}
+    environment = BYTECODE_CACHE | ({"AFLOAT_BIN": str(ROOT / ".build" / build.name)} if build is DEBUG else {})
     return Job(name, "integration", [*PYTEST, *arguments, f"--junitxml={report}"], load, 20 * MINUTE, [build.job_name], environment, report)
 
 
@@ -70,16 +76,20 @@ def repetition(job: Job, test: str, number: int) -> Job:
     return replace(pytest_job(f"second try {number}", [test], Load.ALONE, RELEASE), needs=(), environment=job.environment)
 
 
-def integration_jobs(areas: Sequence[Area], build: Build) -> list[Job]:
-    """A job for each file, and one for the tests marked `alone`. The longest files begin, so that the lanes end together."""
+def integration_jobs(areas: Sequence[Area], build: Build, marks: str = "") -> list[Job]:
+    """A job for each file, and one for the tests marked `alone`. The longest files begin, so that the lanes end together.
+
+    `marks` is an expression of pytest that narrows the choice.
+    """
+    narrowed = f" and {marks}" if marks else ""
     files = sorted(_once(file for area in areas for file in area.test_files()), key=lambda file: -(ROOT / file).stat().st_size)
     jobs = []
     for file in files:
         name = file.removeprefix("integration/")
         load = next((load for load, patterns in LOADS.items() if any(fnmatchcase(name, one) for one in patterns)), Load.WAITING)
-        jobs.append(pytest_job(name, ["-m", "not alone", file], load, build))
+        jobs.append(pytest_job(name, ["-m", f"not alone{narrowed}", file], load, build))
     if files:
-        jobs.append(pytest_job(f"alone-{build.name}", ["-m", "alone", *sorted(files)], Load.ALONE, build))
+        jobs.append(pytest_job(f"alone-{build.name}", ["-m", f"alone{narrowed}", *sorted(files)], Load.ALONE, build))
     return [replace(job, may_be_empty=True) for job in jobs]
 
 
@@ -91,7 +101,7 @@ def simulation_jobs(areas: Sequence[Area], seeds: int | None) -> list[Job]:
             words = arguments.split()
             if seeds and "--seeds" in words:
                 words[words.index("--seeds") + 1] = str(seeds)
-            limit = 24 * 60 * MINUTE if seeds else 30 * MINUTE
+            limit = 24 * 60 * MINUTE if seeds else 60 * MINUTE
             jobs.append(Job(f"simulation {name}", "simulation", [SIMULATOR, *words], Load.BACKGROUND, limit, [RELEASE.job_name],
                             evidence=r"^seeds +[1-9]"))
     return jobs
@@ -122,8 +132,6 @@ def proof_jobs(areas: Sequence[Area]) -> list[Job]:
 
 
 def with_builds(jobs: Sequence[Job]) -> list[Job]:
-    """Adds the builds that these jobs need. With both, the release build comes first, and its tests overlap with the other."""
+    """Adds the builds that these jobs need."""
     needed = [build for build in (RELEASE, DEBUG) if any(build.job_name in job.needs for job in jobs)]
-    if len(needed) == 2:
-        return [RELEASE.job(Load.ALONE), replace(DEBUG.job(Load.BACKGROUND), needs=[RELEASE.job_name]), *jobs]
     return [*(build.job(Load.ALONE) for build in needed), *jobs]

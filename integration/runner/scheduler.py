@@ -10,10 +10,10 @@ from .jobs import Case, Job, Load, Outcome, Result
 from .process import JobProcess
 
 CORES = len(os.sched_getaffinity(0))
-# Each core takes two waiting jobs or one busy job. Three would saturate it, and background jobs use the rest anyway.
+# A waiting job uses about a third of a core, and a busy one takes two lanes. Background jobs use the rest.
 # A single busy job takes the lane of one waiting job.
 # Labs share the kernel's tables of neighbours and its lock on network devices, so their number has a limit.
-LANES = 2 * min(CORES, 6)
+LANES = 3 * min(CORES, 4)
 POLL_INTERVAL = 0.05
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+import run_all
 from runner import ROOT, areas, changes, plan, report
 from runner.areas import Area, UsageError
 
@@ -46,6 +47,15 @@ def test_only_a_listed_file_is_left_to_its_proof_and_counted(capsys):
     report.print_left_out(areas.left_to_proofs([area]))
     count = (ROOT / "integration" / file).read_text().count("\ndef test_")
     assert capsys.readouterr().out == f"left to `make prove`: {count} tests in 1 file\n"
+
+
+@pytest.mark.parametrize("words,marks", [
+    ("test", "not alone and not slow"), ("prove", "not alone and slow"), ("test --area fitness", "not alone"), ("integration", "not alone"),
+])
+def test_only_the_test_of_all_areas_leaves_slow_tests_to_the_proofs(words, marks):
+    jobs = run_all.jobs_of(run_all.parse(words.split()), AREAS)
+    files = areas.slow_tests(AREAS)
+    assert files and set(files) <= {word for job in jobs if marks in job.command for word in job.command}
 
 
 def test_the_table_names_nothing_that_is_gone():

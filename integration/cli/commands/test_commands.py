@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 
+from lab.agent import PLAIN_QUERIES
+
 GOOD = """cluster:
   name: zone-a
   interface: eth0
@@ -118,7 +120,10 @@ def test_status_and_its_parts(stage):
     assert vip["name"] == "web" and vip["holder"] == cluster.holder().name and vip["addresses"] == ["192.0.2.100/24"]
     assert {server["name"] for server in status["pools"][0]["servers"]} == {"b1", "b2"}
     assert {member["name"] for member in status["members"]} == {"n1", "n2", "n3"}
-    assert agent.query("vips") == json.loads(agent.afloat("vips", "--json").stdout)
+    assert json.loads(agent.afloat("status", "--json").stdout).keys() == status.keys()
+    # The checks get their first grades in these seconds, so two responses may differ.
+    for part in set(PLAIN_QUERIES) - {"status"}:
+        wait_until(lambda: agent.query(part) == json.loads(agent.afloat(part, "--json").stdout), 10, f"the API's JSON from afloat {part}")
     for command in ("members", "vips", "pools"):
         plain = agent.afloat(command)
         assert plain.returncode == 0 and plain.stdout.strip()
