@@ -127,8 +127,12 @@ struct Assembly {
     // The framework's everyday lines are of no use to operators.
     var quiet = context.logger
     quiet.logLevel = .warning
+    // Without a name, the framework describes each service by reflection, and so walks the agent's whole state.
+    let named: [ServiceGroupConfiguration.ServiceConfiguration] = services.map {
+      .init(service: $0, serviceName: "\(type(of: $0))")
+    }
     let group = ServiceGroupConfiguration(
-      services: services, gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet)
+      services: named, gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet)
     try await ServiceGroup(configuration: group).run()
     events.record("agent_stopped", subject: node, cause: "asked to stop")
     events.flush(milliseconds: 1_000)
